@@ -13,7 +13,7 @@ import (
 )
 
 // stateStyles holds the label and colour of each state in a time account (a breakdown of thread or request time).
-var states = map[run.State]struct {
+var stateStyles = map[run.State]struct {
 	label  string
 	colour int
 }{
@@ -37,7 +37,7 @@ var states = map[run.State]struct {
 
 // accountWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
 // are kept at least 400 ms long where possible, so that each spans several telemetry samples.
-func accountSteps(end int64) int { return int(min(max(end/4e8, 2), 80)) }
+func accountWindowCount(end int64) int { return int(min(max(end/4e8, 2), 80)) }
 
 // accountCharts returns a stacked chart of thread time for each node. All charts share one scale.
 func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
@@ -70,7 +70,7 @@ func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 	for _, cell := range cells {
 		c := Chart{ID: cell.ID, Unit: "share", Over: "time", Stack: true, Top: top, X: x}
 		for _, state := range run.States {
-			if s := states[state]; shown[state] {
+			if s := stateStyles[state]; shown[state] {
 				c.Lines = append(c.Lines, Line{Text: s.label, Colour: s.colour, Values: times[cell.Node][state]})
 			}
 		}
@@ -108,15 +108,15 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 			t.Note += "; estimated from kernel and socket statistics"
 		}
 		from := 0.0
-		for _, p := range mainParts(a.Parts) {
-			wide := percent(int64(p.NS), int64(longest))
-			label := cmp.Or(states[p.State].label, string(p.State))
+		for _, p := range mergeSmallParts(a.Parts) {
+			width := percent(int64(p.NS), int64(longest))
+			label := cmp.Or(stateStyles[p.State].label, string(p.State))
 			t.Steps = append(t.Steps, Bar{
 				Text: strings.Trim(fmt.Sprintf("%s, %s – %s", label, p.Node, p.Peer), ", –"),
 				Note: fmt.Sprintf("%s, %.0f %%", quantity.Time(int64(p.NS)), 100*p.Share),
-				From: from, Wide: max(wide, 0.4), Class: fmt.Sprint("fill", states[p.State].colour),
+				From: from, Wide: max(width, 0.4), Class: fmt.Sprint("fill", stateStyles[p.State].colour),
 			})
-			from += wide
+			from += width
 		}
 		t.Links = slices.SortedStableFunc(slices.Values(a.Links), func(a, b run.LinkAccount) int {
 			return cmp.Compare(b.Delay+b.Queue, a.Delay+a.Queue)
@@ -130,7 +130,7 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 const otherStates run.State = "other"
 
 // mergeSmallParts merges the smallest parts into one, so that the rows are few and still sum to the latency.
-func mainParts(all []run.Part) (rows []run.Part) {
+func mergeSmallParts(all []run.Part) (rows []run.Part) {
 	rest := run.Part{State: otherStates}
 	for _, p := range all {
 		if len(rows) < maxAccountRows && p.Share >= 0.005 {
@@ -150,11 +150,11 @@ func mainParts(all []run.Part) (rows []run.Part) {
 // faster period, so a window outside the baseline phase is called "reference" instead of "baseline".
 func windowName(a run.Account, phases []run.Phase) string {
 	const slack = 1e8 // ns; the telemetry sampling interval
-	within := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
+	baselineContains := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
 	switch {
 	case a.Window == run.WholeRun:
 		return "whole run"
-	case a.Window == run.BaselineWindow && !slices.ContainsFunc(phases, within):
+	case a.Window == run.BaselineWindow && !slices.ContainsFunc(phases, baselineContains):
 		return "reference"
 	}
 	return string(a.Window)

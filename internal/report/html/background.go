@@ -28,21 +28,21 @@ func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 
 // addBackground adds the background operations of the given kinds that were due before end. They are not included in
 // any total.
-func (c *clients) addBackground(fsys fs.FS, kinds []history.Kind, end int64) error {
+func (c *clientStats) addBackground(fsys fs.FS, kinds []history.Kind, end int64) error {
 	if len(kinds) == 0 {
 		return nil
 	}
-	t := c.line
+	t := c.timeline
 	t.background = kinds
 	return judge.EachBackground(context.Background(), fsys, func(op *history.Op) {
 		i := slices.Index(kinds, op.Kind)
 		if i < 0 || op.Due < 0 || op.Due >= end {
 			return
 		}
-		k := t.index(kinds[i])
-		t.at(op.Due)[k].time(max(op.Return-op.Due, 0))
+		k := t.kindIndex(kinds[i])
+		t.sliceAt(op.Due)[k].record(max(op.Return-op.Due, 0))
 		if op.Outcome == history.OK && op.Return < end {
-			t.at(op.Return)[k].done++
+			t.sliceAt(op.Return)[k].done++
 		}
 		c.medians.add(&history.Op{Kind: kinds[i], Due: op.Due, Return: op.Return})
 	})

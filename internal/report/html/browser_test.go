@@ -15,7 +15,7 @@ import (
 )
 
 // hostileMarkup is user-supplied text that every part of the page must escape.
-const markup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
+const hostileMarkup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
 // TestExternalPagesInABrowser opens generated pages in Chromium and runs the checks in web/test/browser.js.
 func TestExternalPagesInABrowser(t *testing.T) {
@@ -31,20 +31,20 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"web/test/browser.js", chromium}
 	for _, name := range []string{"fail", "violation"} {
-		files := recorded(t, name)
-		measure(t, files)
-		spoil(t, files)
-		withLogs(t, files)
-		withStacks(t, files, markup)
+		files := loadRecordedRun(t, name)
+		addTelemetry(t, files)
+		injectMarkup(t, files)
+		addNodeLogs(t, files)
+		addStacks(t, files, hostileMarkup)
 		if name == "fail" {
-			crowd(t, files)
+			addCollidingLabels(t, files)
 		}
-		r, err := read(files)
+		r, err := readRun(files)
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, charts := r.view()
-		tell(v, &charts)
+		v, charts := r.buildView()
+		addRequestTraces(v, &charts)
 		b, err := render(v, charts)
 		if err != nil {
 			t.Fatal(err)
@@ -63,46 +63,46 @@ func TestExternalPagesInABrowser(t *testing.T) {
 }
 
 // injectMarkup puts hostileMarkup into every field of a run that holds text from the user or the store.
-func spoil(t *testing.T, files fstest.MapFS) {
+func injectMarkup(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	var r run.Result
 	if err := json.Unmarshal(files[run.ResultFile].Data, &r); err != nil {
 		t.Fatal(err)
 	}
-	r.Scenario, r.Why, r.Target.Kind = markup, markup, markup
+	r.Scenario, r.Why, r.Target.Kind = hostileMarkup, hostileMarkup, hostileMarkup
 	for i := range r.Faults {
-		r.Faults[i].Kind += markup
-		r.Faults[i].Nodes = []string{markup}
+		r.Faults[i].Kind += hostileMarkup
+		r.Faults[i].Nodes = []string{hostileMarkup}
 	}
 	for i := range r.Expectations {
-		r.Expectations[i].File = markup
-		r.Expectations[i].Why = markup
+		r.Expectations[i].File = hostileMarkup
+		r.Expectations[i].Why = hostileMarkup
 	}
 	for i := range r.Consistency.Violations {
 		v := &r.Consistency.Violations[i]
-		v.Key, v.Text, v.Label = markup, markup, markup
+		v.Key, v.Text, v.Label = hostileMarkup, hostileMarkup, hostileMarkup
 		v.Core = append(v.Core, json.RawMessage(fmt.Sprintf(`{"op":1,"client":1,"key":"k","kind":"put","value":%q,"outcome":"ok","due_ns":1,"call_ns":1,"return_ns":9}`, "<img>")))
 	}
-	r.ClientErrors = []run.ClientError{{Outcome: "fail", Text: markup, Count: 3}}
-	r.Diagnosis.Answer, r.Diagnosis.Text = run.Named, markup
-	r.Diagnosis.Slow = []run.SlowTime{{Start: 1, End: 2e9, Answer: run.Named, Text: markup, Suspects: []run.Suspect{{Culprit: markup, Node: markup, Signals: []run.Signal{{Name: markup, Why: markup}}}}}}
+	r.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostileMarkup, Count: 3}}
+	r.Diagnosis.Answer, r.Diagnosis.Text = run.Named, hostileMarkup
+	r.Diagnosis.Slow = []run.SlowTime{{Start: 1, End: 2e9, Answer: run.Named, Text: hostileMarkup, Suspects: []run.Suspect{{Culprit: hostileMarkup, Node: hostileMarkup, Signals: []run.Signal{{Name: hostileMarkup, Why: hostileMarkup}}}}}}
 	b, err := json.Marshal(r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	files[run.ResultFile].Data = b
-	files[run.PlanFile] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"description":%q,"tags":[%[1]q]}`, markup)}
-	files[run.ScenarioFile] = &fstest.MapFile{Data: []byte("name: " + markup)}
+	files[run.PlanFile] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"description":%q,"tags":[%[1]q]}`, hostileMarkup)}
+	files[run.ScenarioFile] = &fstest.MapFile{Data: []byte("name: " + hostileMarkup)}
 }
 
 // addNodeLogs gives each of three nodes a log with markup, long lines and lines without a timestamp.
-func withLogs(t *testing.T, files fstest.MapFS) {
+func addNodeLogs(t *testing.T, files fstest.MapFS) {
 	t.Helper()
-	dated(t, files)
+	addWallClockStart(t, files)
 	for _, node := range []string{"n1", "n2", "n3"} {
-		text := stamped(0, markup) + strings.Repeat("w", 900) + "\n" + stamped(2e9, "[ERROR] "+markup)
+		text := timestampedLine(0, hostileMarkup) + strings.Repeat("w", 900) + "\n" + timestampedLine(2e9, "[ERROR] "+hostileMarkup)
 		if node == "n2" {
-			text += stamped(3e9, "a needle")
+			text += timestampedLine(3e9, "a needle")
 		}
 		files["nodes/"+node+"/stderr.log"] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -110,7 +110,7 @@ func withLogs(t *testing.T, files fstest.MapFS) {
 
 // addCollidingLabels adds data that makes labels collide: 25 nodes; short, simultaneous and late faults; equal limits;
 // and several elections in quick succession.
-func crowd(t *testing.T, files fstest.MapFS) {
+func addCollidingLabels(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	r, err := run.ReadResult(files)
 	if err != nil {
@@ -138,7 +138,7 @@ func crowd(t *testing.T, files fstest.MapFS) {
 }
 
 // addTelemetry adds 10 s of telemetry for three nodes. The disk of n1 is slow in the second half.
-func measure(t *testing.T, files fstest.MapFS) {
+func addTelemetry(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	var out []byte
 	sample := func(at int64, node, source string, values map[string]float64) {
@@ -164,11 +164,11 @@ func measure(t *testing.T, files fstest.MapFS) {
 }
 
 // addRequestTraces adds stage charts and a waterfall to a view, as if the nodes had traced requests.
-func tell(v *view, charts *Charts) {
-	stories := someStories()
-	for _, c := range stageCharts(stories, 5e9) {
+func addRequestTraces(v *view, charts *Charts) {
+	traces := sampleTraces()
+	for _, c := range stageCharts(traces, 5e9) {
 		v.Stages = append(v.Stages, c.ID)
 		charts.Charts = append(charts.Charts, c)
 	}
-	v.Journeys = append(v.Journeys, journey(markup, stories[0]))
+	v.Journeys = append(v.Journeys, newWaterfall(hostileMarkup, traces[0]))
 }

@@ -11,17 +11,17 @@ import (
 
 // Geometry of the call graph, in pixels. page.html draws boxes of 170 by 40.
 const (
-	callBox    = 170
-	callColumn = 355
-	callRow    = 56
-	callBend   = 16 // distance from a caller's box to the vertical segment of its edges
+	callBoxWidth    = 170
+	callColumnWidth = 355
+	callRowHeight   = 56
+	callBendOffset  = 16 // distance from a caller's box to the vertical segment of its edges
 )
 
 const (
-	maxCallRows  = 16
-	maxCallLabel = 23   // maximum number of characters in a box
-	majorShare   = 0.25 // a node or link that added more than this share of the latency is highlighted
-	visibleShare = 0.01
+	maxCallRows     = 16
+	maxCallLabel    = 23   // maximum number of characters in a box
+	highlightShare  = 0.25 // a node or link that added more than this share of the latency is highlighted
+	minVisibleShare = 0.01
 )
 
 // A callDiagram is the left-to-right layout of a call graph. A node with several callers appears once for each caller,
@@ -29,13 +29,13 @@ const (
 type callDiagram struct {
 	*run.CallGraph
 	Width, Height int
-	Boxes         []callee
+	Boxes         []calleeBox
 	Omitted       int // number of edges that are not drawn
-	total         float64
+	totalAdded    float64
 }
 
 // A calleeBox is a box of a [callDiagram], with the edge that leads to it.
-type callee struct {
+type calleeBox struct {
 	X, Y              int // midpoint of the box's left side
 	Name, Text, Added string
 	Class             string
@@ -45,55 +45,55 @@ type callee struct {
 }
 
 // layOutCallGraph lays out a call graph. It returns nil if g is nil or has no edges.
-func drawCalls(g *run.CallGraph) *callDiagram {
+func layOutCallGraph(g *run.CallGraph) *callDiagram {
 	if g == nil || len(g.Nodes) == 0 || len(g.Edges) == 0 {
 		return nil
 	}
 	t := &callDiagram{CallGraph: g}
 	for _, n := range g.Nodes {
-		t.total += n.Added
+		t.totalAdded += n.Added
 	}
 	for _, e := range g.Edges {
-		t.total += e.Added
+		t.totalAdded += e.Added
 	}
-	t.place(t.box(g.Nodes[0].Name, 1), true)
+	t.place(t.newBox(g.Nodes[0].Name, 1), true)
 	t.Omitted = len(g.Edges) + 1 - len(t.Boxes)
 	return t
 }
 
 // place adds a box and, if descend is set, its callees. The branch that added the most latency comes first.
-func (t *callDiagram) place(box callee, descend bool) {
+func (t *callDiagram) place(box calleeBox, descend bool) {
 	t.Boxes = append(t.Boxes, box)
-	t.Width = max(t.Width, box.X+callBox+1)
+	t.Width = max(t.Width, box.X+callBoxWidth+1)
 	edges := t.edgesFrom(box.Name)
 	if !descend || len(edges) == 0 {
-		t.Height += callRow
+		t.Height += callRowHeight
 		return
 	}
-	slices.SortStableFunc(edges, func(a, b run.CallEdge) int { return cmp.Compare(t.below(b), t.below(a)) })
+	slices.SortStableFunc(edges, func(a, b run.CallEdge) int { return cmp.Compare(t.branchLatency(b), t.branchLatency(a)) })
 	for _, e := range edges {
-		if t.Height >= maxCallRows*callRow {
+		if t.Height >= maxCallRows*callRowHeight {
 			return
 		}
-		next := t.box(e.To, box.X+callColumn)
-		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBox, box.Y, callBend, next.Y, next.X)
+		next := t.newBox(e.To, box.X+callColumnWidth)
+		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset, next.Y, next.X)
 		next.Calls = callLabel(e)
-		next.LinkAdded = t.added("link", e.Added)
-		next.SlowLink = e.Added > majorShare*t.total
-		t.place(next, t.isFirst(e))
+		next.LinkAdded = t.addedLatencyLabel("link", e.Added)
+		next.SlowLink = e.Added > highlightShare*t.totalAdded
+		t.place(next, t.isTreeEdge(e))
 	}
 }
 
 // newBox returns a node's box, positioned in the next free row.
-func (t *callDiagram) box(name string, x int) callee {
+func (t *callDiagram) newBox(name string, x int) calleeBox {
 	n := t.node(name)
-	box := callee{X: x, Y: t.Height + callRow/2, Name: name, Text: name}
+	box := calleeBox{X: x, Y: t.Height + callRowHeight/2, Name: name, Text: name}
 	if letters := []rune(name); len(letters) > maxCallLabel {
 		box.Text = "…" + string(letters[len(letters)-maxCallLabel+1:])
 	}
-	box.Added = t.added(cmp.Or(states[n.State].label, string(n.State)), n.Added)
+	box.Added = t.addedLatencyLabel(cmp.Or(stateStyles[n.State].label, string(n.State)), n.Added)
 	switch {
-	case n.Added > majorShare*t.total:
+	case n.Added > highlightShare*t.totalAdded:
 		box.Class = "faulty"
 	case !n.Observed:
 		box.Class = "client"
@@ -113,26 +113,26 @@ func (t *callDiagram) edgesFrom(name string) []run.CallEdge {
 }
 
 // isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the clients.
-func (t *callDiagram) isFirst(e run.CallEdge) bool {
+func (t *callDiagram) isTreeEdge(e run.CallEdge) bool {
 	first := slices.IndexFunc(t.Edges, func(x run.CallEdge) bool { return x.To == e.To })
 	return t.Edges[first] == e && e.To != t.Nodes[0].Name
 }
 
 // branchLatency returns the latency that an edge and everything below it added.
-func (t *callDiagram) below(e run.CallEdge) float64 {
+func (t *callDiagram) branchLatency(e run.CallEdge) float64 {
 	sum := e.Added + t.node(e.To).Added
-	if t.isFirst(e) {
+	if t.isTreeEdge(e) {
 		for _, next := range t.edgesFrom(e.To) {
-			sum += t.below(next)
+			sum += t.branchLatency(next)
 		}
 	}
 	return sum
 }
 
 // addedLatencyLabel formats the latency that a node or link added. It returns "" if that latency is negligible.
-func (t *callDiagram) added(what string, ns float64) string {
+func (t *callDiagram) addedLatencyLabel(what string, ns float64) string {
 	switch {
-	case ns <= visibleShare*t.total:
+	case ns <= minVisibleShare*t.totalAdded:
 		return ""
 	case t.NoBaseline:
 		return what + " " + quantity.Time(int64(ns))

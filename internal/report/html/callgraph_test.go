@@ -14,7 +14,7 @@ import (
 
 // proxyCallGraph returns the call graph of a proxy (n1) with two upstreams that call each other. The upstream n3 and
 // the link to it are slow.
-func tiers() *run.CallGraph {
+func proxyCallGraph() *run.CallGraph {
 	return &run.CallGraph{
 		Start: 1e9, End: 2e9,
 		Nodes: []run.CallNode{
@@ -35,8 +35,8 @@ func tiers() *run.CallGraph {
 
 func TestCallGraphShowsEveryEdgeOfACycleOnce(t *testing.T) {
 	var got []string
-	for _, b := range drawCalls(tiers()).Boxes {
-		got = append(got, fmt.Sprintf("%d,%d %s|%s|%s|%s", b.X/callColumn, b.Y/callRow, b.Name, b.Class, b.Added, b.LinkAdded))
+	for _, b := range layOutCallGraph(proxyCallGraph()).Boxes {
+		got = append(got, fmt.Sprintf("%d,%d %s|%s|%s|%s", b.X/callColumnWidth, b.Y/callRowHeight, b.Name, b.Class, b.Added, b.LinkAdded))
 	}
 	want := []string{
 		"0,0 client|client||",
@@ -51,12 +51,12 @@ func TestCallGraphShowsEveryEdgeOfACycleOnce(t *testing.T) {
 	}
 }
 
-func TestLargeCallGraphKeepsItsCulprit(t *testing.T) {
+func TestTruncatedCallGraphKeepsSlowestNode(t *testing.T) {
 	g := &run.CallGraph{Nodes: []run.CallNode{{Name: "client"}, {Name: "n99", Added: 1e6}}}
 	for i := range 100 {
 		g.Edges = append(g.Edges, run.CallEdge{From: "client", To: fmt.Sprint("n", i)})
 	}
-	tree := drawCalls(g)
+	tree := layOutCallGraph(g)
 	if tree.Boxes[1].Name != "n99" || tree.Omitted != 100-maxCallRows {
 		t.Errorf("the first callee is %s, and %d edges are omitted", tree.Boxes[1].Name, tree.Omitted)
 	}
@@ -75,12 +75,12 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 	early := request("n2", "client", 0, 90e6, lock)
 	internal := request("n2", "n3", 1100e6, 90e6, lock)
 
-	files := recorded(t, "fail")
+	files := loadRecordedRun(t, "fail")
 	result, err := run.ReadResult(files)
 	if err != nil {
 		t.Fatal(err)
 	}
-	result.Diagnosis.Graph = tiers()
+	result.Diagnosis.Graph = proxyCallGraph()
 	sample := run.RequestSample{Slow: []run.SlowRequest{early, slow, internal}}
 	for name, content := range map[string]any{run.ResultFile: result, run.RequestsFile: sample} {
 		data, err := json.Marshal(content)

@@ -86,7 +86,7 @@ func (n Numbers) MarshalJSON() ([]byte, error) {
 	out := make([]*json.Number, len(n))
 	for i, v := range n {
 		if !math.IsNaN(v) && !math.IsInf(v, 0) {
-			s := json.Number(short(v))
+			s := json.Number(formatFourDigits(v))
 			out[i] = &s
 		}
 	}
@@ -94,7 +94,7 @@ func (n Numbers) MarshalJSON() ([]byte, error) {
 }
 
 // formatFourDigits formats v with four significant digits and without an exponent.
-func short(v float64) string {
+func formatFourDigits(v float64) string {
 	if v == 0 {
 		return "0"
 	}
@@ -117,7 +117,7 @@ type curve struct {
 func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
 // maxCurves is the number of latency lines that a reader can still distinguish in one chart.
-const mostCurves = 6
+const maxCurves = 6
 
 // clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
 func clientCharts(r run.Result, t *timeline) []Chart {
@@ -125,10 +125,10 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	kinds := slices.Clone(t.kinds)
 	var curves []curve
 	for _, l := range limits {
-		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < mostCurves {
+		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < maxCurves {
 			curves = append(curves, l.curve)
 		}
-		if k := history.Kind(cmp.Or(l.curve.kind, l.rate)); k != "" && !slices.Contains(kinds, k) {
+		if k := history.Kind(cmp.Or(l.curve.kind, l.throughputKind)); k != "" && !slices.Contains(kinds, k) {
 			kinds = append(kinds, k)
 		}
 	}
@@ -142,7 +142,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		!slices.ContainsFunc(curves, func(c curve) bool { return c.kind == delivery }) {
 		curves = append(curves, curve{"p99", delivery})
 	}
-	x := t.middles()
+	x := t.midpoints()
 	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
 	drawn := map[string]int{}
@@ -153,7 +153,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	done := func(c *tally) int64 { return c.done }
 	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
-		{Text: "successful", Colour: ink, Values: t.rate("all", done)},
+		{Text: "successful", Colour: totalColour, Values: t.rate("all", done)},
 		{Text: "requested", Colour: slate, Dash: 1, Values: t.rate("all", func(c *tally) int64 { return c.due })},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
@@ -165,18 +165,18 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		rate.Lines = rate.Lines[:1] // drop the requested rate: a load tool's schedule is unknown
 	}
 	for _, l := range limits {
-		l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]
+		l.Colour = colours[cmp.Or(l.curve.kind, l.throughputKind, "all")]
 		switch {
-		case l.rate != "":
+		case l.throughputKind != "":
 			rate.Limits = append(rate.Limits, l.Limit)
 			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {
-				rate.Lines = append(rate.Lines, Line{Text: l.rate, Colour: l.Colour, Values: t.rate(l.rate, done)})
+				rate.Lines = append(rate.Lines, Line{Text: l.throughputKind, Colour: l.Colour, Values: t.rate(l.throughputKind, done)})
 			}
 		case slices.Contains(curves, l.curve) || l.curve == curve{}:
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
-	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
+	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heatMap()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		if slices.Contains(t.background, kind) {
 			continue
@@ -192,45 +192,45 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 
 // rate returns, for each time slice, the value of count divided by the slice's width in seconds.
 func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
-	return t.each(kind, func(c *tally) float64 { return float64(count(c)) / t.seconds() })
+	return t.mapSlices(kind, func(c *tally) float64 { return float64(count(c)) / t.sliceSeconds() })
 }
 
-func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
+func (t *timeline) sliceSeconds() float64 { return float64(t.width) / 1e9 }
 
 // quantiles returns the curve's latency (a percentile, the maximum or the mean) in each time slice.
 func (t *timeline) quantiles(c curve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
 		// the mean; NaN if the slice has no operations
-		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
+		return t.mapSlices(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
 	}
-	return t.each(c.kind, func(s *tally) float64 { return s.quantile(q) })
+	return t.mapSlices(c.kind, func(s *tally) float64 { return s.quantile(q) })
 }
 
 // mapSlices applies f to the tally of one kind of operation in each time slice, and returns the results.
-func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
+func (t *timeline) mapSlices(kind string, f func(*tally) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
-		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(all) {
-			out[i] = number(&t.slices[i][k])
+		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(allKinds) {
+			out[i] = f(&t.slices[i][k])
 		} else {
-			out[i] = number(&tally{})
+			out[i] = f(&tally{})
 		}
 	}
 	return out
 }
 
 // A metricLimit is the limit of an expectation, together with the chart line to which it applies.
-type bound struct {
+type metricLimit struct {
 	Limit
-	curve curve  // the latency curve, for a limit on latency
-	rate  string // the kind of operation, for a limit on throughput
+	curve          curve  // the latency curve, for a limit on latency
+	throughputKind string // the kind of operation, for a limit on throughput
 }
 
 // limitsOf returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
 // phase, such as "3x baseline", is converted to an absolute value.
-func limitsOf(r run.Result, t *timeline) (out []bound) {
-	n := numbersOf(r)
+func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
+	n := metricSource(r)
 	for _, e := range r.Expectations {
 		s, err := expect.Of(e, r)
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
@@ -240,15 +240,15 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 			continue
 		}
 		kind := cmp.Or(s.Metric.Op, "all")
-		b := bound{Limit: Limit{Verdict: string(e.Verdict)}}
+		b := metricLimit{Limit: Limit{Verdict: string(e.Verdict)}}
 		_, timed := s.Metric.Quantile()
 		switch {
 		case s.Metric.Name == "time_to_recover":
-			var deadlines []bound
+			var deadlines []metricLimit
 			for _, f := range n.Faults {
 				if f.Fired && slices.Contains([]string{"", f.ID, plan.EntryID(f.ID), f.Kind}, s.Metric.Fault) {
 					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
-					b.Text = "recovery deadline" + lineNumber(e)
+					b.Text = "recovery deadline" + lineSuffix(e)
 					deadlines = append(deadlines, b)
 				}
 			}
@@ -257,7 +257,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		case timed || s.Metric.Name == metric.Mean:
 			b.curve = curve{s.Metric.Name, kind}
 		case s.Metric.Name == "throughput":
-			b.rate = kind
+			b.throughputKind = kind
 		default:
 			continue
 		}
@@ -267,13 +267,13 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		}
 		b.Value = value
 		shown := quantity.Time(int64(value))
-		if b.rate != "" {
+		if b.throughputKind != "" {
 			shown = quantity.Digits(value) + "/s"
 		}
-		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineNumber(e))
-		own, _ := expect.Periods(s, n)
-		var lines []bound
-		for _, sp := range own {
+		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineSuffix(e))
+		periods, _ := expect.Periods(s, n)
+		var lines []metricLimit
+		for _, sp := range periods {
 			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
 			lines = append(lines, b)
 		}
@@ -283,7 +283,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 }
 
 // metricSource returns a result's phases and timeline entries in the form that [expect.Periods] needs.
-func numbersOf(r run.Result) metric.Source {
+func metricSource(r run.Result) metric.Source {
 	n := metric.Source{Phases: r.Phases}
 	for _, f := range r.Faults {
 		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: f.End > f.Start})
@@ -297,7 +297,7 @@ func numbersOf(r run.Result) metric.Source {
 }
 
 // lineSuffix returns " (line N)" for the expectation's line in its file, or "" if the line is unknown.
-func lineNumber(e run.Expectation) string {
+func lineSuffix(e run.Expectation) string {
 	if e.Line == 0 {
 		return ""
 	}
@@ -321,10 +321,10 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 	}
 	ops, ok := phases[i].Ops[cmp.Or(s.Metric.Op, "all")]
 	q := ops.Response
-	of := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
-	value, stored := of[s.Metric.Name]
+	storedValues := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
+	value, stored := storedValues[s.Metric.Name]
 	if !stored { // a result stores only the common percentiles; compute others from the timeline
-		value = t.over(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
+		value = t.sumOverPhase(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
 	}
 	value *= s.Limit.Ratio.Factor()
 	return value, ok && value > 0

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
+func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
 	r := run.Result{
 		Phases: []run.Phase{
 			{Name: "baseline", Start: 0, End: 5e9, Ops: map[string]run.Ops{
@@ -60,7 +60,7 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 	}
 }
 
-func TestNumbersAreShort(t *testing.T) {
+func TestNumbersMarshalWithFourDigits(t *testing.T) {
 	b, err := json.Marshal(Numbers{0, 1234567, 12.345678, 0.00012345678, 99999.9, math.NaN(), -3})
 	if want := `[0,1235000,12.35,0.0001235,100000,null,-3]`; err != nil || string(b) != want {
 		t.Errorf("%s, %v; want %s", b, err, want)
@@ -68,7 +68,7 @@ func TestNumbersAreShort(t *testing.T) {
 }
 
 func TestOutages(t *testing.T) {
-	s := availability{what: "write"}
+	s := availability{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}
 		if at > 3e9 && at < 4.5e9 { // these operations block until the store recovers at 4.5 s
@@ -80,16 +80,16 @@ func TestOutages(t *testing.T) {
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write succeeded for 1.49s, starting at 3.01s") {
 		t.Errorf("%+v", got)
 	}
-	seldom := availability{what: "read"}
+	sparse := availability{opClass: "read"}
 	for at := int64(0); at < 10e9; at += 5e8 {
-		seldom.add(&history.Op{Due: at, Return: at + 1e6, Outcome: history.OK})
+		sparse.add(&history.Op{Due: at, Return: at + 1e6, Outcome: history.OK})
 	}
-	if got := seldom.outages(); len(got) > 0 {
+	if got := sparse.outages(); len(got) > 0 {
 		t.Errorf("two operations a second leave pauses, and no outages: %+v", got)
 	}
 }
 
-func TestAnOperationHasOneColourInEveryChart(t *testing.T) {
+func TestOperationHasSameColourInEveryChart(t *testing.T) {
 	kinds := []history.Kind{"get", "put", "cas", "scan", "incr", "watch", "txn"}
 	line := newTimeline()
 	for i := range int64(7000) {

@@ -16,19 +16,19 @@ type Conflict struct {
 }
 
 // maxConflicts is the maximum number of conflicts that the page draws. result.json lists more.
-const shownConflicts = 3
+const maxConflicts = 3
 
 // conflictDiagrams returns a diagram of the first violation of each kind.
-func conflicts(fsys fs.FS, r run.Result) (out []Conflict, err error) {
+func conflictDiagrams(fsys fs.FS, r run.Result) (out []Conflict, err error) {
 	drawn := map[string]bool{}
 	for i, v := range text.Conflicts(r) {
-		if drawn[v.Label] || len(out) == shownConflicts {
+		if drawn[v.Label] || len(out) == maxConflicts {
 			continue
 		}
 		drawn[v.Label] = true
-		diagram, bad := text.NewDiagram(v, r.Faults, foreign.Words{})
-		if bad != nil {
-			err = fmt.Errorf("%s: %w", run.ResultFile, bad)
+		diagram, diagramErr := text.NewDiagram(v, r.Faults, foreign.Words{})
+		if diagramErr != nil {
+			err = fmt.Errorf("%s: %w", run.ResultFile, diagramErr)
 		}
 		page := fmt.Sprintf("%s/%d.html", run.ViolationsDir, i+1)
 		if _, err := fs.Stat(fsys, page); err != nil {

@@ -9,8 +9,8 @@ import (
 
 // A distribution holds the latencies of each phase, for reads and for writes.
 type distribution struct {
-	phases []run.Phase
-	of     []tally // two tallies for each phase: reads, then writes
+	phases  []run.Phase
+	tallies []tally // two tallies for each phase: reads, then writes
 }
 
 func newDistribution(phases []run.Phase) *distribution {
@@ -22,42 +22,42 @@ func (s *distribution) add(op *history.Op) {
 		if op.Due < p.Start || op.Due >= p.End || op.Kind == history.IntervalMean {
 			continue
 		}
-		t := &s.of[2*i]
+		t := &s.tallies[2*i]
 		if !op.Kind.IsRead() {
-			t = &s.of[2*i+1]
+			t = &s.tallies[2*i+1]
 		}
-		t.time(max(op.Return-op.Due, 0))
+		t.record(max(op.Return-op.Due, 0))
 	}
 }
 
 // pointsPerNine is the number of points on a percentile curve for each additional nine, such as from p99 to p99.9.
-const finest = 20
+const pointsPerNine = 20
 
 // charts returns a chart of latency by percentile for reads and one for writes, with a curve for each phase. A curve
 // ends at the phase's slowest operation, because higher percentiles are unknown.
 func (s *distribution) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
 		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
-		longest := int64(0)
+		maxCount := int64(0)
 		for i := range s.phases {
-			longest = max(longest, s.of[2*i+k].due)
+			maxCount = max(maxCount, s.tallies[2*i+k].due)
 		}
-		if longest < 2 {
+		if maxCount < 2 {
 			continue
 		}
-		last := int(math.Ceil(math.Log10(float64(longest)) * finest))
+		last := int(math.Ceil(math.Log10(float64(maxCount)) * pointsPerNine))
 		for x := range last + 1 {
-			c.X = append(c.X, float64(x)/finest)
+			c.X = append(c.X, float64(x)/pointsPerNine)
 		}
 		for i, p := range s.phases {
-			t := &s.of[2*i+k]
+			t := &s.tallies[2*i+k]
 			if t.due == 0 || p.Name == "warmup" {
 				continue
 			}
 			values := make(Numbers, len(c.X))
 			for at, x := range c.X {
 				values[at] = math.NaN()
-				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/finest) {
+				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/pointsPerNine) {
 					values[at] = t.quantile(1 - math.Pow(10, -x))
 				}
 			}
@@ -79,31 +79,31 @@ type Heat struct {
 }
 
 // heatRowsPerDoubling is the number of heat map rows for each doubling of latency.
-const heatRows = 4
+const heatRowsPerDoubling = 4
 
 // heatMap returns the heat map of all operations, or nil if there are none. Each row merges several histogram buckets.
-func (t *timeline) heat() *Heat {
-	const each = 1 << rowBits / heatRows
-	low, high := rowCount, 0
+func (t *timeline) heatMap() *Heat {
+	const bucketsPerRow = 1 << bucketBits / heatRowsPerDoubling
+	low, high := bucketCount, 0
 	for i := range t.slices {
-		for row, n := range t.slices[i][0].rows {
+		for row, n := range t.slices[i][0].buckets {
 			if n > 0 {
-				low, high = min(low, row/each), max(high, row/each)
+				low, high = min(low, row/bucketsPerRow), max(high, row/bucketsPerRow)
 			}
 		}
 	}
 	if low > high {
 		return nil
 	}
-	h := &Heat{Width: t.seconds()}
+	h := &Heat{Width: t.sliceSeconds()}
 	for row := low; row <= high+1; row++ {
-		h.Rows = append(h.Rows, float64(rowStart(row*each)))
+		h.Rows = append(h.Rows, float64(bucketStart(row*bucketsPerRow)))
 	}
 	for i := range t.slices {
 		column := make([]int, high-low+1)
-		for row, n := range t.slices[i][0].rows {
+		for row, n := range t.slices[i][0].buckets {
 			if n > 0 {
-				column[row/each-low] += int(n)
+				column[row/bucketsPerRow-low] += int(n)
 			}
 		}
 		h.Counts = append(h.Counts, column)

@@ -28,18 +28,18 @@ func entryLists(res run.Result) (out []factList) {
 	for _, e := range entries {
 		when := fmt.Sprintf("at %s for %s", quantity.At(e.Start), quantity.Time(e.End-e.Start))
 		load.Facts = append(load.Facts,
-			Fact{mark(e.Verified), e.Label() + ": " + e.Requested, allOf(when, text.LoadMeasured(e))})
+			Fact{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.LoadMeasured(e))})
 	}
 	load.Omitted = omitted
-	acted, omitted := shortlist(res.Actions, func(a run.Action) int64 {
+	listedActions, omitted := shortlist(res.Actions, func(a run.Action) int64 {
 		return entryRank(a.ID, a.Verified == run.BitYes, max(a.Done-a.Start, 0))
 	})
-	for _, a := range acted {
+	for _, a := range listedActions {
 		actions.Facts = append(actions.Facts,
-			Fact{mark(a.Verified), a.ID + " " + text.Acted(a), allOf(text.ActionOutcome(a), text.ActionImpact(a))})
+			Fact{verdictMark(a.Verified), a.ID + " " + text.Acted(a), joinClauses(text.ActionOutcome(a), text.ActionImpact(a))})
 	}
 	actions.Omitted = omitted
-	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: repaired(res)}} {
+	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: fixFacts(res)}} {
 		if len(l.Facts) > 0 {
 			out = append(out, l)
 		}
@@ -48,12 +48,12 @@ func entryLists(res run.Result) (out []factList) {
 }
 
 func actionLabel(a run.Action) string {
-	return strings.TrimSpace(a.ID + " " + a.Kind + " " + placeOf(a.Nodes))
+	return strings.TrimSpace(a.ID + " " + a.Kind + " " + describeLocation(a.Nodes))
 }
 
 // addPlannedRate adds a line with the planned rate to the throughput chart, for comparison with the offered rate. It
 // does nothing unless the plan has load entries.
-func addPlanned(rate *Chart, load plan.Load, res run.Result, t *timeline) {
+func addPlannedRate(rate *Chart, load plan.Load, res run.Result, t *timeline) {
 	if len(load.Entries) == 0 || len(res.Phases) == 0 {
 		return
 	}

@@ -31,10 +31,10 @@ type eventRow struct {
 type eventRank int
 
 const (
-	alarm eventRank = iota
-	milestone
-	routine
-	hidden // never listed: measurements that other sections show
+	rankAlarm eventRank = iota
+	rankMilestone
+	rankRoutine
+	rankHidden // never listed: measurements that other sections show
 )
 
 // eventLabels holds the label and rank of each type of event. Other types are listed under their own names.
@@ -42,63 +42,63 @@ var eventLabels = map[run.EventType]struct {
 	label string
 	rank  eventRank
 }{
-	run.Violated:         {"violation", alarm},
-	run.StoreFailed:      {"store failed", alarm},
-	run.TestbedFailed:    {"brownout failed", alarm},
-	run.NodesNotBack:     {"nodes did not recover", alarm},
-	run.PolicyDenied:     {"denied by the host's policy", alarm},
-	run.SpaceShort:       {"host disk short of space", alarm},
-	run.Interrupted:      {"interrupted", alarm},
-	run.FaultFailed:      {"failed", alarm},
-	run.TriggerExpired:   {"trigger never fired", alarm},
-	run.TriggerFired:     {"trigger fired", milestone},
-	run.PhaseStarted:     {"phase started", milestone},
-	run.FaultFired:       {"injected", milestone},
-	run.FaultHealed:      {"healed", milestone},
-	run.FaultRemoved:     {"removed manually", milestone},
-	run.FixApplied:       {"applied", milestone},
-	run.ActionStarted:    {"started", milestone},
-	run.ActionEnded:      {"ended", milestone},
-	run.MemberChanged:    {"membership", milestone},
-	run.LeaderChanged:    {"is leader", milestone},
-	run.NodeOOM:          {"out of memory", milestone},
-	run.NodeExited:       {"exited", milestone},
-	run.PhaseHeld:        {"phase held", routine},
-	run.PhaseReleased:    {"phase released", routine},
-	run.LoadStarted:      {"load started", routine},
-	run.LoadEnded:        {"load ended", routine},
-	run.FaultMeasured:    {"measured", routine},
-	run.FaultVerified:    {"heal checked", routine},
-	run.FaultChanged:     {"moved", routine},
-	run.RoleMoved:        {"role moved", routine},
-	run.FixMeasured:      {"measured", routine},
-	run.NodeStarted:      {"started", routine},
-	run.NodeReady:        {"ready", routine},
-	run.NodeStood:        {"stalled", routine},
-	run.FinalReads:       {"final reads done", routine},
-	run.RunEnded:         {"run ended", routine},
-	run.NonReplica:       {"not a replica", routine},
-	run.StepDone:         {"step done", routine},
-	run.ToolExited:       {"load tool exited", milestone},
-	run.StepFailed:       {"step failed", alarm},
-	run.ToolFailed:       {"load tool failed", alarm},
-	run.CheckRan:         {"check ran", milestone},
-	run.ToolReport:       {"", hidden},
-	run.ResourceMeasured: {"resource measured", routine},
-	run.Note:             {"note", routine},
-	run.HostNoise:        {"", hidden},
-	run.ReplicaState:     {"", hidden},
-	run.TrialStarted:     {"", hidden},
-	run.ReplicasEqual:    {"", hidden},
-	run.CacheReport:      {"", hidden},
-	run.OverheadReport:   {"", hidden},
-	run.WireReport:       {"", hidden},
+	run.Violated:         {"violation", rankAlarm},
+	run.StoreFailed:      {"store failed", rankAlarm},
+	run.TestbedFailed:    {"brownout failed", rankAlarm},
+	run.NodesNotBack:     {"nodes did not recover", rankAlarm},
+	run.PolicyDenied:     {"denied by the host's policy", rankAlarm},
+	run.SpaceShort:       {"host disk short of space", rankAlarm},
+	run.Interrupted:      {"interrupted", rankAlarm},
+	run.FaultFailed:      {"failed", rankAlarm},
+	run.TriggerExpired:   {"trigger never fired", rankAlarm},
+	run.TriggerFired:     {"trigger fired", rankMilestone},
+	run.PhaseStarted:     {"phase started", rankMilestone},
+	run.FaultFired:       {"injected", rankMilestone},
+	run.FaultHealed:      {"healed", rankMilestone},
+	run.FaultRemoved:     {"removed manually", rankMilestone},
+	run.FixApplied:       {"applied", rankMilestone},
+	run.ActionStarted:    {"started", rankMilestone},
+	run.ActionEnded:      {"ended", rankMilestone},
+	run.MemberChanged:    {"membership", rankMilestone},
+	run.LeaderChanged:    {"is leader", rankMilestone},
+	run.NodeOOM:          {"out of memory", rankMilestone},
+	run.NodeExited:       {"exited", rankMilestone},
+	run.PhaseHeld:        {"phase held", rankRoutine},
+	run.PhaseReleased:    {"phase released", rankRoutine},
+	run.LoadStarted:      {"load started", rankRoutine},
+	run.LoadEnded:        {"load ended", rankRoutine},
+	run.FaultMeasured:    {"measured", rankRoutine},
+	run.FaultVerified:    {"heal checked", rankRoutine},
+	run.FaultChanged:     {"moved", rankRoutine},
+	run.RoleMoved:        {"role moved", rankRoutine},
+	run.FixMeasured:      {"measured", rankRoutine},
+	run.NodeStarted:      {"started", rankRoutine},
+	run.NodeReady:        {"ready", rankRoutine},
+	run.NodeStood:        {"stalled", rankRoutine},
+	run.FinalReads:       {"final reads done", rankRoutine},
+	run.RunEnded:         {"run ended", rankRoutine},
+	run.NonReplica:       {"not a replica", rankRoutine},
+	run.StepDone:         {"step done", rankRoutine},
+	run.ToolExited:       {"load tool exited", rankMilestone},
+	run.StepFailed:       {"step failed", rankAlarm},
+	run.ToolFailed:       {"load tool failed", rankAlarm},
+	run.CheckRan:         {"check ran", rankMilestone},
+	run.ToolReport:       {"", rankHidden},
+	run.ResourceMeasured: {"resource measured", rankRoutine},
+	run.Note:             {"note", rankRoutine},
+	run.HostNoise:        {"", rankHidden},
+	run.ReplicaState:     {"", rankHidden},
+	run.TrialStarted:     {"", rankHidden},
+	run.ReplicasEqual:    {"", rankHidden},
+	run.CacheReport:      {"", rankHidden},
+	run.OverheadReport:   {"", rankHidden},
+	run.WireReport:       {"", rankHidden},
 }
 
 // eventRows returns the events in time order, and how many were left out to bound the list.
 func eventRows(events []run.Event) (rows []eventRow, omitted int) {
 	for _, e := range events {
-		if row := newEventRow(e); row.rank != hidden {
+		if row := newEventRow(e); row.rank != rankHidden {
 			rows = append(rows, row)
 		}
 	}
@@ -113,7 +113,7 @@ func newEventRow(e run.Event) eventRow {
 	kind, known := eventLabels[e.Type]
 	if !known {
 		kind.label = string(e.Type)
-		kind.rank = routine
+		kind.rank = rankRoutine
 	}
 	subject := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase)
 	detail := e.Text
@@ -122,27 +122,27 @@ func newEventRow(e run.Event) eventRow {
 	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
-		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
+		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), text.Params(e.Requested))
 		if !strings.Contains(detail, e.Text) { // e.Text is the selector, such as "on leader"
 			detail += " (" + e.Text + ")"
 		}
 	case run.FaultMeasured, run.FixMeasured:
 		kind.label = text.Effect(e.Bit)
 		if d, err := run.Unpack[run.MeasureData](e); err == nil && d.Final != nil && !*d.Final {
-			kind.rank = hidden // a later event has the final measurement
+			kind.rank = rankHidden // a later event has the final measurement
 		}
 	case run.ResourceMeasured:
-		subject = strings.TrimSpace(e.Kind + " " + placeOf(e.Nodes))
+		subject = strings.TrimSpace(e.Kind + " " + describeLocation(e.Nodes))
 	case run.ActionEnded:
 		kind.label = text.Effect(e.Bit)
 	case run.MemberChanged:
 		detail = e.Kind
 	case run.FaultVerified:
-		detail = allOf(text.Heal(e.Healed), e.Text)
+		detail = joinClauses(text.Heal(e.Healed), e.Text)
 	case run.FaultChanged:
-		detail = placeOf(e.Nodes)
+		detail = describeLocation(e.Nodes)
 		if detail == "" {
-			kind.rank = hidden // only the intensity changed, as a step of the fault's profile
+			kind.rank = rankHidden // only the intensity changed, as a step of the fault's profile
 		}
 	case run.LeaderChanged:
 		if e.Node == "" {
@@ -158,20 +158,20 @@ func newEventRow(e run.Event) eventRow {
 			detail = fmt.Sprintf("%s for %s from %s", d.How, quantity.Time(d.End-d.Start), quantity.At(d.Start))
 		}
 	case run.NodeExited:
-		if crashed(e) {
+		if isUnexpectedExit(e) {
 			kind.label = "exited unexpectedly"
-			kind.rank = alarm
+			kind.rank = rankAlarm
 		}
 	}
 	return eventRow{
-		Time: runTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
+		Time: formatRunTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
 		What: clip(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: clip(detail, maxEventBytes),
 		Class: []string{"error", "milestone", "info", ""}[kind.rank],
 	}
 }
 
 // isUnexpectedExit reports whether an event is a node exit that neither a fault nor brownout caused.
-func crashed(e run.Event) bool {
+func isUnexpectedExit(e run.Event) bool {
 	if e.Type != run.NodeExited {
 		return false
 	}
@@ -180,7 +180,7 @@ func crashed(e run.Event) bool {
 }
 
 // formatRunTime formats a time since the start of the run in seconds, with a fixed three decimals.
-func runTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
+func formatRunTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
 
 // clip returns s truncated to about n bytes at a character boundary, with an ellipsis if it was longer.
 func clip(s string, n int) string {
@@ -194,7 +194,7 @@ func clip(s string, n int) string {
 }
 
 // describeLocation names the nodes or links of a fault, or counts them if there are many.
-func placeOf(nodes []string) string {
+func describeLocation(nodes []string) string {
 	if len(nodes) == 0 {
 		return ""
 	}
@@ -216,5 +216,5 @@ func placeOf(nodes []string) string {
 
 // faultLabel returns a fault's id (as expectations use it), its kind and its location.
 func faultLabel(f run.Fault) string {
-	return strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
+	return strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
 }

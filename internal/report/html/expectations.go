@@ -17,13 +17,13 @@ import (
 )
 
 // checkExplanations maps each history check to a short explanation for the reader.
-var guarantees = map[string]string{
+var checkExplanations = map[string]string{
 	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
 	string(expect.Durable):      "checked against the final reads",
 }
 
 // An expectationView is an expectation with a gauge that compares its observed value with its limit.
-type expected struct {
+type expectationView struct {
 	run.Expectation
 	Gauge *gauge
 	Means string // explanation of the expectation; "" if it needs none
@@ -38,18 +38,18 @@ type gauge struct {
 }
 
 // newGauge returns the gauge of an expectation, or nil if the expectation has no observed value or no limit.
-func gaugeOf(e run.Expectation, res run.Result) *gauge {
+func newGauge(e run.Expectation, res run.Result) *gauge {
 	s, err := expect.Of(e, res)
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
 		return nil
 	}
 	value := *e.Observed
 	limit := *e.Limit
-	whole := 1.25 * max(value, limit)
-	if whole <= 0 || math.IsInf(whole, 0) {
+	fullScale := 1.25 * max(value, limit)
+	if fullScale <= 0 || math.IsInf(fullScale, 0) {
 		return nil
 	}
-	at := func(v float64) float64 { return math.Round(1000*max(v, 0)/whole) / 10 }
+	at := func(v float64) float64 { return math.Round(1000*max(v, 0)/fullScale) / 10 }
 	g := &gauge{Value: at(value), Limit: at(limit)}
 	switch s.Cmp[0] {
 	case '<':
@@ -77,7 +77,7 @@ func newFaultView(f run.Fault) faultView {
 	measured := text.FirstClause(f.Why)
 	switch {
 	case !text.Injected(f):
-		b.Dose = allOf(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
+		b.Dose = joinClauses(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
@@ -102,7 +102,7 @@ func newFaultView(f run.Fault) faultView {
 }
 
 // fixFacts returns a list item for each fix: when it was applied and how much performance it restored.
-func repaired(r run.Result) (out []Fact) {
+func fixFacts(r run.Result) (out []Fact) {
 	for _, f := range r.Fixes {
 		when := "never applied"
 		if f.Done > 0 {
@@ -111,29 +111,29 @@ func repaired(r run.Result) (out []Fact) {
 		if f.Regained != nil {
 			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
 		}
-		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
-		out = append(out, Fact{mark(f.TookHold), name, allOf(when, f.Why)})
+		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
+		out = append(out, Fact{verdictMark(f.TookHold), name, joinClauses(when, f.Why)})
 	}
 	return out
 }
 
 // scenarioInfo holds a scenario's description, tags and load.
-type about struct {
+type scenarioInfo struct {
 	Description string    `json:"description"`
 	Tags        []string  `json:"tags"`
 	Load        plan.Load `json:"load"`
 }
 
 // readScenarioInfo reads the scenarioInfo from the run's plan. It returns the zero value if the plan is unreadable.
-func readAbout(fsys fs.FS) (a about) {
+func readScenarioInfo(fsys fs.FS) (a scenarioInfo) {
 	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
-		return about{}
+		return scenarioInfo{}
 	}
-	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
+	return scenarioInfo{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
 }
 
 // maxScenarioBytes is the maximum length of the scenario text that the page shows.
-const maxScenario = 16 << 10
+const maxScenarioBytes = 16 << 10
 
 func readScenario(fsys fs.FS) (string, error) {
 	f, err := fsys.Open(run.ScenarioFile)
@@ -141,6 +141,6 @@ func readScenario(fsys fs.FS) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxScenario))
+	b, err := io.ReadAll(io.LimitReader(f, maxScenarioBytes))
 	return strings.ToValidUTF8(string(b), "?"), err
 }

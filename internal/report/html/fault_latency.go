@@ -24,7 +24,7 @@ type period struct {
 type span struct{ start, end int64 }
 
 // contains reports whether op was due during the period.
-func (p period) has(op *history.Op) bool {
+func (p period) contains(op *history.Op) bool {
 	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].end > op.Due })
 	return i < len(p.spans) && p.spans[i].start <= op.Due
 }
@@ -38,16 +38,16 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 		}
 	}
 	limit := len(out) + maxPeriods
-	places := map[string]int{}
+	indexByEntry := map[string]int{}
 	add := func(id, name, repeated string, s span) {
 		entry := plan.EntryID(id)
-		switch i, known := places[entry]; {
+		switch i, known := indexByEntry[entry]; {
 		case s.end <= s.start:
 		case known:
 			out[i].spans = append(out[i].spans, s)
 			out[i].name = fmt.Sprintf("%s %s, %d times", entry, repeated, len(out[i].spans))
 		default:
-			places[entry] = len(out)
+			indexByEntry[entry] = len(out)
 			out = append(out, period{name, []span{s}})
 		}
 	}
@@ -66,32 +66,32 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 // periodLatencies holds a latency histogram for each kind of operation in each period. It needs only the history, so it
 // is available for every target.
 type periodLatencies struct {
-	periods []period
-	of      map[periodKind]*stats.Hist
+	periods    []period
+	histograms map[periodKindKey]*stats.Hist
 }
 
-type periodKind struct {
+type periodKindKey struct {
 	period int
 	kind   history.Kind
 }
 
 func (l *periodLatencies) add(op *history.Op) {
 	for i, p := range l.periods {
-		if !p.has(op) {
+		if !p.contains(op) {
 			continue
 		}
-		key := periodKind{i, op.Kind}
-		if l.of[key] == nil {
-			l.of[key] = &stats.Hist{}
+		key := periodKindKey{i, op.Kind}
+		if l.histograms[key] == nil {
+			l.histograms[key] = &stats.Hist{}
 		}
-		l.of[key].Record(op.Return - op.Due)
+		l.histograms[key].Record(op.Return - op.Due)
 	}
 }
 
 // table returns the median latencies as table rows, after a header row. It returns nil if there is no period to compare
 // with the baseline.
 func (l *periodLatencies) table(kinds []history.Kind) [][]string {
-	if len(l.of) == 0 || len(l.periods) == 1 && l.periods[0].name == "baseline" {
+	if len(l.histograms) == 0 || len(l.periods) == 1 && l.periods[0].name == "baseline" {
 		return nil
 	}
 	rows := [][]string{{"during"}}
@@ -102,7 +102,7 @@ func (l *periodLatencies) table(kinds []history.Kind) [][]string {
 		row := []string{p.name}
 		for _, k := range kinds {
 			cell := "–"
-			if h := l.of[periodKind{i, k}]; h != nil {
+			if h := l.histograms[periodKindKey{i, k}]; h != nil {
 				cell = quantity.Time(h.Quantile(0.5))
 			}
 			row = append(row, cell)

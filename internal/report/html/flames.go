@@ -23,8 +23,8 @@ const (
 
 // The thread time in ns that one stack sample of package stacks represents.
 const (
-	onCPUSample  = 1e9 / 49.0
-	offCPUSample = 2e8
+	onCPUSampleNS  = 1e9 / 49.0
+	offCPUSampleNS = 2e8
 )
 
 // A Flame is the profile of one node, on or off the CPU, in each period.
@@ -45,8 +45,8 @@ type Frame struct {
 	Differs []int `json:"differs,omitempty"`
 }
 
-// flames holds the flame graphs of a run.
-type flames struct {
+// flameGraphs holds the flame graphs of a run.
+type flameGraphs struct {
 	Periods []string // title of each period
 	Nodes   []string
 	Omitted int // number of nodes that have no graph
@@ -61,7 +61,7 @@ type flamePeriod struct {
 
 // contains reports whether a sample's interval lies in the period. It allows 10 % of the interval for the jitter of the
 // sampler's ticks.
-func (p flamePeriod) has(sample run.StackSample) bool {
+func (p flamePeriod) contains(sample run.StackSample) bool {
 	slack := sample.For / 10
 	return slices.ContainsFunc(p.spans, func(s [2]int64) bool {
 		return sample.T-sample.For >= s[0]-slack && sample.T <= s[1]+slack
@@ -75,18 +75,18 @@ func (p flamePeriod) has(sample run.StackSample) bool {
 //   - the time before the worst slowdown, and that slowdown
 //   - the whole run
 func flamePeriods(res run.Result, end int64) []flamePeriod {
-	const least = int64(1e9) // ns; the interval between stack samples
+	const minLength = int64(1e9) // ns; the interval between stack samples
 	periods := []flamePeriod{{title: "baseline"}, {title: "fault"}}
 	for _, p := range res.Phases {
 		for i := range periods {
-			if p.Name == periods[i].title && p.End-p.Start >= least {
+			if p.Name == periods[i].title && p.End-p.Start >= minLength {
 				periods[i].spans = append(periods[i].spans, [2]int64{p.Start, p.End})
 			}
 		}
 	}
 	if periods[0].spans != nil && periods[1].spans != nil {
 		add := func(id, kind string, start, end int64) {
-			if end-start >= least && len(periods) < maxFlamePeriods {
+			if end-start >= minLength && len(periods) < maxFlamePeriods {
 				periods = append(periods, flamePeriod{id + " " + kind, [][2]int64{{start, end}}})
 			}
 		}
@@ -104,8 +104,8 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 		}
 		return periods
 	}
-	w, _ := worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
-	if w != nil && w.Start >= 2*least && w.End-w.Start >= least {
+	w, _ := worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
+	if w != nil && w.Start >= 2*minLength && w.End-w.Start >= minLength {
 		return []flamePeriod{
 			{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}},
 		}
@@ -135,46 +135,46 @@ func (t *callTree) add(frames string, period int, ns float64) {
 
 // A nodeProfile holds a node's on-CPU and off-CPU call trees, and how long the node was sampled in each period, in ns.
 type nodeProfile struct {
-	on, off callTree
-	sampled [maxFlamePeriods]float64
+	onCPU, offCPU callTree
+	sampledNS     [maxFlamePeriods]float64
 }
 
 func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bool) {
-	p.sampled[period] += float64(sample.For)
+	p.sampledNS[period] += float64(sample.For)
 	for _, s := range sample.On {
-		p.on.add(s.Frames, period, float64(s.NS))
+		p.onCPU.add(s.Frames, period, float64(s.NS))
 	}
 	for _, s := range sample.Off {
 		if _, known := idle[s.Frames]; !known {
 			idle[s.Frames] = run.StackKind(s.Frames, false) == run.StackIdle
 		}
 		if !idle[s.Frames] {
-			p.off.add(s.Frames, period, float64(s.NS))
+			p.offCPU.add(s.Frames, period, float64(s.NS))
 		}
 	}
 }
 
 // readFlames returns the flame graphs of a run, or nil if it has no stacks. On an error it returns what could be read.
-func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
+func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	periods := flamePeriods(res, end)
 	profiles := map[string]*nodeProfile{}
 	idle := map[string]bool{} // caches whether a stack is idle, because classifying it is slow
-	var damage error
+	var readErr error
 	for sample, err := range run.Stacks(fsys) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			damage = err
+			readErr = err
 		}
 		for i, period := range periods {
-			if err == nil && period.has(sample) {
+			if err == nil && period.contains(sample) {
 				profiles[sample.Node] = cmp.Or(profiles[sample.Node], &nodeProfile{})
 				profiles[sample.Node].add(sample, i, idle)
 			}
 		}
 	}
 	if len(profiles) == 0 {
-		return nil, damage
+		return nil, readErr
 	}
-	out := &flames{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
+	out := &flameGraphs{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
 	out.Omitted = max(len(out.Nodes)-maxFlameNodes, 0)
 	out.Nodes = out.Nodes[:len(out.Nodes)-out.Omitted]
 	for _, p := range periods {
@@ -182,12 +182,12 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 	}
 	for _, node := range out.Nodes {
 		p := profiles[node]
-		sampled := p.sampled[:len(periods)]
+		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
-			Flame{node, true, p.on.frames(sampled, onCPUSample), p.on.samples(len(periods), onCPUSample)},
-			Flame{node, false, p.off.frames(sampled, offCPUSample), p.off.samples(len(periods), offCPUSample)})
+			Flame{node, true, p.onCPU.frames(sampled, onCPUSampleNS), p.onCPU.samples(len(periods), onCPUSampleNS)},
+			Flame{node, false, p.offCPU.frames(sampled, offCPUSampleNS), p.offCPU.samples(len(periods), offCPUSampleNS)})
 	}
-	return out, damage
+	return out, readErr
 }
 
 // suspectsFirst returns a comparison function for node names. It sorts the bottleneck's node first, then the other
@@ -214,23 +214,23 @@ func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 		}
 		return widest
 	}
-	var walk func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int))
-	walk = func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int)) {
+	var walk func(f *callTree, name string, depth int, minWidth float64, visit func(*callTree, string, int))
+	walk = func(f *callTree, name string, depth int, minWidth float64, visit func(*callTree, string, int)) {
 		visit(f, name, depth)
 		for _, name := range slices.Sorted(maps.Keys(f.callees)) {
-			if width(f.callees[name]) > least {
-				walk(f.callees[name], name, depth+1, least, visit)
+			if width(f.callees[name]) > minWidth {
+				walk(f.callees[name], name, depth+1, minWidth, visit)
 			}
 		}
 	}
-	least := 0.002
+	minWidth := 0.002
 	var widths []float64
-	walk(t, "", 0, least, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
+	walk(t, "", 0, minWidth, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
 	slices.Sort(widths)
 	if len(widths) > maxFrames {
-		least = widths[len(widths)-maxFrames]
+		minWidth = widths[len(widths)-maxFrames]
 	}
-	walk(t, "all", 0, least, func(f *callTree, name string, depth int) {
+	walk(t, "all", 0, minWidth, func(f *callTree, name string, depth int) {
 		frame := Frame{Name: escape.Line(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
 		for i, ns := range sampled {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))

@@ -14,7 +14,7 @@ import (
 
 // addStacks adds four one-second stack samples for n1, with more time in fsync from 2 s on. Each of names adds an
 // on-CPU function of that name.
-func withStacks(t *testing.T, files fstest.MapFS, names ...string) {
+func addStacks(t *testing.T, files fstest.MapFS, names ...string) {
 	t.Helper()
 	var out []byte
 	for i := range int64(4) {
@@ -36,7 +36,7 @@ func withStacks(t *testing.T, files fstest.MapFS, names ...string) {
 
 func TestFlameGraphsCompareTheFaultWithTheBaseline(t *testing.T) {
 	files := fstest.MapFS{}
-	withStacks(t, files)
+	addStacks(t, files)
 	phases := []run.Phase{{Name: "baseline", End: 2e9}, {Name: "fault", Start: 2e9, End: 4e9}}
 	slow := run.Diagnosis{Slow: []run.SlowTime{{Start: 2e9, End: 4e9}}}
 	for _, tt := range []struct {
@@ -73,7 +73,7 @@ func TestFlameGraphsKeepTheWidestFrames(t *testing.T) {
 	for i := range 300 {
 		names = append(names, fmt.Sprint("f", i))
 	}
-	withStacks(t, files, names...)
+	addStacks(t, files, names...)
 	got, err := readFlames(files, run.Result{}, 4e9)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestAccountChartsStackTheStatesOfEachNode(t *testing.T) {
 		t.Errorf("lines (-want +got):\n%s", diff)
 	}
 	for _, state := range run.States {
-		if states[state].label == "" {
+		if stateStyles[state].label == "" {
 			t.Errorf("state %s has no label", state)
 		}
 	}
@@ -114,7 +114,7 @@ func TestAccountChartsStackTheStatesOfEachNode(t *testing.T) {
 
 func TestFlameGraphsCountTheSamplesWithinAPeriod(t *testing.T) {
 	files := fstest.MapFS{}
-	withStacks(t, files)
+	addStacks(t, files)
 	phases := []run.Phase{{Name: "baseline", End: 24e8}, {Name: "fault", Start: 24e8, End: 4e9}}
 	got, err := readFlames(files, run.Result{Phases: phases}, 4e9)
 	if err != nil {
@@ -143,7 +143,7 @@ func TestRatesDiffer(t *testing.T) {
 	}
 }
 
-func TestOnlyAWindowInTheBaselinePhaseIsCalledBaseline(t *testing.T) {
+func TestWindowOutsideBaselinePhaseIsNamedReference(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
 		a := run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}

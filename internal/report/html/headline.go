@@ -118,9 +118,9 @@ func headline(r run.Result) string {
 			r.Why = v[0].Label // the label is enough, because the page shows the violation's diagram below
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
-			return "The run found a violation: " + sentence(r.Why)
+			return "The run found a violation: " + withFullStop(r.Why)
 		}
-		return "The store violated a guarantee: " + sentence(r.Why)
+		return "The store violated a guarantee: " + withFullStop(r.Why)
 	case run.Fail:
 		if (r.Reason == run.Missed || r.Reason == "") && len(missed) > 0 {
 			return failedText(missed)
@@ -133,7 +133,7 @@ func headline(r run.Result) string {
 	case "":
 		return "This run has no verdict."
 	}
-	return sentence(r.Why)
+	return withFullStop(r.Why)
 }
 
 // failedText returns a sentence that names the first failed expectation and its observed value, and counts the others.
@@ -150,7 +150,7 @@ func failedText(missed []run.Expectation) string {
 }
 
 // withFullStop returns s with a final full stop, or "the reason is unknown." if s is empty.
-func sentence(s string) string {
+func withFullStop(s string) string {
 	if s == "" {
 		return "the reason is unknown."
 	}
@@ -158,31 +158,31 @@ func sentence(s string) string {
 }
 
 // slowdownCause returns a sentence on what slowed the clients down, or "" if no diagnosis was made.
-func cause(verdict run.Verdict, d run.Diagnosis) string {
+func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	var worst run.SlowTime
-	if w, _ := worstOf(d.Slow, d.Text); w != nil {
+	if w, _ := worstSlowdown(d.Slow, d.Text); w != nil {
 		worst = *w
 	}
 	switch d.Answer {
 	case run.NotChecked:
-		return sentence(text.Why(d))
+		return withFullStop(text.Why(d))
 	case run.None:
 		if verdict == run.Violation { // the absence of a slowdown is irrelevant to a violation
 			return ""
 		}
 		if d.Bottleneck != nil { // the store may have been slow throughout the run
-			return sentence(d.Text)
+			return withFullStop(d.Text)
 		}
 		return "no client impact."
 	case run.Unclear:
-		return "clients were slowed down" + effect(worst.Felt) + ", and no measured metric explains it."
+		return "clients were slowed down" + describeClientImpact(worst.Felt) + ", and no measured metric explains it."
 	case run.Hidden, run.Named, run.Several:
 	default:
 		return ""
 	}
 	var reasons []string
 	for _, s := range worst.Suspects {
-		reason := strings.Replace(cmp.Or(culpritTexts[s.Culprit], s.Culprit+" on %s"), "%s", who(s), 1)
+		reason := strings.Replace(cmp.Or(culpritTexts[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
 		if s.Peer != "" {
 			reason += " (peer " + s.Peer + ")"
 		}
@@ -194,18 +194,18 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 		}
 	}
 	if len(reasons) == 0 {
-		return sentence(d.Text)
+		return withFullStop(d.Text)
 	}
 	because := strings.Join(reasons, " and ")
 	if d.Answer == run.Hidden {
 		return because + ", with no client impact."
 	}
-	return because + effect(worst.Felt) + "."
+	return because + describeClientImpact(worst.Felt) + "."
 }
 
 // worstSlowdown returns the slowdown that the diagnosis text describes, and the other slowdowns. If no slowdown matches
 // text, it picks the first.
-func worstOf(slow []run.SlowTime, text string) (worst *run.SlowTime, others []run.SlowTime) {
+func worstSlowdown(slow []run.SlowTime, text string) (worst *run.SlowTime, others []run.SlowTime) {
 	if len(slow) == 0 {
 		return nil, nil
 	}
@@ -213,7 +213,7 @@ func worstOf(slow []run.SlowTime, text string) (worst *run.SlowTime, others []ru
 	return &slow[i], slices.Concat(slow[:i], slow[i+1:])
 }
 
-func who(s run.Suspect) string {
+func nodeWithRole(s run.Suspect) string {
 	if s.Role == "" || s.Role == s.Node {
 		return s.Node
 	}
@@ -222,15 +222,15 @@ func who(s run.Suspect) string {
 
 // describeClientImpact returns a clause on the largest change in a client metric, or "" if none worsened by more than
 // 1.5 times. It prefers p50 latency, then mean latency, p99 latency and throughput.
-func effect(felt []run.Felt) string {
-	const clear = 1.5
+func describeClientImpact(impacts []run.Felt) string {
+	const minFactor = 1.5
 	best := run.Felt{}
-	most := clear
+	maxFactor := minFactor
 	for _, prefix := range []string{"p50", "mean", "p99"} {
-		for _, f := range felt {
-			if strings.HasPrefix(f.What, prefix) && f.Before > 0 && f.Now/f.Before > most {
+		for _, f := range impacts {
+			if strings.HasPrefix(f.What, prefix) && f.Before > 0 && f.Now/f.Before > maxFactor {
 				best = f
-				most = f.Now / f.Before
+				maxFactor = f.Now / f.Before
 			}
 		}
 		if best.What != "" {
@@ -239,8 +239,8 @@ func effect(felt []run.Felt) string {
 			return fmt.Sprintf(": %s latency rose from %s to %s", best.What, before, now)
 		}
 	}
-	for _, f := range felt {
-		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > clear {
+	for _, f := range impacts {
+		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > minFactor {
 			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.Digits(f.Before), quantity.Digits(f.Now))
 		}
 	}

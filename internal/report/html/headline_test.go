@@ -6,10 +6,10 @@ import (
 	"brownout/internal/run"
 )
 
-func number(v float64) *float64 { return &v }
+func floatPtr(v float64) *float64 { return &v }
 
 func TestHeadline(t *testing.T) {
-	missed := run.Expectation{Text: "p99(put) during disk.delay < 3x baseline", Verdict: run.Fail, Observed: number(11.4), Limit: number(3), Unit: "x"}
+	missed := run.Expectation{Text: "p99(put) during disk.delay < 3x baseline", Verdict: run.Fail, Observed: floatPtr(11.4), Limit: floatPtr(3), Unit: "x"}
 	for _, tt := range []struct {
 		r    run.Result
 		want string
@@ -52,7 +52,7 @@ func TestHeadline(t *testing.T) {
 	}
 }
 
-func TestEveryReasonHasWords(t *testing.T) {
+func TestEveryReasonAndCulpritHasAnExplanation(t *testing.T) {
 	others := []run.Reason{
 		run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed,
 		run.NotRecovered, run.NeverReady, run.CheckFailed,
@@ -67,34 +67,34 @@ func TestEveryReasonHasWords(t *testing.T) {
 	}
 }
 
-func TestCause(t *testing.T) {
+func TestSlowdownCause(t *testing.T) {
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Role: "leader"}
-	felt := []run.Felt{{What: "p99(get)", Before: 1e6, Now: 9e6}, {What: "p50(put)", Before: 2e6, Now: 2e7}}
+	impacts := []run.Felt{{What: "p99(get)", Before: 1e6, Now: 9e6}, {What: "p50(put)", Before: 2e6, Now: 2e7}}
 	for _, tt := range []struct {
 		answer   run.Answer
 		suspects []run.Suspect
-		felt     []run.Felt
+		impacts  []run.Felt
 		want     string
 	}{
 		{"", nil, nil, ""},
 		{run.None, nil, nil, "no client impact."},
-		{run.Named, []run.Suspect{disk}, felt, "slow disk on n1 (leader): p50(put) latency rose from 2ms to 20ms."},
-		{run.Named, []run.Suspect{disk}, felt[:1], "slow disk on n1 (leader): p99(get) latency rose from 1ms to 9ms."},
+		{run.Named, []run.Suspect{disk}, impacts, "slow disk on n1 (leader): p50(put) latency rose from 2ms to 20ms."},
+		{run.Named, []run.Suspect{disk}, impacts[:1], "slow disk on n1 (leader): p99(get) latency rose from 1ms to 9ms."},
 		{
 			run.Several,
 			[]run.Suspect{disk, {Culprit: run.CulpritCPU, Node: "n2"}},
 			nil,
 			"slow disk on n1 (leader) and CPU contention on n2.",
 		},
-		{run.Hidden, []run.Suspect{disk}, felt, "slow disk on n1 (leader), with no client impact."},
+		{run.Hidden, []run.Suspect{disk}, impacts, "slow disk on n1 (leader), with no client impact."},
 		{
 			run.Unclear, nil,
 			[]run.Felt{{What: "throughput", Before: 100, Now: 10}},
 			"clients were slowed down: throughput fell from 100/s to 10/s, and no measured metric explains it.",
 		},
 	} {
-		d := run.Diagnosis{Answer: tt.answer, Text: "t", Slow: []run.SlowTime{{Text: "another"}, {Text: "t", Answer: tt.answer, Suspects: tt.suspects, Felt: tt.felt}}}
-		if got := cause(run.Pass, d); got != tt.want {
+		d := run.Diagnosis{Answer: tt.answer, Text: "t", Slow: []run.SlowTime{{Text: "another"}, {Text: "t", Answer: tt.answer, Suspects: tt.suspects, Felt: tt.impacts}}}
+		if got := slowdownCause(run.Pass, d); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.answer, got, tt.want)
 		}
 	}

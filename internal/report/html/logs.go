@@ -29,12 +29,12 @@ const (
 )
 
 // nodeLogs holds the log lines of all nodes that are candidates for the page.
-type logs struct {
-	files    []*logFile
-	failures []failure
-	events   []eventRow // events to show between the log lines
-	width    int64      // width of a time slice in the log-rate chart, in ns
-	dated    bool       // whether the run recorded its wall-clock start
+type nodeLogs struct {
+	files        []*logFile
+	failures     []failure
+	events       []eventRow // events to show between the log lines
+	sliceWidth   int64      // width of a time slice in the log-rate chart, in ns
+	hasWallClock bool       // whether the run recorded its wall-clock start
 }
 
 // A failure is a point in time that explains the verdict.
@@ -79,32 +79,32 @@ type logFileView struct {
 }
 
 // readLogs scans the logs of all nodes. On an error it returns what could be read.
-func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
-	out := &logs{failures: r.failures(res), width: max(end/logSlices, 1e8)}
+func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
+	out := &nodeLogs{failures: r.failures(res), sliceWidth: max(end/logSlices, 1e8)}
 	clock := nodelog.ClockOf(r.events, end)
-	out.dated = !clock.Zero.IsZero()
+	out.hasWallClock = !clock.Zero.IsZero()
 	var anchors []anchor
 	for _, f := range out.failures {
-		anchors = append(anchors, anchor{f.at, atFailure})
+		anchors = append(anchors, anchor{f.at, priorityFailure})
 	}
 	for _, f := range res.Faults[:min(len(res.Faults), maxAnchors)] {
 		if f.End > f.Start {
-			anchors = append(anchors, anchor{f.Start, atFault}, anchor{f.End, atFault})
+			anchors = append(anchors, anchor{f.Start, priorityFault}, anchor{f.End, priorityFault})
 		}
 	}
 	slices.SortFunc(anchors, func(a, b anchor) int { return cmp.Compare(a.at, b.at) })
 	var errs []error
-	for _, node := range r.nodes() {
+	for _, node := range r.nodeNames() {
 		for _, name := range nodelog.Of(r.fsys, node).Files() {
-			f := &logFile{node: node, name: name, perSlice: make([]int, end/out.width)}
-			s := logScanner{logFile: f, clock: clock, anchors: anchors, width: out.width}
+			f := &logFile{node: node, name: name, perSlice: make([]int, end/out.sliceWidth)}
+			s := logScanner{logFile: f, clock: clock, anchors: anchors, sliceWidth: out.sliceWidth}
 			for _, failed := range res.FailedNodes {
 				if failed.Node == node {
 					s.firstError = failed.FirstError
 				}
 			}
 			errs = append(errs, s.scan(r.fsys))
-			if f.total > 0 {
+			if f.totalLines > 0 {
 				out.files = append(out.files, f)
 			}
 		}
@@ -113,7 +113,7 @@ func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
 }
 
 // failures returns the points in time that explain a verdict other than pass, the most important first.
-func (r *record) failures(res run.Result) (out []failure) {
+func (r *runData) failures(res run.Result) (out []failure) {
 	if res.Verdict == run.Pass {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (r *record) failures(res run.Result) (out []failure) {
 			out = append(out, failure{title: "the violation", at: e.T})
 		case e.Type == run.StoreFailed:
 			out = append(out, failure{title: "the failure of the store", at: e.T})
-		case crashed(e):
+		case isUnexpectedExit(e):
 			out = append(out, failure{title: "the exit of " + e.Node, at: e.T, node: e.Node})
 		}
 	}
@@ -135,8 +135,8 @@ func (r *record) failures(res run.Result) (out []failure) {
 		if err != nil || e.Verdict != run.Fail || s.Check != expect.Compare {
 			continue
 		}
-		if own, _ := expect.Periods(s, numbersOf(res)); len(own) > 0 {
-			out = append(out, failure{title: "the start of the period of “" + e.Text + "”", at: own[0].Start})
+		if periods, _ := expect.Periods(s, metricSource(res)); len(periods) > 0 {
+			out = append(out, failure{title: "the start of the period of “" + e.Text + "”", at: periods[0].Start})
 			break
 		}
 	}
@@ -144,21 +144,21 @@ func (r *record) failures(res run.Result) (out []failure) {
 }
 
 // view returns the log section with about budget bytes of lines, or nil if no node logged anything.
-func (l *logs) view(res run.Result, budget int) *logView {
+func (l *nodeLogs) view(res run.Result, budget int) *logView {
 	if l == nil || len(l.files) == 0 {
 		return nil
 	}
-	v := &logView{Excerpts: l.excerpts(res), Dated: l.dated}
-	lines := l.within(budget)
+	v := &logView{Excerpts: l.excerpts(res), Dated: l.hasWallClock}
+	lines := l.selectLines(budget)
 	shown := map[*logFile]int{}
 	for _, line := range lines {
 		shown[line.file]++
 	}
 	for _, f := range l.files {
-		v.Files = append(v.Files, logFileView{f.name, shown[f], f.total, f.total - f.timed})
+		v.Files = append(v.Files, logFileView{f.name, shown[f], f.totalLines, f.totalLines - f.timedLines})
 		v.Shown += shown[f]
-		v.Total += f.total
-		v.Timed = v.Timed || f.timed > 0
+		v.Total += f.totalLines
+		v.Timed = v.Timed || f.timedLines > 0
 		if !slices.Contains(v.Nodes, f.node) {
 			v.Nodes = append(v.Nodes, f.node)
 		}
@@ -170,8 +170,8 @@ func (l *logs) view(res run.Result, budget int) *logView {
 			v.Rows = append(v.Rows, logRow{Time: e.Time, At: e.At, Text: e.What, Class: "event"})
 		}
 	}
-	for _, line := range l.merged(lines) {
-		flush(line.order)
+	for _, line := range l.mergeByTime(lines) {
+		flush(line.sortKey)
 		v.Rows = append(v.Rows, line.row())
 	}
 	flush(math.MaxInt64)
@@ -181,18 +181,18 @@ func (l *logs) view(res run.Result, budget int) *logView {
 // selectLines returns the most important lines that fit in budget bytes. It takes lines from the files round-robin, so
 // that one noisy node cannot crowd out the others. It takes sampled lines in bit-reversed order, so that they stay
 // spread over the whole file when the budget runs out.
-func (l *logs) within(budget int) (out []logLine) {
+func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 	type candidate struct {
 		logLine
 		turn int
 	}
 	var all []candidate
 	for _, f := range l.files {
-		var turns [sampled + 1]int
+		var turns [prioritySampled + 1]int
 		for _, line := range f.lines() {
 			turn := turns[line.priority]
 			turns[line.priority]++
-			if line.priority == sampled {
+			if line.priority == prioritySampled {
 				turn = int(bits.Reverse16(uint16(turn)))
 			}
 			all = append(all, candidate{line, turn})
@@ -213,34 +213,34 @@ func (l *logs) within(budget int) (out []logLine) {
 }
 
 // mergeByTime sorts lines by time and keeps the order within each file. Files without timestamps come last.
-func (l *logs) merged(lines []logLine) []logLine {
+func (l *nodeLogs) mergeByTime(lines []logLine) []logLine {
 	slices.SortFunc(lines, func(a, b logLine) int {
 		byFile := cmp.Compare(slices.Index(l.files, a.file), slices.Index(l.files, b.file))
 		return cmp.Or(byFile, cmp.Compare(a.Number, b.Number))
 	})
 	for i := range lines {
 		line := &lines[i]
-		line.order = line.at
+		line.sortKey = line.at
 		switch {
-		case line.file.timed == 0:
-			line.order = math.MaxInt64
+		case line.file.timedLines == 0:
+			line.sortKey = math.MaxInt64
 		case i > 0 && lines[i-1].file == line.file:
-			line.order = max(line.at, lines[i-1].order)
+			line.sortKey = max(line.at, lines[i-1].sortKey)
 		}
 	}
-	slices.SortStableFunc(lines, func(a, b logLine) int { return cmp.Compare(a.order, b.order) })
+	slices.SortStableFunc(lines, func(a, b logLine) int { return cmp.Compare(a.sortKey, b.sortKey) })
 	return lines
 }
 
 // excerpts returns the lines around each failure: first around the errors of failed nodes, then around the times that
 // explain the verdict.
-func (l *logs) excerpts(res run.Result) (out []excerpt) {
+func (l *nodeLogs) excerpts(res run.Result) (out []excerpt) {
 	covered := map[string]bool{}
 	for _, f := range l.files {
-		number := f.culprit
+		number := f.failureLine
 		title := "Around the error of " + f.node
 		if number == 0 && res.Verdict != run.Pass && len(res.FailedNodes) == 0 {
-			number = f.fatal
+			number = f.firstFatalLine
 			title = "Around the first serious error of " + f.node
 		}
 		lines := f.lines()
@@ -260,7 +260,7 @@ func (l *logs) excerpts(res run.Result) (out []excerpt) {
 		covered[f.node] = true
 	}
 	for _, at := range l.failures {
-		if e := l.aroundTime(at); !covered[at.node] && len(e.Rows) > 0 {
+		if e := l.excerptAround(at); !covered[at.node] && len(e.Rows) > 0 {
 			out = append(out, e)
 		}
 	}
@@ -268,12 +268,12 @@ func (l *logs) excerpts(res run.Result) (out []excerpt) {
 }
 
 // excerptAround returns the lines nearest in time to a failure, with a marker at the failure's time.
-func (l *logs) aroundTime(at failure) excerpt {
+func (l *nodeLogs) excerptAround(at failure) excerpt {
 	distance := func(line logLine) int64 { return max(line.at-at.at, at.at-line.at) }
 	var near []logLine
 	for _, f := range l.files {
 		for _, line := range f.lines() {
-			if f.timed > 0 && (at.node == "" || at.node == f.node) && distance(line) <= excerptSpan {
+			if f.timedLines > 0 && (at.node == "" || at.node == f.node) && distance(line) <= excerptSpan {
 				near = append(near, line)
 			}
 		}
@@ -281,14 +281,14 @@ func (l *logs) aroundTime(at failure) excerpt {
 	slices.SortStableFunc(near, func(a, b logLine) int { return cmp.Compare(distance(a), distance(b)) })
 	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.At(at.at))}
 	before := 0
-	for _, line := range l.merged(near[:min(len(near), 2*contextLines)]) {
+	for _, line := range l.mergeByTime(near[:min(len(near), 2*contextLines)]) {
 		e.Rows = append(e.Rows, line.row())
 		if line.at <= at.at {
 			before = len(e.Rows)
 		}
 	}
 	if len(e.Rows) > 0 {
-		marker := logRow{Time: runTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title, Class: "event culprit"}
+		marker := logRow{Time: formatRunTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title, Class: "event culprit"}
 		e.Rows = slices.Insert(e.Rows, before, marker)
 	}
 	return e
@@ -299,11 +299,11 @@ func (l logLine) row() logRow {
 		Node: l.file.node, Text: l.Text, Class: []string{"info", "warning", "error", "error"}[l.Severity()],
 		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.Number),
 	}
-	if l.timed {
-		row.Time = runTime(l.at)
+	if l.hasTimestamp {
+		row.Time = formatRunTime(l.at)
 		row.At = fmt.Sprint(seconds(l.at))
 	}
-	if l.timed && l.coarse {
+	if l.hasTimestamp && l.coarse {
 		row.Time = fmt.Sprintf("≈%.0fs", seconds(l.at))
 	}
 	return row
@@ -311,16 +311,16 @@ func (l logLine) row() logRow {
 
 // rateChart returns a chart of log lines per second, including lines that are not shown. It has a series for each node
 // if there are few nodes, and otherwise one for all.
-func (l *logs) chart() Chart {
+func (l *nodeLogs) rateChart() Chart {
 	c := Chart{ID: "log-rate", Unit: "per_s", Over: "time", Top: 1}
 	nodes := map[string]bool{}
 	for _, f := range l.files {
 		nodes[f.node] = true
 	}
-	each := len(nodes) <= len(seriesColours)
+	perNode := len(nodes) <= len(seriesColours)
 	for _, f := range l.files {
 		name := "all nodes"
-		if each {
+		if perNode {
 			name = f.node
 		}
 		i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == name })
@@ -331,8 +331,8 @@ func (l *logs) chart() Chart {
 		}
 		c.X = c.X[:0]
 		for k, n := range f.perSlice {
-			c.X = append(c.X, seconds(int64(k)*l.width+l.width/2))
-			c.Lines[i].Values[k] += float64(n) / (float64(l.width) / 1e9)
+			c.X = append(c.X, seconds(int64(k)*l.sliceWidth+l.sliceWidth/2))
+			c.Lines[i].Values[k] += float64(n) / (float64(l.sliceWidth) / 1e9)
 		}
 	}
 	return c

@@ -17,20 +17,20 @@ import (
 type priority int
 
 const (
-	atFailure priority = iota
-	severe             // errors, and the lines around the first fatal line
-	atFault            // lines around the start or end of a fault
-	atEdge             // warnings, and the first and last lines of a file
-	sampled            // an evenly spaced sample of the remaining lines
+	priorityFailure      priority = iota
+	priorityError                 // errors, and the lines around the first fatal line
+	priorityFault                 // lines around the start or end of a fault
+	priorityWarningOrEnd          // warnings, and the first and last lines of a file
+	prioritySampled               // an evenly spaced sample of the remaining lines
 )
 
 // Bounds on what is kept of each log file.
 const (
-	contextLines = 10   // lines kept on each side of a failure or fault, and at each end of a file
-	maxSevere    = 100  // lines kept of each severity from warning up
-	maxRanked    = 2000 // lines whose severity is computed
-	maxSampled   = 2048
-	maxLineBytes = 600
+	contextLines        = 10   // lines kept on each side of a failure or fault, and at each end of a file
+	maxLinesPerSeverity = 100  // lines kept of each severity from warning up
+	maxClassifiedLines  = 2000 // lines whose severity is computed
+	maxSampledLines     = 2048
+	maxLineBytes        = 600
 )
 
 // A logLine is a line of a node's log that may be shown.
@@ -38,21 +38,21 @@ type logLine struct {
 	nodelog.Entry
 	file *logFile
 	// ns since the start of the run; a line without a timestamp inherits the previous line's, for ordering only
-	at       int64
-	order    int64 // sort key among the lines of all files; set by mergeByTime
-	timed    bool
-	coarse   bool // whether the timestamp has a resolution of whole seconds
-	priority priority
+	at           int64
+	sortKey      int64 // sort key among the lines of all files; set by mergeByTime
+	hasTimestamp bool
+	coarse       bool // whether the timestamp has a resolution of whole seconds
+	priority     priority
 }
 
 // A logFile holds the lines selected from one log file, and statistics about the whole file.
 type logFile struct {
-	node, name   string
-	total, timed int             // lines in the file, and those with a usable timestamp
-	kept         map[int]logLine // by line number
-	culprit      int             // number of the line that explains the node's failure; 0 if there is none
-	fatal        int             // number of the first fatal line; 0 if there is none
-	perSlice     []int           // number of timestamped lines in each time slice
+	node, name             string
+	totalLines, timedLines int             // lines in the file, and those with a usable timestamp
+	kept                   map[int]logLine // by line number
+	failureLine            int             // number of the line that explains the node's failure; 0 if there is none
+	firstFatalLine         int             // number of the first fatal line; 0 if there is none
+	perSlice               []int           // number of timestamped lines in each time slice
 }
 
 // An anchor is a point in the run around which log lines are kept, with the priority that they get.
@@ -67,29 +67,29 @@ type logScanner struct {
 	clock      nodelog.Clock
 	firstError string
 	anchors    []anchor // anchors that the scan has not reached yet, in time order
-	width      int64    // width of a time slice, in ns
+	sliceWidth int64    // width of a time slice, in ns
 
-	last    int64
-	recent  []logLine        // the previous contextLines lines
-	follow  [sampled + 1]int // number of upcoming lines to keep as context, by priority
-	ranked  int
-	counted [nodelog.Fatal + 1]int
-	sample  []logLine
-	stride  int
+	lastTime       int64
+	recent         []logLine                // the previous contextLines lines
+	contextLeft    [prioritySampled + 1]int // number of upcoming lines to keep as context, by priority
+	classified     int
+	severityCounts [nodelog.Fatal + 1]int
+	sample         []logLine
+	stride         int
 }
 
 func (s *logScanner) scan(fsys fs.FS) error {
 	s.kept = map[int]logLine{}
 	s.stride = 1
-	s.last = int64(s.clock.From)
-	s.follow[atEdge] = contextLines
+	s.lastTime = int64(s.clock.From)
+	s.contextLeft[priorityWarningOrEnd] = contextLines
 	err := nodelog.Scan(fsys, s.name, s.add)
 	for _, a := range s.anchors { // the remaining anchors are later than the last line
 		s.keepRecent(a.priority)
 	}
-	s.keepRecent(atEdge)
+	s.keepRecent(priorityWarningOrEnd)
 	for _, l := range s.sample {
-		s.keep(l, sampled)
+		s.keep(l, prioritySampled)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -100,40 +100,40 @@ func (s *logScanner) scan(fsys fs.FS) error {
 func (s *logScanner) add(e nodelog.Entry) {
 	l := logLine{Entry: e, file: s.logFile}
 	var at time.Duration
-	at, l.coarse, l.timed = s.clock.Time(e.Text)
-	if l.timed {
-		s.last = int64(at)
-		s.timed++
-		if i := s.last / s.width; at >= 0 && i < int64(len(s.perSlice)) {
+	at, l.coarse, l.hasTimestamp = s.clock.Time(e.Text)
+	if l.hasTimestamp {
+		s.lastTime = int64(at)
+		s.timedLines++
+		if i := s.lastTime / s.sliceWidth; at >= 0 && i < int64(len(s.perSlice)) {
 			s.perSlice[i]++
 		}
 	}
-	l.at = s.last
-	for ; l.timed && len(s.anchors) > 0 && s.anchors[0].at <= l.at; s.anchors = s.anchors[1:] {
-		s.around(s.anchors[0].priority)
+	l.at = s.lastTime
+	for ; l.hasTimestamp && len(s.anchors) > 0 && s.anchors[0].at <= l.at; s.anchors = s.anchors[1:] {
+		s.keepContext(s.anchors[0].priority)
 	}
-	if s.culprit == 0 && e.Is(s.firstError) {
-		s.culprit = e.Number
-		s.around(atFailure)
+	if s.failureLine == 0 && e.Is(s.firstError) {
+		s.failureLine = e.Number
+		s.keepContext(priorityFailure)
 	}
 	s.classify(l)
-	for p := range s.follow {
-		if s.follow[p] > 0 {
-			s.follow[p]--
+	for p := range s.contextLeft {
+		if s.contextLeft[p] > 0 {
+			s.contextLeft[p]--
 			s.keep(l, priority(p))
 		}
 	}
-	if s.total%s.stride == 0 {
+	if s.totalLines%s.stride == 0 {
 		s.sample = append(s.sample, l.shortened())
 	}
-	if len(s.sample) == maxSampled {
-		for i := range maxSampled / 2 {
+	if len(s.sample) == maxSampledLines {
+		for i := range maxSampledLines / 2 {
 			s.sample[i] = s.sample[2*i]
 		}
-		s.sample = s.sample[:maxSampled/2]
+		s.sample = s.sample[:maxSampledLines/2]
 		s.stride = 2 * s.stride
 	}
-	s.total++
+	s.totalLines++
 	s.recent = append(s.recent[max(len(s.recent)-contextLines+1, 0):], l)
 }
 
@@ -148,29 +148,29 @@ var (
 func (s *logScanner) classify(l logLine) {
 	text := strings.ToLower(l.Text[:min(len(l.Text), 200)])
 	has := func(word string) bool { return strings.Contains(text, word) }
-	if !(s.ranked < 2*maxRanked && slices.ContainsFunc(fatalWords, has)) &&
-		!(s.ranked < maxRanked && slices.ContainsFunc(warningWords, has)) {
+	if !(s.classified < 2*maxClassifiedLines && slices.ContainsFunc(fatalWords, has)) &&
+		!(s.classified < maxClassifiedLines && slices.ContainsFunc(warningWords, has)) {
 		return
 	}
-	s.ranked++
+	s.classified++
 	severity := l.Severity()
-	s.counted[severity]++
+	s.severityCounts[severity]++
 	switch {
-	case severity == nodelog.Fatal && s.fatal == 0:
-		s.fatal = l.Number
-		s.around(severe)
-	case s.counted[severity] > maxSevere:
+	case severity == nodelog.Fatal && s.firstFatalLine == 0:
+		s.firstFatalLine = l.Number
+		s.keepContext(priorityError)
+	case s.severityCounts[severity] > maxLinesPerSeverity:
 	case severity >= nodelog.Error:
-		s.keep(l, severe)
+		s.keep(l, priorityError)
 	case severity == nodelog.Warning:
-		s.keep(l, atEdge)
+		s.keep(l, priorityWarningOrEnd)
 	}
 }
 
 // keepContext keeps the current line and contextLines lines on each side of it, with priority p.
-func (s *logScanner) around(p priority) {
+func (s *logScanner) keepContext(p priority) {
 	s.keepRecent(p)
-	s.follow[p] = contextLines + 1
+	s.contextLeft[p] = contextLines + 1
 }
 
 func (s *logScanner) keepRecent(p priority) {

@@ -13,10 +13,10 @@ import (
 	"brownout/internal/run"
 )
 
-var testZero = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+var testStartTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func stamped(at int64, text string) string {
-	return testZero.Add(time.Duration(at)).Format("2006-01-02T15:04:05.000Z ") + text + "\n"
+func timestampedLine(at int64, text string) string {
+	return testStartTime.Add(time.Duration(at)).Format("2006-01-02T15:04:05.000Z ") + text + "\n"
 }
 
 func addEvents(t *testing.T, files fstest.MapFS, events ...run.Event) {
@@ -31,20 +31,20 @@ func addEvents(t *testing.T, files fstest.MapFS, events ...run.Event) {
 }
 
 // addWallClockStart records testStartTime as the run's wall-clock start.
-func dated(t *testing.T, files fstest.MapFS) {
+func addWallClockStart(t *testing.T, files fstest.MapFS) {
 	t.Helper()
-	data := run.Pack(run.LoadStartData{ZeroTime: testZero.Format(time.RFC3339Nano)})
+	data := run.Pack(run.LoadStartData{ZeroTime: testStartTime.Format(time.RFC3339Nano)})
 	addEvents(t, files, run.Event{Type: run.LoadStarted, Data: data})
 }
 
-func viewOf(t *testing.T, files fstest.MapFS) *view {
+func mustBuildView(t *testing.T, files fstest.MapFS) *view {
 	t.Helper()
 	files[run.TelemetryFile] = &fstest.MapFile{}
-	r, err := read(files)
+	r, err := readRun(files)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, _ := r.view()
+	v, _ := r.buildView()
 	if len(v.Gaps) > 0 {
 		t.Fatal(v.Gaps)
 	}
@@ -52,7 +52,7 @@ func viewOf(t *testing.T, files fstest.MapFS) *view {
 }
 
 // summarizeLogRows returns "time node last-word" for each row that is a log line.
-func lines(rows []logRow) (out []string) {
+func summarizeLogRows(rows []logRow) (out []string) {
 	for _, r := range rows {
 		if r.Node != "" {
 			out = append(out, strings.TrimSpace(r.Time+" "+r.Node+" "+r.Text[strings.LastIndex(r.Text, " ")+1:]))
@@ -61,24 +61,24 @@ func lines(rows []logRow) (out []string) {
 	return out
 }
 
-func TestLogsAreMergedByTimeAndNoTimeIsInvented(t *testing.T) {
-	files := recorded(t, "pass")
-	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(stamped(1e9, "a") + "\tframe\n" + stamped(3e9, "d") +
-		stamped(2.5e9, "e"))}
+func TestLogsAreMergedByTimeOnlyWithKnownTimestamps(t *testing.T) {
+	files := loadRecordedRun(t, "pass")
+	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(timestampedLine(1e9, "a") + "\tframe\n" + timestampedLine(3e9, "d") +
+		timestampedLine(2.5e9, "e"))}
 	files["nodes/n2/stdout.log"] = &fstest.MapFile{Data: []byte("7:M 02 Jan 2026 03:04:07.000 * c\n")}
 	files["nodes/n3/stderr.log"] = &fstest.MapFile{Data: []byte("plain\n")}
 	want := []string{"n1 a", "n1 \tframe", "n1 d", "n1 e", "n2 c", "n3 plain"}
-	if v := viewOf(t, files).Logs; !slices.Equal(lines(v.Rows), want) || v.Timed || v.Charted {
-		t.Errorf("without a wall-clock start: %q, want %q", lines(v.Rows), want)
+	if v := mustBuildView(t, files).Logs; !slices.Equal(summarizeLogRows(v.Rows), want) || v.Timed || v.Charted {
+		t.Errorf("without a wall-clock start: %q, want %q", summarizeLogRows(v.Rows), want)
 	}
-	dated(t, files)
+	addWallClockStart(t, files)
 	want = []string{"1.000s n1 a", "n1 \tframe", "2.000s n2 c", "3.000s n1 d", "2.500s n1 e", "n3 plain"}
-	if v := viewOf(t, files).Logs; !slices.Equal(lines(v.Rows), want) || len(v.Excerpts) > 0 || v.Shown != v.Total {
-		t.Errorf("%q with %d excerpts, want %q and none", lines(v.Rows), len(v.Excerpts), want)
+	if v := mustBuildView(t, files).Logs; !slices.Equal(summarizeLogRows(v.Rows), want) || len(v.Excerpts) > 0 || v.Shown != v.Total {
+		t.Errorf("%q with %d excerpts, want %q and none", summarizeLogRows(v.Rows), len(v.Excerpts), want)
 	}
 }
 
-func TestTheLinesAroundAFailureComeFirst(t *testing.T) {
+func TestLogLinesAroundFailureAreKept(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")
 	}
@@ -90,34 +90,34 @@ func TestTheLinesAroundAFailureComeFirst(t *testing.T) {
 		if i == bad {
 			text = "the end"
 		}
-		log.WriteString(stamped(i*5e5, text))
+		log.WriteString(timestampedLine(i*5e5, text))
 	}
 	for name, tt := range map[string]struct {
 		change func(*run.Result)
 		title  string
 	}{
 		"a node's error": {func(r *run.Result) {
-			r.FailedNodes = []run.FailedNode{{Node: "n2", FirstError: strings.TrimSpace(stamped(bad*5e5, "the end"))}}
+			r.FailedNodes = []run.FailedNode{{Node: "n2", FirstError: strings.TrimSpace(timestampedLine(bad*5e5, "the end"))}}
 		}, "Around the error of n2"},
 		"a violation": {func(r *run.Result) {
 			r.Consistency.Violations = []run.Conflict{{At: bad * 5e5}}
 		}, "Around the violation"},
 	} {
-		files := recorded(t, "fail")
+		files := loadRecordedRun(t, "fail")
 		r, err := run.ReadResult(files)
 		if err != nil {
 			t.Fatal(err)
 		}
 		tt.change(&r)
-		dated(t, withResult(t, files, r))
+		addWallClockStart(t, withResult(t, files, r))
 		files["nodes/n2/stderr.log"] = &fstest.MapFile{Data: log.Bytes()}
-		v := viewOf(t, files).Logs
+		v := mustBuildView(t, files).Logs
 		if len(v.Excerpts) == 0 || !strings.HasPrefix(v.Excerpts[0].Title, tt.title) {
 			t.Fatalf("%s: excerpts %+v", name, v.Excerpts)
 		}
 		for _, rows := range [][]logRow{v.Excerpts[0].Rows, v.Rows} {
 			for _, want := range []string{"12340", "end", "12350"} {
-				if !slices.ContainsFunc(lines(rows), func(l string) bool { return strings.HasSuffix(l, " "+want) }) {
+				if !slices.ContainsFunc(summarizeLogRows(rows), func(l string) bool { return strings.HasSuffix(l, " "+want) }) {
 					t.Errorf("%s: the line %q is not among %d rows", name, want, len(rows))
 				}
 			}
@@ -129,8 +129,8 @@ func TestTheLinesAroundAFailureComeFirst(t *testing.T) {
 }
 
 func TestLogTextIsEscaped(t *testing.T) {
-	files := recorded(t, "pass")
-	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(markup + "\x1b[31m\xff")}
+	files := loadRecordedRun(t, "pass")
+	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(hostileMarkup + "\x1b[31m\xff")}
 	b, err := Make(files)
 	if err != nil || bytes.Contains(b, []byte("<img")) ||
 		!bytes.Contains(b, []byte(`&lt;b&gt;&amp;amp;\u001b[31m\xff`)) {
@@ -139,7 +139,7 @@ func TestLogTextIsEscaped(t *testing.T) {
 }
 
 func TestEmptySectionsAreLeftOut(t *testing.T) {
-	files := recorded(t, "pass")
+	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{}
 	files[run.PlanFile] = &fstest.MapFile{Data: []byte(`{"description":"why it runs","tags":["nightly"]}`)}
 	b, err := Make(files)
@@ -156,7 +156,7 @@ func TestEmptySectionsAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestEventsAreBoundedAndKeepAlarms(t *testing.T) {
+func TestTruncatedEventListKeepsAlarms(t *testing.T) {
 	events := []run.Event{{Type: run.HostNoise}, {T: 1, Type: "of.a.later.version"}}
 	for i := range int64(maxEvents) {
 		events = append(events, run.Event{T: 2 + i, Type: run.Note})

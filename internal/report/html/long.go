@@ -10,9 +10,9 @@ import (
 
 // Bounds that keep the page of a long run small and legible.
 const (
-	maxListed = 40  // maximum entries in a list of faults, actions, slowdowns or outages
-	maxNamed  = 60  // maximum number of bands, or of marks, that get labels
-	maxBands  = 500 // sets the time resolution at which unlabelled bands are merged
+	maxListed   = 40  // maximum entries in a list of faults, actions, slowdowns or outages
+	maxLabelled = 60  // maximum number of bands, or of marks, that get labels
+	maxBands    = 500 // sets the time resolution at which unlabelled bands are merged
 )
 
 // shortlist returns the maxListed items of lowest rank in their original order, and the number of omitted items.
@@ -48,7 +48,7 @@ func faultRank(f run.Fault) int64 {
 }
 
 // entryBands returns a band for each fault, load entry and action. If there are many, they are thinned by [thinBands].
-func bands(res run.Result, end int64) []Band {
+func entryBands(res run.Result, end int64) []Band {
 	out := []Band{}
 	add := func(start, end int64, text, id string) {
 		if end > start {
@@ -70,7 +70,7 @@ func bands(res run.Result, end int64) []Band {
 // thinBands returns all unchanged if it has at most maxLabelled bands. Otherwise it drops the labels and merges bands
 // that are too close to distinguish in a chart of length seconds.
 func thinBands(all []Band, length float64) []Band {
-	if len(all) <= maxNamed {
+	if len(all) <= maxLabelled {
 		return all
 	}
 	slices.SortFunc(all, func(a, b Band) int { return cmp.Compare(a.Start, b.Start) })
@@ -89,7 +89,7 @@ func thinBands(all []Band, length float64) []Band {
 // timeline can produce that many. The list of events still has them.
 func thinMarks(marks []Mark) []Mark {
 	for _, kind := range []string{"exit", "leader"} {
-		if len(marks) > maxNamed {
+		if len(marks) > maxLabelled {
 			marks = slices.DeleteFunc(marks, func(m Mark) bool { return m.Kind == kind })
 		}
 	}
@@ -98,8 +98,8 @@ func thinMarks(marks []Mark) []Mark {
 
 // thinLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If the
 // limits are recovery deadlines, it drops them instead.
-func thinLimits(limits []bound) []bound {
-	if len(limits) <= maxNamed {
+func thinLimits(limits []metricLimit) []metricLimit {
+	if len(limits) <= maxLabelled {
 		return limits
 	}
 	all := limits[0]
@@ -109,5 +109,5 @@ func thinLimits(limits []bound) []bound {
 	if all.Value == 0 {
 		return nil
 	}
-	return []bound{all}
+	return []metricLimit{all}
 }

@@ -11,7 +11,7 @@ import (
 
 // The page must also still list the one repetition that was not verified.
 func TestThousandsOfRepetitionsStayUnderOneMegabyte(t *testing.T) {
-	files := recorded(t, "pass")
+	files := loadRecordedRun(t, "pass")
 	res, err := run.ReadResult(files)
 	if err != nil {
 		t.Fatal(err)

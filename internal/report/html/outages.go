@@ -9,15 +9,15 @@ import (
 
 // An availability tracks the periods in which operations of one class were due but none succeeded.
 type availability struct {
-	what      string
-	done, due moments
+	opClass   string
+	done, due tickSet
 	count     int64
 }
 
 const (
-	moment = int64(10e6)  // resolution of a tickSet, in ns
-	gap    = int64(250e6) // shortest outage that is reported, in ns
-	longGo = int64(1e8)   // capacity of a tickSet: about 11 days
+	tickNS    = int64(10e6)  // resolution of a tickSet, in ns
+	minOutage = int64(250e6) // shortest outage that is reported, in ns
+	maxTicks  = int64(1e8)   // capacity of a tickSet: about 11 days
 )
 
 func (s *availability) add(op *history.Op) {
@@ -29,14 +29,14 @@ func (s *availability) add(op *history.Op) {
 }
 
 // A tickSet is a bit set with one bit for each 10 ms tick of the run.
-type moments struct {
+type tickSet struct {
 	bits []uint64
 	n    int // index of the last set bit, plus one
 }
 
-func (m *moments) set(ns int64) {
-	i := max(ns, 0) / moment
-	if i >= longGo {
+func (m *tickSet) set(ns int64) {
+	i := max(ns, 0) / tickNS
+	if i >= maxTicks {
 		return
 	}
 	for int64(len(m.bits)) <= i/64 {
@@ -46,7 +46,7 @@ func (m *moments) set(ns int64) {
 	m.n = max(m.n, int(i)+1)
 }
 
-func (m *moments) has(i int) bool { return i < m.n && m.bits[i/64]&(1<<(i%64)) != 0 }
+func (m *tickSet) has(i int) bool { return i < m.n && m.bits[i/64]&(1<<(i%64)) != 0 }
 
 // An Outage is an interval in which no operation of a class succeeded.
 type Outage struct {
@@ -60,26 +60,26 @@ func (s *availability) outages() (out []Outage) {
 	if s.count == 0 {
 		return nil
 	}
-	least := max(gap, 10*int64(s.due.n)*moment/s.count)
+	minLength := max(minOutage, 10*int64(s.due.n)*tickNS/s.count)
 	last := -1
-	asked := false
+	anyDue := false
 	for i := range s.done.n {
 		if s.done.has(i) {
-			if start, end := int64(last+1)*moment, int64(i)*moment; last >= 0 && asked && end-start >= least {
+			if start, end := int64(last+1)*tickNS, int64(i)*tickNS; last >= 0 && anyDue && end-start >= minLength {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
-					s.what, quantity.Time(end-start), quantity.At(start))})
+					s.opClass, quantity.Time(end-start), quantity.At(start))})
 			}
 			last = i
-			asked = false
+			anyDue = false
 		}
-		asked = asked || s.due.has(i)
+		anyDue = anyDue || s.due.has(i)
 	}
 	first := last + 1
 	for first < s.due.n && !s.due.has(first) {
 		first++
 	}
-	if start, end := int64(first)*moment, int64(s.due.n)*moment; end-start >= least {
-		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.what, quantity.At(start))
+	if start, end := int64(first)*tickNS, int64(s.due.n)*tickNS; end-start >= minLength {
+		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.opClass, quantity.At(start))
 		out = append(out, Outage{start, end, text})
 	}
 	return out

@@ -20,60 +20,60 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 	if len(runs) == 0 || len(runs) > MostBeside {
 		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
 	}
-	all := make([]*aligned, len(runs))
-	width := firstWidth
+	all := make([]*alignedRun, len(runs))
+	width := initialSliceWidth
 	before := int64(0)
 	after := int64(0)
 	for i, fsys := range runs {
-		r, err := read(fsys)
+		r, err := readRun(fsys)
 		if err != nil {
-			return Charts{}, nil, fmt.Errorf("run %s: %w", letter(i), err)
+			return Charts{}, nil, fmt.Errorf("run %s: %w", runLetter(i), err)
 		}
-		a := align(r)
-		width = max(width, a.width())
-		before = max(before, a.zero)
-		after = max(after, a.end-a.zero)
+		a := alignAtFirstFault(r)
+		width = max(width, a.minSliceWidth())
+		before = max(before, a.origin)
+		after = max(after, a.end-a.origin)
 		all[i] = a
 	}
 	// Use one slice width for all runs, and make a slice begin at time zero.
-	width = max(width, (before+after)/mostDrawn)
+	width = max(width, (before+after)/maxDrawnSlices)
 	before = (before + width - 1) / width * width
-	parts := make([]*part, len(all))
+	tasks := make([]*pageTask, len(all))
 	for i, a := range all {
-		a.line.width = width
-		shift := before - a.zero
-		parts[i] = &part{lacks: "some or all operations", make: func() error {
-			return eachOp(a.fsys, func(op *history.Op) {
+		a.timeline.width = width
+		shift := before - a.origin
+		tasks[i] = &pageTask{gapText: "some or all operations", compute: func() error {
+			return forEachOp(a.fsys, func(op *history.Op) {
 				moved := *op
 				moved.Due += shift
 				moved.Return += shift
 				// a later operation would make the timeline widen its slices
-				if moved.Due >= 0 && moved.Return/width < mostSlices {
-					a.line.add(&moved)
+				if moved.Due >= 0 && moved.Return/width < maxSlices {
+					a.timeline.add(&moved)
 				}
 			})
 		}}
 	}
-	all[0].together(parts...)
+	all[0].runTasks(tasks...)
 	data := Charts{Start: -seconds(before), End: seconds(after), Phases: []Band{}, Faults: []Band{}, Marks: []Mark{}}
 	var lacks []string
 	for i, a := range all {
-		a.line.sum()
-		name := letter(i)
+		a.timeline.computeTotals()
+		name := runLetter(i)
 		for _, f := range a.result.Faults {
-			b := Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), faultLabel(f), f.ID}
-			if f.End > f.Start && len(data.Faults) > maxNamed { // thinBands will drop the labels, so skip merging them
+			b := Band{seconds(f.Start - a.origin), seconds(f.End - a.origin), faultLabel(f), f.ID}
+			if f.End > f.Start && len(data.Faults) > maxLabelled { // thinBands will drop the labels, so skip merging them
 				data.Faults = append(data.Faults, b)
 			} else if f.End > f.Start {
 				data.addFault(b, name)
 			}
 		}
 		for _, m := range a.marks() {
-			m.At -= seconds(a.zero)
+			m.At -= seconds(a.origin)
 			m.Text = name + ": " + m.Text
 			data.Marks = append(data.Marks, m)
 		}
-		if len(a.line.slices) == 0 && len(a.gaps) == 0 {
+		if len(a.timeline.slices) == 0 && len(a.gaps) == 0 {
 			lacks = append(lacks, name+" has no operations to chart.")
 		}
 		for _, g := range a.gaps {
@@ -83,47 +83,47 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 	data.Faults = thinBands(data.Faults, data.End-data.Start)
 	data.Marks = thinMarks(data.Marks)
 	slices.SortStableFunc(data.Marks, func(a, b Mark) int { return cmp.Compare(a.At, b.At) })
-	data.Charts = besideCharts(all, before)
+	data.Charts = overlayCharts(all, before)
 	return data, lacks, nil
 }
 
 // addFault adds the band of a fault in the run named runName. If another run had the same fault at about the same time,
 // it adds runName to that band's label instead.
-func (c *Charts) addFault(b Band, of string) {
-	const same = 0.25 // seconds
+func (c *Charts) addFault(b Band, runName string) {
+	const tolerance = 0.25 // seconds
 	for i := range c.Faults {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
-		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < same && math.Abs(c.Faults[i].End-b.End) < same {
-			if !strings.HasSuffix(names, of) {
-				c.Faults[i].Text = names + ", " + of + ": " + text
-				c.Faults[i].Short = names + ", " + of + ": " + b.Short
+		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance && math.Abs(c.Faults[i].End-b.End) < tolerance {
+			if !strings.HasSuffix(names, runName) {
+				c.Faults[i].Text = names + ", " + runName + ": " + text
+				c.Faults[i].Short = names + ", " + runName + ": " + b.Short
 			}
 			return
 		}
 	}
-	b.Text = of + ": " + b.Text
-	b.Short = of + ": " + b.Short
+	b.Text = runName + ": " + b.Text
+	b.Short = runName + ": " + b.Short
 	c.Faults = append(c.Faults, b)
 }
 
 // runLetter returns the name of the i-th overlaid run: A, B and so on.
-func letter(i int) string { return string(rune('A' + i)) }
+func runLetter(i int) string { return string(rune('A' + i)) }
 
 // An alignedRun is a run whose times are counted from its first fault.
-type aligned struct {
-	*record
-	zero, end int64
-	ops       int64
-	line      *timeline
+type alignedRun struct {
+	*runData
+	origin, end int64
+	ops         int64
+	timeline    *timeline
 }
 
-func align(r *record) *aligned {
-	a := &aligned{record: r, line: newTimeline()}
+func alignAtFirstFault(r *runData) *alignedRun {
+	a := &alignedRun{runData: r, timeline: newTimeline()}
 	for _, p := range r.result.Phases {
 		a.end = max(a.end, p.End)
 		a.ops += p.Ops["all"].Response.N
 		if p.Name == "baseline" { // a run without faults is aligned at the end of its baseline
-			a.zero = p.End
+			a.origin = p.End
 		}
 	}
 	first := int64(math.MaxInt64)
@@ -133,20 +133,20 @@ func align(r *record) *aligned {
 		}
 	}
 	if first < math.MaxInt64 {
-		a.zero = first
+		a.origin = first
 	}
 	return a
 }
 
 // minSliceWidth returns the narrowest slice width, in ns, that gives few enough slices to draw and enough operations in
 // each.
-func (a *aligned) width() int64 {
-	return max(a.end/mostDrawn, fewOps*a.end/max(a.ops, fewOps*fewSlices))
+func (a *alignedRun) minSliceWidth() int64 {
+	return max(a.end/maxDrawnSlices, minOpsPerSlice*a.end/max(a.ops, minOpsPerSlice*minDrawnSlices))
 }
 
-func besideCharts(all []*aligned, before int64) []Chart {
-	longest := slices.MaxFunc(all, func(a, b *aligned) int { return cmp.Compare(len(a.line.slices), len(b.line.slices)) })
-	x := longest.line.middles()
+func overlayCharts(all []*alignedRun, before int64) []Chart {
+	longest := slices.MaxFunc(all, func(a, b *alignedRun) int { return cmp.Compare(len(a.timeline.slices), len(b.timeline.slices)) })
+	x := longest.timeline.midpoints()
 	for i := range x {
 		x[i] = math.Round(1e3*(x[i]-seconds(before))) / 1e3
 	}
@@ -156,11 +156,11 @@ func besideCharts(all []*aligned, before int64) []Chart {
 		{ID: "beside-throughput", Unit: "per_s", Over: "time", X: x},
 	}
 	for i, a := range all {
-		t := a.line
+		t := a.timeline
 		done := t.rate("all", func(c *tally) int64 { return c.done })
 		// hide slices that the run covers only in part, which would look like a drop in throughput
 		for k := range done {
-			if at := int64(k)*t.width - before + a.zero; at < 0 || at+t.width > a.end {
+			if at := int64(k)*t.width - before + a.origin; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()
 			}
 		}
@@ -168,7 +168,7 @@ func besideCharts(all []*aligned, before int64) []Chart {
 			for len(values) < len(x) {
 				values = append(values, math.NaN())
 			}
-			charts[k].Lines = append(charts[k].Lines, Line{Text: letter(i), Colour: i, Values: values})
+			charts[k].Lines = append(charts[k].Lines, Line{Text: runLetter(i), Colour: i, Values: values})
 		}
 	}
 	return charts

@@ -43,7 +43,7 @@ func Web() fs.FS {
 }
 
 // scriptModules lists the page's JavaScript modules in dependency order: each uses only those before it.
-var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "flame.js", "main.js"}
+var scriptModules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "flame.js", "main.js"}
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
@@ -58,11 +58,11 @@ func Write(dir, path string) error {
 	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	owner.Give(f)
 	_, err = f.Write(b)
-	if chmod := f.Chmod(0o644); err == nil {
-		err = chmod
+	if chmodErr := f.Chmod(0o644); err == nil {
+		err = chmodErr
 	}
-	if closed := f.Close(); err == nil {
-		err = closed
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -72,33 +72,33 @@ func Write(dir, path string) error {
 
 // Make renders the report of the run in fsys. It returns an error if fsys holds no run.
 func Make(fsys fs.FS) ([]byte, error) {
-	r, err := read(fsys)
+	r, err := readRun(fsys)
 	if err != nil {
 		return nil, err
 	}
-	return render(r.view())
+	return render(r.buildView())
 }
 
 // render executes the page template. While the page exceeds maxPageBytes, it retries a few times with fewer log lines.
 func render(v *view, charts Charts) ([]byte, error) {
-	data, err := pack(charts)
+	data, err := encodeCharts(charts)
 	if err != nil {
 		return nil, err
 	}
-	style := embedded("uplot/uPlot.min.css") + embedded("page.css")
-	library := embedded("uplot/uPlot.iife.min.js")
-	program := join()
+	style := mustReadEmbedded("uplot/uPlot.min.css") + mustReadEmbedded("page.css")
+	library := mustReadEmbedded("uplot/uPlot.iife.min.js")
+	program := bundleScripts()
 	v.Data = data
-	v.Style = element("style", style)
-	v.Program = element("script", library) + element("script", program)
-	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", hash(style), hash(library), hash(program))
+	v.Style = inlineElement("style", style)
+	v.Program = inlineElement("script", library) + inlineElement("script", program)
+	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", cspHash(style), cspHash(library), cspHash(program))
 	for budget := logBudget / 2; ; budget /= 2 {
 		var b bytes.Buffer
 		if err := pageTemplate().Execute(&b, v); err != nil {
 			return nil, fmt.Errorf("render %s: %w", File, err)
 		}
 		out := escape.Visible(b.String()) // the template escapes markup, but not control characters
-		if len(out) < maxSize || v.Logs == nil || budget < logBudget/16 {
+		if len(out) < maxPageBytes || v.Logs == nil || budget < logBudget/16 {
 			return []byte(out), nil
 		}
 		charted := v.Logs.Charted
@@ -108,16 +108,16 @@ func render(v *view, charts Charts) ([]byte, error) {
 }
 
 // maxPageBytes is the page size above which [render] drops log lines.
-const maxSize = 950_000
+const maxPageBytes = 950_000
 
 // pageTemplate is parsed on first use, so that the helper processes of a run do not pay for parsing it at startup.
 var pageTemplate = sync.OnceValue(func() *template.Template {
-	diagrams := template.Must(template.New("page.html").Funcs(funcs).Parse(text.DiagramTemplates))
+	diagrams := template.Must(template.New("page.html").Funcs(templateFuncs).Parse(text.DiagramTemplates))
 	return template.Must(diagrams.ParseFS(web, "web/page.html"))
 })
 
 // mustReadEmbedded returns the content of an embedded file below web. It panics if the file does not exist.
-func embedded(name string) string {
+func mustReadEmbedded(name string) string {
 	b, err := web.ReadFile("web/" + name)
 	if err != nil {
 		panic(err)
@@ -127,11 +127,11 @@ func embedded(name string) string {
 
 // bundleScripts concatenates the modules into one script, without their import lines and export keywords. This works
 // because no two modules declare the same name.
-func join() string {
+func bundleScripts() string {
 	var b strings.Builder
 	b.WriteString("\"use strict\";\n")
-	for _, name := range modules {
-		for line := range strings.Lines(embedded(name)) {
+	for _, name := range scriptModules {
+		for line := range strings.Lines(mustReadEmbedded(name)) {
 			if !strings.HasPrefix(line, "import ") {
 				b.WriteString(strings.TrimPrefix(line, "export "))
 			}
@@ -142,18 +142,18 @@ func join() string {
 
 // inlineElement returns an HTML element that contains text unescaped. The text must be one of brownout's own styles or
 // scripts, which the Content Security Policy allows by hash.
-func element(name, text string) template.HTML {
+func inlineElement(name, text string) template.HTML {
 	return template.HTML("<" + name + ">" + text + "</" + name + ">\n")
 }
 
 // cspHash returns the Content Security Policy source expression that allows an inline element with the given text.
-func hash(text string) string {
+func cspHash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
 // encodeCharts encodes the charts for the page's script: as JSON, compressed with DEFLATE, in base64.
-func pack(c Charts) (string, error) {
+func encodeCharts(c Charts) (string, error) {
 	var b bytes.Buffer
 	w, err := flate.NewWriter(&b, flate.BestCompression)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // loadRecordedRun returns an in-memory copy of a recorded run, which a test may modify.
-func recorded(t *testing.T, name string) fstest.MapFS {
+func loadRecordedRun(t *testing.T, name string) fstest.MapFS {
 	t.Helper()
 	files := fstest.MapFS{}
 	dir := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
@@ -32,14 +32,14 @@ func recorded(t *testing.T, name string) fstest.MapFS {
 	return files
 }
 
-func TestAPageSaysWhatHappened(t *testing.T) {
+func TestPageShowsVerdictAndHeadline(t *testing.T) {
 	for name, want := range map[string][]string{
 		"pass":         {"✓ PASS", "All expectations were met."},
 		"fail":         {"✗ FAIL", "Expectation failed: "},
 		"violation":    {"✗ VIOLATION", "Consistency violation: "},
 		"inconclusive": {"? INCONCLUSIVE", "The run is inconclusive"},
 	} {
-		b, err := Make(recorded(t, name))
+		b, err := Make(loadRecordedRun(t, name))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -52,18 +52,18 @@ func TestAPageSaysWhatHappened(t *testing.T) {
 }
 
 // TestDamagedRunStillRendersAPage deletes, truncates or corrupts each file of a run in turn.
-func TestADamagedRunIsShownAsFarAsItGoes(t *testing.T) {
+func TestDamagedRunStillRendersAPage(t *testing.T) {
 	names := []string{run.ResultFile, run.ManifestFile, run.EventsFile, run.HistoryFile}
 	for _, name := range names {
-		for what, spoil := range map[string]func(fstest.MapFS){
+		for what, damage := range map[string]func(fstest.MapFS){
 			"gone":    func(files fstest.MapFS) { delete(files, name) },
 			"cut off": func(files fstest.MapFS) { files[name].Data = files[name].Data[:len(files[name].Data)*2/3] },
 			"empty":   func(files fstest.MapFS) { files[name].Data = nil },
 			"garbage": func(files fstest.MapFS) { files[name].Data = []byte("\x00<b>{]") },
 		} {
 			t.Run(fmt.Sprint(name, " ", what), func(t *testing.T) {
-				files := recorded(t, "fail")
-				spoil(files)
+				files := loadRecordedRun(t, "fail")
+				damage(files)
 				b, err := Make(files)
 				if err != nil {
 					t.Fatal(err)

@@ -16,12 +16,12 @@ import (
 
 // A runData holds the content of a run's small files, as far as they can be read. A page is rendered even for a run
 // that was cut short or that has a damaged file.
-type record struct {
+type runData struct {
 	fsys     fs.FS
 	result   run.Result // reconstructed from the other files, with Schema "", if result.json is unreadable
 	manifest run.Manifest
 	events   []run.Event
-	gaps     gaps
+	gaps     gapList
 }
 
 // A Gap is content that is missing from the page.
@@ -31,12 +31,12 @@ type Gap struct {
 }
 
 // missingVerdict describes the gap in the page of a run that has no result.
-const noVerdict = "the verdict and its reason; brownout check can compute them"
+const missingVerdict = "the verdict and its reason; brownout check can compute them"
 
-type gaps []Gap
+type gapList []Gap
 
 // add records that err kept the content described by lacks off the page. It does nothing if err is nil.
-func (g *gaps) add(lacks string, err error) {
+func (g *gapList) add(lacks string, err error) {
 	if err == nil {
 		return
 	}
@@ -48,37 +48,37 @@ func (g *gaps) add(lacks string, err error) {
 }
 
 // readRun reads the small files of a run. It fails only if fsys holds no run at all.
-func read(fsys fs.FS) (*record, error) {
-	r := &record{fsys: fsys}
+func readRun(fsys fs.FS) (*runData, error) {
+	r := &runData{fsys: fsys}
 	var err error
 	if r.result, err = run.ReadResult(fsys); err != nil {
 		r.result = run.Result{}
-		r.gaps.add(noVerdict, err)
+		r.gaps.add(missingVerdict, err)
 	}
-	none := errors.Is(err, fs.ErrNotExist)
+	allMissing := errors.Is(err, fs.ErrNotExist)
 	if r.manifest, err = run.ReadManifest(fsys); err != nil {
 		r.manifest = run.Manifest{}
 		r.gaps.add("the host and version details", err)
 	}
-	none = none && errors.Is(err, fs.ErrNotExist)
+	allMissing = allMissing && errors.Is(err, fs.ErrNotExist)
 	if r.events, err = readEvents(fsys); err != nil {
 		r.gaps.add("some events", err)
 	}
-	if none && errors.Is(err, fs.ErrNotExist) {
+	if allMissing && errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("no run: %s, %s and %s are all missing",
 			run.ResultFile, run.ManifestFile, run.EventsFile)
 	}
 	if r.result.Schema == "" {
-		r.result = r.unjudged()
+		r.result = r.reconstructResult()
 	}
 	return r, nil
 }
 
 // readEvents reads a run's events. If the file is damaged, it returns the readable events together with the error.
 func readEvents(fsys fs.FS) ([]run.Event, error) {
-	events, damage := run.ReadEvents(fsys)
-	if damage == nil || errors.Is(damage, fs.ErrNotExist) {
-		return events, damage
+	events, readErr := run.ReadEvents(fsys)
+	if readErr == nil || errors.Is(readErr, fs.ErrNotExist) {
+		return events, readErr
 	}
 	f, err := fsys.Open(run.EventsFile)
 	if err != nil {
@@ -92,7 +92,7 @@ func readEvents(fsys fs.FS) ([]run.Event, error) {
 			events = append(events, e)
 		}
 		if err == io.EOF {
-			return events, damage
+			return events, readErr
 		}
 		if err != nil {
 			return events, err
@@ -101,10 +101,10 @@ func readEvents(fsys fs.FS) ([]run.Event, error) {
 }
 
 // reconstructResult builds a partial result from the manifest and the events, for a run that has no result file.
-func (r *record) unjudged() run.Result {
+func (r *runData) reconstructResult() run.Result {
 	m := r.manifest
 	res := run.Result{Run: m.Run, Scenario: m.Scenario, Seed: m.Seed, Target: m.Target}
-	places := map[string]int{} // index in res.Faults, by fault id
+	faultIndex := map[string]int{} // index in res.Faults, by fault id
 	for _, e := range r.events {
 		switch e.Type {
 		case run.PhaseStarted:
@@ -113,10 +113,10 @@ func (r *record) unjudged() run.Result {
 			}
 			res.Phases = append(res.Phases, run.Phase{Name: e.Phase, Start: e.T, End: e.T})
 		case run.FaultFired:
-			places[e.Fault] = len(res.Faults)
+			faultIndex[e.Fault] = len(res.Faults)
 			res.Faults = append(res.Faults, run.Fault{ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider, Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1})
 		case run.FaultMeasured, run.FaultHealed, run.FaultVerified:
-			i, fired := places[e.Fault]
+			i, fired := faultIndex[e.Fault]
 			if !fired {
 				continue
 			}
@@ -146,12 +146,12 @@ func (r *record) unjudged() run.Result {
 
 // failedNodes returns the failed nodes that the result names. If the result is missing, or blames a node exit without
 // naming a node, it derives them from the events of unexpected exits, which include the end of each log.
-func (r *record) failedNodes() (nodes []run.FailedNode) {
+func (r *runData) failedNodes() (nodes []run.FailedNode) {
 	if len(r.result.FailedNodes) > 0 || r.result.Verdict != "" && r.result.Reason != run.NodeEnded {
 		return r.result.FailedNodes
 	}
 	for _, e := range r.events {
-		if crashed(e) && !slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
+		if isUnexpectedExit(e) && !slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
 			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + e.Text, LogTail: e.Tail})
 		}
 	}
@@ -160,54 +160,54 @@ func (r *record) failedNodes() (nodes []run.FailedNode) {
 
 // forEachOp calls visit for every operation of the workload. If the history is damaged, it visits the operations before
 // the damage and returns an error that names the position.
-func eachOp(fsys fs.FS, take func(*history.Op)) error {
-	given := 0
+func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
+	numRead := 0
 	workload := func(op *history.Op) {
-		given++
+		numRead++
 		if op.Aborted() { // count an aborted transaction as OK, as [history.Table] does
 			op = new(*op)
 			op.Outcome = history.OK
 		}
 		if op.Phase == "" {
-			take(op)
+			visit(op)
 		}
 	}
-	var first error
+	var firstErr error
 	// try the spool first: it is five times faster to read
 	for _, name := range []string{run.SpoolFile, run.HistoryFile} {
 		err := readHistory(fsys, name, workload)
 		if err == nil {
 			return nil
 		}
-		if first == nil || errors.Is(first, fs.ErrNotExist) {
-			first = err
+		if firstErr == nil || errors.Is(firstErr, fs.ErrNotExist) {
+			firstErr = err
 		}
-		if given > 0 {
+		if numRead > 0 {
 			break // the other file would repeat the operations that were already visited
 		}
 	}
-	return first
+	return firstErr
 }
 
 // readHistory reads one history file. If a spool file lacks its end mark, it reads the part that is complete.
-func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
-	err := history.EachInFile(fsys, name, take)
+func readHistory(fsys fs.FS, name string, visit func(*history.Op)) error {
+	err := history.EachInFile(fsys, name, visit)
 	if errors.Is(err, history.ErrTorn) {
-		f, failed := fsys.Open(name)
-		if failed != nil {
+		f, fileErr := fsys.Open(name)
+		if fileErr != nil {
 			return err
 		}
 		defer f.Close()
 		at, ok := f.(io.ReaderAt)
-		st, failed := f.Stat()
-		if !ok || failed != nil {
+		st, fileErr := f.Stat()
+		if !ok || fileErr != nil {
 			return err
 		}
-		for op, bad := range history.ReadSpool(at, st.Size()) {
-			if bad != nil {
+		for op, readErr := range history.ReadSpool(at, st.Size()) {
+			if readErr != nil {
 				break
 			}
-			take(&op)
+			visit(&op)
 		}
 	}
 	return err
@@ -215,8 +215,8 @@ func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
 
 // leaderChangeMarks returns a mark for each recorded change of leadership from one node to another. With several
 // shards, each mark names its shard.
-func (r *record) leaders() (marks []Mark) {
-	now := map[int]string{}
+func (r *runData) leaderChangeMarks() (marks []Mark) {
+	current := map[int]string{}
 	for _, e := range r.events {
 		if e.Type != run.LeaderChanged || e.Node == "" {
 			continue
@@ -226,21 +226,21 @@ func (r *record) leaders() (marks []Mark) {
 			continue // such damage was already reported when the events were read
 		}
 		shard := 0
-		of := ""
+		shardSuffix := ""
 		if d.Shard != nil {
-			shard, of = *d.Shard, fmt.Sprintf(" of shard %d", *d.Shard)
+			shard, shardSuffix = *d.Shard, fmt.Sprintf(" of shard %d", *d.Shard)
 		}
-		if before, known := now[shard]; known && before != e.Node {
-			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " is leader" + of, Kind: "leader"})
+		if before, known := current[shard]; known && before != e.Node {
+			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " is leader" + shardSuffix, Kind: "leader"})
 		}
-		now[shard] = e.Node
+		current[shard] = e.Node
 	}
 	return marks
 }
 
 // marks returns the points in time that the charts mark: leader changes, fixes and node exits.
-func (r *record) marks() []Mark {
-	marks := r.leaders()
+func (r *runData) marks() []Mark {
+	marks := r.leaderChangeMarks()
 	for _, e := range r.events {
 		switch e.Type {
 		case run.FixApplied:

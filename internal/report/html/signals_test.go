@@ -6,14 +6,14 @@ import (
 	"testing/fstest"
 )
 
-func TestSignalsOfNodes(t *testing.T) {
+func TestNodeSignalChartsFollowTelemetry(t *testing.T) {
 	files := fstest.MapFS{}
-	measure(t, files)
-	tracks, err := readTracks(files, 10e9)
+	addTelemetry(t, files)
+	metrics, err := readNodeMetrics(files, 10e9)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, charts, _, unknown := tracks.rows()
+	rows, charts, _, unknown := metrics.rows()
 	if len(rows) != 3 || len(charts) != 9 || len(rows[0].Cells) != 3 || !slices.Contains(unknown, "GC CPU time") {
 		t.Fatalf("%d rows, %d charts, unknown: %v", len(rows), len(charts), unknown)
 	}
@@ -31,10 +31,10 @@ func TestSignalsOfNodes(t *testing.T) {
 	}
 }
 
-func TestACounterThatBeginsAnewIsNotNegative(t *testing.T) {
-	line := track{{1e8, 100}, {2e8, 150}, {}, {4e8, 30}, {5e8, 50}, {}}
-	got := grow(line, 5)
-	want := []step{{}, {50, 1e8}, {}, {30, 2e8}, {20, 1e8}}
+func TestCounterResetGivesNoNegativeDelta(t *testing.T) {
+	line := metricSeries{{1e8, 100}, {2e8, 150}, {}, {4e8, 30}, {5e8, 50}, {}}
+	got := counterDeltas(line, 5)
+	want := []counterDelta{{}, {50, 1e8}, {}, {30, 2e8}, {20, 1e8}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}

@@ -30,10 +30,10 @@ func BenchmarkMake(b *testing.B) {
 				err = os.Remove(filepath.Join(dir, run.HistoryFile))
 			}
 			if err == nil {
-				err = million(filepath.Join(dir, tt.history), tt.history == run.SpoolFile)
+				err = writeMillionOps(filepath.Join(dir, tt.history), tt.history == run.SpoolFile)
 			}
 			if err == nil && tt.notes {
-				err = noted(dir)
+				err = writeTraceRecords(dir)
 			}
 			if err != nil {
 				b.Fatal(err)
@@ -54,7 +54,7 @@ func BenchmarkMake(b *testing.B) {
 }
 
 // syntheticOp returns the i-th operation of the synthetic history.
-func operation(i int64) history.Op {
+func syntheticOp(i int64) history.Op {
 	value := "v1"
 	op := history.Op{ID: i, Client: int(i % 64), Key: fmt.Sprint("k", i%1000), Kind: history.Put, Value: &value, Outcome: history.OK, Due: i * 1e5, Node: "n1"}
 	if i%2 == 0 {
@@ -65,18 +65,18 @@ func operation(i int64) history.Op {
 	return op
 }
 
-const operations = int64(1_000_000)
+const numSyntheticOps = int64(1_000_000)
 
 // TestMillionOperationsStayUnderOneMegabyte also uses 25 nodes, with large logs that grow fivefold when escaped.
-func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
+func TestMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")
 	}
 	t.Parallel()
-	files := recorded(t, "fail")
+	files := loadRecordedRun(t, "fail")
 	delete(files, run.HistoryFile)
 	path := filepath.Join(t.TempDir(), run.SpoolFile)
-	if err := million(path, true); err != nil {
+	if err := writeMillionOps(path, true); err != nil {
 		t.Fatal(err)
 	}
 	spool, err := os.ReadFile(path)
@@ -84,11 +84,11 @@ func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 		t.Fatal(err)
 	}
 	files[run.SpoolFile] = &fstest.MapFile{Data: spool}
-	dated(t, files)
-	crowd(t, files)
+	addWallClockStart(t, files)
+	addCollidingLabels(t, files)
 	var log []byte
 	for i := range int64(600) {
-		log = append(log, stamped(i*5e6, strings.Repeat("<\x01+", 300))...)
+		log = append(log, timestampedLine(i*5e6, strings.Repeat("<\x01+", 300))...)
 		addEvents(t, files, run.Event{T: i, Type: run.Note, Text: strings.Repeat("<", 400)})
 	}
 	for i := range 25 {
@@ -108,7 +108,7 @@ func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 	}
 }
 
-func million(path string, spool bool) error {
+func writeMillionOps(path string, spool bool) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
@@ -116,8 +116,8 @@ func million(path string, spool bool) error {
 	defer f.Close()
 	lines, recorder := history.NewWriter(f), history.NewRecorder(f)
 	log := recorder.Log()
-	for i := range operations {
-		op := operation(i)
+	for i := range numSyntheticOps {
+		op := syntheticOp(i)
 		if spool {
 			log.Add(&op)
 		} else if err := lines.Write(&op); err != nil {
@@ -132,7 +132,7 @@ func million(path string, spool bool) error {
 
 // writeTraceRecords writes the trace records of three nodes for the synthetic history. Each Raft log entry holds eight
 // writes.
-func noted(dir string) (err error) {
+func writeTraceRecords(dir string) (err error) {
 	const zero = int64(5e12) // the host's monotonic clock at the start of the run, in ns
 	path := filepath.Join(dir, run.EventsFile)
 	events, err := os.ReadFile(path)
@@ -162,30 +162,30 @@ func noted(dir string) (err error) {
 		}
 		nodes[i].Write(append(head, '\n'))
 	}
-	note := func(node int, kind stagefile.Kind, peer uint8, a, b uint64, begun, took int64, steps int) {
+	writeRecord := func(node int, kind stagefile.Kind, peer uint8, a, b uint64, begun, took int64, steps int) {
 		r := stagefile.Record{Kind: kind, Peer: peer, A: a, B: b}
 		for i := range steps {
 			r.T[i] = begun + took*int64(i)/int64(steps)
 		}
 		nodes[node].Write(r.Append(nil))
 	}
-	for i := range operations {
-		op := operation(i)
+	for i := range numSyntheticOps {
+		op := syntheticOp(i)
 		begun, took, index, value := zero+op.Call+1e4, op.Return-op.Call-2e4, uint64(0), ""
 		if op.Kind == history.Put {
 			index, value = uint64(1+i/16), *op.Value
 		}
-		note(0, stagefile.Request, 0, stagefile.Hash(op.Key, value), index, begun, took, 9)
+		writeRecord(0, stagefile.Request, 0, stagefile.Hash(op.Key, value), index, begun, took, 9)
 		if i%16 != 1 {
 			continue
 		}
-		note(0, stagefile.Encode, 0, index, index, begun+took*3/9, took/20, 2)
+		writeRecord(0, stagefile.Encode, 0, index, index, begun+took*3/9, took/20, 2)
 		for k := range nodes {
-			note(k, stagefile.Store, 0, index, index, begun+took*4/9, took/9, 5)
-			note(k, stagefile.Apply, 0, index, index, begun+took*6/9, took/20, 4)
+			writeRecord(k, stagefile.Store, 0, index, index, begun+took*4/9, took/9, 5)
+			writeRecord(k, stagefile.Apply, 0, index, index, begun+took*6/9, took/20, 4)
 			if k > 0 {
-				note(0, stagefile.Send, uint8(k), index, index, begun+took*4/9, took/5, 3)
-				note(k, stagefile.Receive, 0, index, index, begun+took*4/9, took/6, 3)
+				writeRecord(0, stagefile.Send, uint8(k), index, index, begun+took*4/9, took/5, 3)
+				writeRecord(k, stagefile.Receive, 0, index, index, begun+took*4/9, took/6, 3)
 			}
 		}
 	}

@@ -77,23 +77,23 @@ type Bar struct {
 }
 
 // requestTraces holds the charts and waterfalls that are built from the nodes' trace records.
-type journeys struct {
-	charts  []Chart
-	told    []Journey
-	legend  []category // the categories that appear in the charts
-	omitted int        // number of periods without a waterfall
+type requestTraces struct {
+	charts     []Chart
+	waterfalls []Journey
+	legend     []category // the categories that appear in the charts
+	omitted    int        // number of periods without a waterfall
 }
 
 // maxWaterfalls is the maximum number of periods that get a waterfall.
-const maxJourneys = 25
+const maxWaterfalls = 25
 
 // maxStageSlices is the maximum number of time slices in a stage chart.
-const stageSlices = 80
+const maxStageSlices = 80
 
 // readRequestTraces builds the latency breakdown of requests from an unbiased sample of traces. The result is empty for
 // a target that writes no trace records.
-func readJourneys(fsys fs.FS, end int64, periods []period) (*journeys, error) {
-	out := &journeys{}
+func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces, error) {
+	out := &requestTraces{}
 	notes, err := trace.Read(fsys, trace.Pick{Op: -1}, false)
 	if errors.Is(err, trace.ErrNoNotes) {
 		return out, nil
@@ -101,35 +101,35 @@ func readJourneys(fsys fs.FS, end int64, periods []period) (*journeys, error) {
 	if err != nil {
 		return out, err
 	}
-	stories := notes.Fair()
-	if len(stories) == 0 {
+	traces := notes.Fair()
+	if len(traces) == 0 {
 		return out, nil
 	}
-	out.charts = stageCharts(stories, end)
+	out.charts = stageCharts(traces, end)
 	for _, s := range categories {
 		if slices.ContainsFunc(out.charts, func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
 			out.legend = append(out.legend, s)
 		}
 	}
-	for _, p := range periods[:min(len(periods), maxJourneys)] {
-		out.told = append(out.told, typical(p, stories))
+	for _, p := range periods[:min(len(periods), maxWaterfalls)] {
+		out.waterfalls = append(out.waterfalls, medianWaterfall(p, traces))
 	}
-	out.omitted = max(len(periods)-maxJourneys, 0)
+	out.omitted = max(len(periods)-maxWaterfalls, 0)
 	for _, slowest := range notes.Select(trace.Pick{Op: -1, Slowest: 1}) {
-		out.told = append(out.told, journey("Slowest request", slowest))
+		out.waterfalls = append(out.waterfalls, newWaterfall("Slowest request", slowest))
 	}
 	return out, nil
 }
 
 // medianWaterfall returns the waterfall of a period's median write, or of its median read if it has no traced write.
 // traces must be sorted by latency.
-func typical(p period, stories []*trace.Story) Journey {
+func medianWaterfall(p period, traces []*trace.Story) Journey {
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
-		in := slices.DeleteFunc(slices.Clone(stories), func(s *trace.Story) bool {
-			return s.Slow || !p.has(&s.Op) || trace.ClassOf(s.Op.Kind) != class
+		in := slices.DeleteFunc(slices.Clone(traces), func(s *trace.Story) bool {
+			return s.Slow || !p.contains(&s.Op) || trace.ClassOf(s.Op.Kind) != class
 		})
 		if len(in) > 0 {
-			return journey("Typical "+strings.TrimSuffix(string(class), "s")+" during "+p.name, in[len(in)/2])
+			return newWaterfall("Typical "+strings.TrimSuffix(string(class), "s")+" during "+p.name, in[len(in)/2])
 		}
 	}
 	return Journey{Title: "Typical request during " + p.name, What: "No request of the traced sample succeeded."}
@@ -138,11 +138,11 @@ func typical(p period, stories []*trace.Story) Journey {
 // stageCharts returns a stacked chart for writes and one for reads, with the time per stage category in each time
 // slice. It averages the requests between the 25th and 75th latency percentiles, so that the parts add up to a typical
 // request.
-func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
-	width := max(end/stageSlices, 1e8)
+func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
+	width := max(end/maxStageSlices, 1e8)
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
 		columns := make([][]*trace.Story, end/width+1)
-		for _, s := range stories {
+		for _, s := range traces {
 			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.Slow && i >= 0 && i < int64(len(columns)) {
 				columns[i] = append(columns[i], s)
 			}
@@ -152,7 +152,7 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 		for i := range sums {
 			sums[i] = make(Numbers, len(columns))
 		}
-		whole := make([]float64, len(categories))
+		categoryTotals := make([]float64, len(categories))
 		for i, column := range columns {
 			c.X = append(c.X, seconds(int64(i)*width+width/2))
 			slices.SortFunc(column, func(a, b *trace.Story) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
@@ -162,7 +162,7 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 					k := categoryOf(st.Name)
 					part := float64(st.Length()) / float64(len(middle))
 					sums[k][i] += part
-					whole[k] += part
+					categoryTotals[k] += part
 				}
 			}
 			if len(middle) == 0 {
@@ -172,11 +172,11 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 			}
 		}
 		all := 0.0
-		for _, w := range whole {
+		for _, w := range categoryTotals {
 			all += w
 		}
 		for k, s := range categories {
-			if whole[k] > all/200 { // a category below 0.5 % would be invisible
+			if categoryTotals[k] > all/200 { // a category below 0.5 % would be invisible
 				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: categoryColours[k]})
 			}
 		}
@@ -188,27 +188,27 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 }
 
 // newWaterfall returns the waterfall of one traced request. It merges consecutive short stages into one row.
-func journey(title string, s *trace.Story) Journey {
+func newWaterfall(title string, s *trace.Story) Journey {
 	took := max(s.Op.Return-s.Op.Due, 1)
 	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s",
 		s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
 	type part struct {
 		trace.Stage
-		few int
+		numShort int
 	}
 	var parts []part
 	for _, st := range s.Stages {
 		short := st.Length() < took/40
-		if k := len(parts) - 1; short && k >= 0 && parts[k].few > 0 {
+		if k := len(parts) - 1; short && k >= 0 && parts[k].numShort > 0 {
 			parts[k].End = st.End
-			parts[k].few++
+			parts[k].numShort++
 			continue
 		}
-		few := 0
+		numShort := 0
 		if short {
-			few = 1
+			numShort = 1
 		}
-		parts = append(parts, part{st, few})
+		parts = append(parts, part{st, numShort})
 	}
 	for _, p := range parts {
 		at := categoryOf(p.Name)
@@ -216,8 +216,8 @@ func journey(title string, s *trace.Story) Journey {
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
 			b.Text += ", " + p.Node
 		}
-		if p.few > 1 {
-			b.Text = fmt.Sprintf("%d short stages", p.few)
+		if p.numShort > 1 {
+			b.Text = fmt.Sprintf("%d short stages", p.numShort)
 			b.Class = "soft"
 		}
 		b.From = percent(p.Start-s.Op.Due, took)

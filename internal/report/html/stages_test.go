@@ -13,7 +13,7 @@ import (
 
 // sampleTraces returns 5 s of request traces: writes that take 10 ms, half of it on the leader's disk, and reads that
 // take 1 ms.
-func someStories() (out []*trace.Story) {
+func sampleTraces() (out []*trace.Story) {
 	for at := int64(1); at < 5e9; at += 1e7 {
 		write := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k1", Due: at, Return: at + 10e6}, Node: "n1"}
 		write.Stages = []trace.Stage{
@@ -30,8 +30,8 @@ func someStories() (out []*trace.Story) {
 	return out
 }
 
-func TestStagesAddUpToTheResponseTime(t *testing.T) {
-	charts := stageCharts(someStories(), 5e9)
+func TestStagesAddUpToTheLatency(t *testing.T) {
+	charts := stageCharts(sampleTraces(), 5e9)
 	if len(charts) != 2 || charts[0].ID != "stages-writes" || charts[1].ID != "stages-reads" {
 		t.Fatalf("%d charts", len(charts))
 	}
@@ -52,8 +52,8 @@ func TestStagesAddUpToTheResponseTime(t *testing.T) {
 	}
 }
 
-func TestAJourneyPutsShortStepsTogether(t *testing.T) {
-	j := journey("", someStories()[0])
+func TestWaterfallMergesShortStages(t *testing.T) {
+	j := newWaterfall("", sampleTraces()[0])
 	want := []string{
 		"network to n1, client", "2 short stages", "leader's log: fsync, n1",
 		"follower: run-queue wait, n2",
@@ -68,15 +68,15 @@ func TestAJourneyPutsShortStepsTogether(t *testing.T) {
 	}
 }
 
-func TestEachFaultHasItsTypicalRequest(t *testing.T) {
+func TestEachFaultGetsMedianRequestAndLatency(t *testing.T) {
 	periods, _ := periodsOf(run.Result{Faults: []run.Fault{
 		{ID: "f1", Kind: "disk.delay", Nodes: []string{"n3"}, Start: 1e9, End: 2e9},
 		{ID: "f2", Kind: "disk.delay", Nodes: []string{"n1"}, Start: 3e9, End: 4e9},
 		{ID: "f3", Kind: "net.partition", Start: 8e9, End: 9e9},
 		{ID: "f4", Kind: "never.injected"},
 	}})
-	medians := periodLatencies{periods, map[periodKind]*stats.Hist{}}
-	for _, s := range someStories() {
+	medians := periodLatencies{periods, map[periodKindKey]*stats.Hist{}}
+	for _, s := range sampleTraces() {
 		medians.add(&s.Op)
 	}
 	table := medians.table([]history.Kind{history.Get, history.Put})
@@ -85,7 +85,7 @@ func TestEachFaultHasItsTypicalRequest(t *testing.T) {
 		"Typical write during f2 disk.delay on n1: put of key k1, due at 3.5",
 		"Typical request during f3 net.partition: No request",
 	} {
-		if j := typical(periods[i], someStories()); !strings.HasPrefix(j.Title+": "+j.What, want) {
+		if j := medianWaterfall(periods[i], sampleTraces()); !strings.HasPrefix(j.Title+": "+j.What, want) {
 			t.Errorf("%s: %s, want %s", j.Title, j.What, want)
 		}
 	}

@@ -32,18 +32,18 @@ const (
 )
 
 // activityTimeout is how long after its last write a run without a result is still considered to be running.
-const alive = 15 * time.Second
+const activityTimeout = 15 * time.Second
 
 // Summarize returns the summary of a run, including what could not be read.
 func Summarize(fsys fs.FS, now time.Time) Summary {
-	var missing gaps
+	var missing gapList
 	res, err := run.ReadResult(fsys)
 	judged := err == nil
-	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < alive
+	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < activityTimeout
 	if !judged {
 		res = run.Result{}
 		if !running {
-			missing.add(noVerdict, err)
+			missing.add(missingVerdict, err)
 		}
 	}
 	m, err := run.ReadManifest(fsys)
@@ -55,9 +55,9 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 		res.Scenario = m.Scenario
 		res.Target = m.Target
 	}
-	s := Summary{Scenario: res.Scenario, Started: started(m), Target: targetWords(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: slower(res), Lacks: []string{}}
+	s := Summary{Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: p99Slowdown(res), Lacks: []string{}}
 	if judged {
-		s.Cause = cause(res.Verdict, text.Checked(res).Diagnosis)
+		s.Cause = slowdownCause(res.Verdict, text.Checked(res).Diagnosis)
 		s.Notes = text.Notes(res)
 		if unchecked := text.Unchecked(res); unchecked != "" {
 			s.Notes = append(s.Notes, unchecked)
@@ -83,7 +83,7 @@ func lastWritten(fsys fs.FS) (last time.Time) {
 	return last
 }
 
-func targetWords(t run.Target) string {
+func describeTarget(t run.Target) string {
 	if t.Kind == "" {
 		return ""
 	}
@@ -91,7 +91,7 @@ func targetWords(t run.Target) string {
 }
 
 // p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.
-func slower(r run.Result) float64 {
+func p99Slowdown(r run.Result) float64 {
 	p99 := map[string]float64{}
 	for _, p := range r.Phases {
 		p99[p.Name] = float64(p.Ops["all"].Response.P99)

@@ -10,16 +10,16 @@ import (
 )
 
 // allKinds is the pseudo-kind that stands for all operations together.
-const all history.Kind = "all"
+const allKinds history.Kind = "all"
 
 // maxKinds is how many kinds of operation are counted separately; further ones count only in the total.
 const maxKinds = 16
 
 // kindIndex returns the index of a kind's tally in a timeSlice, and registers the kind if it is new. Index 0 is the
 // total, which also takes the kinds beyond maxKinds.
-func (t *timeline) index(k history.Kind) int {
+func (t *timeline) kindIndex(k history.Kind) int {
 	i := slices.Index(t.kinds, k)
-	if i < 0 && len(t.kinds) < maxKinds && k != all {
+	if i < 0 && len(t.kinds) < maxKinds && k != allKinds {
 		i = len(t.kinds)
 		t.kinds = append(t.kinds, k)
 	}
@@ -28,11 +28,11 @@ func (t *timeline) index(k history.Kind) int {
 
 // Limits on the width and number of a timeline's slices.
 const (
-	firstWidth = int64(1e6) // initial width of a slice, in ns
-	mostSlices = 512        // limit while operations are added; beyond it, adjacent slices are merged
-	mostDrawn  = 260
-	fewOps     = 40 // finish merges slices until they average this many operations, but keeps at least minDrawnSlices
-	fewSlices  = 30
+	initialSliceWidth = int64(1e6) // initial width of a slice, in ns
+	maxSlices         = 512        // limit while operations are added; beyond it, adjacent slices are merged
+	maxDrawnSlices    = 260
+	minOpsPerSlice    = 40 // finish merges slices until they average this many operations, but keeps at least minDrawnSlices
+	minDrawnSlices    = 30
 )
 
 // A timeline counts operations and their latencies in time slices of equal width. It need not know the length of the
@@ -40,7 +40,7 @@ const (
 // so merging loses no precision.
 type timeline struct {
 	width  int64
-	slices []slice
+	slices []timeSlice
 	kinds  []history.Kind // in order of appearance
 
 	background []history.Kind // the entries of kinds that the total excludes
@@ -48,7 +48,7 @@ type timeline struct {
 }
 
 // A timeSlice holds the tallies of one interval of the run: the total at index 0, then one for each kind of operation.
-type slice [1 + maxKinds]tally
+type timeSlice [1 + maxKinds]tally
 
 // A tally counts the operations of one kind that were due in one time slice.
 type tally struct {
@@ -57,59 +57,59 @@ type tally struct {
 	fail, unknown int64
 	late          int64    // operations that succeeded after the timeout
 	max, total    int64    // maximum and sum of the latencies, in ns
-	rows          []uint32 // latency histogram, indexed by [bucketOf]
+	buckets       []uint32 // latency histogram, indexed by [bucketOf]
 }
 
-func newTimeline() *timeline { return &timeline{width: firstWidth} }
+func newTimeline() *timeline { return &timeline{width: initialSliceWidth} }
 
 // sliceAt returns the slice that contains a time, and grows the timeline if necessary. Negative times map to the first
 // slice.
-func (t *timeline) at(ns int64) *slice {
-	for max(ns, 0)/t.width >= mostSlices {
-		t.merge()
+func (t *timeline) sliceAt(ns int64) *timeSlice {
+	for max(ns, 0)/t.width >= maxSlices {
+		t.mergePairs()
 	}
 	i := int(max(ns, 0) / t.width)
 	for len(t.slices) <= i {
-		t.slices = append(t.slices, slice{})
+		t.slices = append(t.slices, timeSlice{})
 	}
 	return &t.slices[i]
 }
 
 func (t *timeline) add(op *history.Op) {
-	k := t.index(op.Kind)
-	due := &t.at(op.Due)[k]
-	due.time(max(op.Return-op.Due, 0))
+	k := t.kindIndex(op.Kind)
+	due := &t.sliceAt(op.Due)[k]
+	due.record(max(op.Return-op.Due, 0))
 	switch op.Outcome {
 	case history.Fail:
 		due.fail++
 	case history.Unknown:
 		due.unknown++
 	case history.OK:
-		if t.late(op) {
+		if t.isLate(op) {
 			due.late++
 		}
-		t.at(op.Return)[k].done++
+		t.sliceAt(op.Return)[k].done++
 	}
 }
 
 // isLate reports whether an operation took longer than its timeout.
-func (t *timeline) late(op *history.Op) bool {
+func (t *timeline) isLate(op *history.Op) bool {
 	return t.timeout > 0 && op.Return-op.Due > t.timeout && op.Kind != history.IntervalMean
 }
 
 // record counts an operation with a latency of ns nanoseconds.
-func (c *tally) time(ns int64) {
+func (c *tally) record(ns int64) {
 	c.due++
 	c.max = max(c.max, ns)
 	c.total += ns
-	if c.rows == nil {
-		c.rows = make([]uint32, rowCount)
+	if c.buckets == nil {
+		c.buckets = make([]uint32, bucketCount)
 	}
-	c.rows[rowOf(ns)]++
+	c.buckets[bucketOf(ns)]++
 }
 
 // mergePairs merges each pair of adjacent slices, which doubles the slice width.
-func (t *timeline) merge() {
+func (t *timeline) mergePairs() {
 	half := t.slices[:(len(t.slices)+1)/2]
 	for i := range half {
 		s := t.slices[2*i]
@@ -134,11 +134,11 @@ func (c *tally) merge(o *tally) {
 	c.max = max(c.max, o.max)
 	c.total += o.total
 	switch {
-	case c.rows == nil:
-		c.rows = o.rows
-	case o.rows != nil:
-		for i, n := range o.rows {
-			c.rows[i] += n
+	case c.buckets == nil:
+		c.buckets = o.buckets
+	case o.buckets != nil:
+		for i, n := range o.buckets {
+			c.buckets[i] += n
 		}
 	}
 }
@@ -151,18 +151,18 @@ func (t *timeline) finish() {
 			n += t.slices[i][k].due
 		}
 	}
-	for len(t.slices) > mostDrawn || len(t.slices) >= 2*fewSlices && n < fewOps*int64(len(t.slices)) {
-		t.merge()
+	for len(t.slices) > maxDrawnSlices || len(t.slices) >= 2*minDrawnSlices && n < minOpsPerSlice*int64(len(t.slices)) {
+		t.mergePairs()
 	}
-	t.sum()
+	t.computeTotals()
 }
 
 // computeTotals adds the tallies of all kinds, except background kinds, to each slice's total.
-func (t *timeline) sum() {
+func (t *timeline) computeTotals() {
 	for i := range t.slices {
 		sum := &t.slices[i][0]
-		if sum.rows == nil {
-			sum.rows = make([]uint32, rowCount)
+		if sum.buckets == nil {
+			sum.buckets = make([]uint32, bucketCount)
 		}
 		for k, kind := range t.kinds {
 			if !slices.Contains(t.background, kind) {
@@ -173,24 +173,24 @@ func (t *timeline) sum() {
 }
 
 // sumOverPhase returns a timeline with one slice: the sum of the slices that lie entirely within a phase.
-func (t *timeline) over(p run.Phase) *timeline {
-	var sum slice
+func (t *timeline) sumOverPhase(p run.Phase) *timeline {
+	var sum timeSlice
 	for i := range t.slices {
 		if start := int64(i) * t.width; start < p.Start || start+t.width > p.End {
 			continue
 		}
 		for k := range 1 + len(t.kinds) {
-			if sum[k].rows == nil {
-				sum[k].rows = make([]uint32, rowCount)
+			if sum[k].buckets == nil {
+				sum[k].buckets = make([]uint32, bucketCount)
 			}
 			sum[k].merge(&t.slices[i][k])
 		}
 	}
-	return &timeline{width: p.End - p.Start, slices: []slice{sum}, kinds: t.kinds}
+	return &timeline{width: p.End - p.Start, slices: []timeSlice{sum}, kinds: t.kinds}
 }
 
 // midpoints returns the time at the middle of each slice, in seconds.
-func (t *timeline) middles() []float64 {
+func (t *timeline) midpoints() []float64 {
 	out := make([]float64, len(t.slices))
 	for i := range out {
 		out[i] = seconds(int64(i)*t.width + t.width/2)
@@ -200,26 +200,26 @@ func (t *timeline) middles() []float64 {
 
 // Layout of the latency histogram: 64 buckets for each doubling, so that a bucket is at most 1.6 % wide.
 const (
-	rowBits  = 6
-	rowCount = 33 << rowBits // the last bucket also counts all longer latencies, which are minutes long
+	bucketBits  = 6
+	bucketCount = 33 << bucketBits // the last bucket also counts all longer latencies, which are minutes long
 )
 
 // bucketOf returns the histogram bucket of a latency in ns.
-func rowOf(ns int64) int {
-	if ns < 1<<rowBits {
+func bucketOf(ns int64) int {
+	if ns < 1<<bucketBits {
 		return int(ns)
 	}
-	up := bits.Len64(uint64(ns)) - rowBits - 1
-	return min(up<<rowBits+int(ns>>up), rowCount-1)
+	shift := bits.Len64(uint64(ns)) - bucketBits - 1
+	return min(shift<<bucketBits+int(ns>>shift), bucketCount-1)
 }
 
 // bucketStart returns the lowest latency in a bucket, in ns.
-func rowStart(row int) int64 {
-	if row < 1<<rowBits {
-		return int64(row)
+func bucketStart(bucket int) int64 {
+	if bucket < 1<<bucketBits {
+		return int64(bucket)
 	}
-	up := row>>rowBits - 1
-	return int64(row-up<<rowBits) << up
+	shift := bucket>>bucketBits - 1
+	return int64(bucket-shift<<bucketBits) << shift
 }
 
 // quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if the tally is empty.
@@ -231,10 +231,10 @@ func (c *tally) quantile(q float64) float64 {
 		return float64(c.max)
 	}
 	rank := max(int64(math.Ceil(q*float64(c.due)-1e-9)), 1)
-	for row, n := range c.rows {
+	for bucket, n := range c.buckets {
 		rank -= int64(n)
 		if rank <= 0 {
-			return float64(min((rowStart(row)+rowStart(row+1))/2, c.max))
+			return float64(min((bucketStart(bucket)+bucketStart(bucket+1))/2, c.max))
 		}
 	}
 	return float64(c.max)

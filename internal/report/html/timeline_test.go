@@ -9,18 +9,18 @@ import (
 	"brownout/internal/history"
 )
 
-func TestRowsAreNarrowAndWithoutGaps(t *testing.T) {
-	for row := 1; row < rowCount; row++ {
-		start, end := rowStart(row), rowStart(row+1)
-		if rowOf(start) != row || rowOf(end-1) != row && row < rowCount-1 {
-			t.Fatalf("row %d begins at %d ns, which is in row %d; %d is in row %d", row, start, rowOf(start), end-1, rowOf(end-1))
+func TestLatencyBucketsAreNarrowAndContiguous(t *testing.T) {
+	for bucket := 1; bucket < bucketCount; bucket++ {
+		start, end := bucketStart(bucket), bucketStart(bucket+1)
+		if bucketOf(start) != bucket || bucketOf(end-1) != bucket && bucket < bucketCount-1 {
+			t.Fatalf("row %d begins at %d ns, which is in row %d; %d is in row %d", bucket, start, bucketOf(start), end-1, bucketOf(end-1))
 		}
-		if row > 1<<rowBits && float64(end-start) > 0.016*float64(start) {
-			t.Fatalf("row %d is %d ns wide at %d", row, end-start, start)
+		if bucket > 1<<bucketBits && float64(end-start) > 0.016*float64(start) {
+			t.Fatalf("row %d is %d ns wide at %d", bucket, end-start, start)
 		}
 	}
-	if got := rowOf(math.MaxInt64); got != rowCount-1 {
-		t.Errorf("the longest time is in row %d of %d", got, rowCount)
+	if got := bucketOf(math.MaxInt64); got != bucketCount-1 {
+		t.Errorf("the longest time is in row %d of %d", got, bucketCount)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 			line.add(&op)
 		}
 		line.finish()
-		if len(line.slices) > mostDrawn {
+		if len(line.slices) > maxDrawnSlices {
 			t.Errorf("%d ns: %d slices", length, len(line.slices))
 		}
 		var sum tally

@@ -16,14 +16,14 @@ import (
 
 // Bounds and sizes of the diagrams; lengths are in SVG units.
 const (
-	maxDiagrams = 12  // maximum number of diagrams that show a single fault
-	maxMeshes   = 900 // maximum number of links in all single-fault diagrams together
-	maxDrawn    = 40  // maximum number of nodes in a diagram
-	maxName     = 12  // maximum length of a node's label, in characters
-	charWidth   = 7.4 // character width of the diagrams' monospace font, rounded up
-	boxHeight   = 34
-	tagHeight   = 15
-	clientNode  = "client"
+	maxDiagrams   = 12  // maximum number of diagrams that show a single fault
+	maxTotalLinks = 900 // maximum number of links in all single-fault diagrams together
+	maxDrawnNodes = 40  // maximum number of nodes in a diagram
+	maxNameLength = 12  // maximum length of a node's label, in characters
+	charWidth     = 7.4 // character width of the diagrams' monospace font, rounded up
+	boxHeight     = 34
+	tagHeight     = 15
+	clientNode    = "client"
 )
 
 // A diagram shows the nodes in a ring, the links between them, and the faults on both.
@@ -67,7 +67,7 @@ func (b box) overlaps(o box, gap float64) bool {
 }
 
 // edgeToward returns the point just outside the box on the line from its centre to the centre of o.
-func (b box) edge(o box) (x, y float64) {
+func (b box) edgeToward(o box) (x, y float64) {
 	dx := o.X - b.X
 	dy := o.Y - b.Y
 	share := min((b.W/2+2)/math.Abs(dx), (b.H/2+2)/math.Abs(dy))
@@ -79,7 +79,7 @@ func round1(v float64) float64 { return math.Round(10*v) / 10 }
 func textWidth(s string) float64 { return charWidth*float64(utf8.RuneCountInString(s)) + 6 }
 
 // nodeNames returns the names of the run's nodes in natural order.
-func (r *record) nodes() (names []string) {
+func (r *runData) nodeNames() (names []string) {
 	for _, e := range r.events {
 		if e.Type == run.NodeStarted && fs.ValidPath(e.Node) {
 			names = append(names, e.Node)
@@ -92,22 +92,22 @@ func (r *record) nodes() (names []string) {
 		}
 	}
 	if len(names) == 0 {
-		names = plan.Target{Nodes: min(r.result.Target.Nodes, maxDrawn)}.Layout().Names()
+		names = plan.Target{Nodes: min(r.result.Target.Nodes, maxDrawnNodes)}.Layout().Names()
 	}
-	slices.SortFunc(names, naturally)
+	slices.SortFunc(names, compareNatural)
 	return slices.Compact(names)
 }
 
 // compareNatural orders names by their prefix and then by their number: n2 before n10.
-func naturally(a, b string) int {
+func compareNatural(a, b string) int {
 	prefix := func(s string) string { return strings.TrimRight(s, "0123456789") }
 	return cmp.Or(strings.Compare(prefix(a), prefix(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
 // diagrams returns an overview of all faults and, if there are several faults, a diagram for each. omitted is the
 // number of faults that got no diagram because of the size limits.
-func (r *record) diagrams() (out []diagram, omitted int) {
-	names := r.nodes()
+func (r *runData) diagrams() (out []diagram, omitted int) {
+	names := r.nodeNames()
 	if len(names) == 0 {
 		return nil, 0
 	}
@@ -137,17 +137,17 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 		}
 		entries = append(entries, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
 	}
-	all := draw(names[:min(len(names), maxDrawn)], entries, r.leadersAt(0))
+	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], entries, r.leadersAt(0))
 	all.Title = "All faults"
 	if len(entries) == 0 {
 		all.Title = "No fault was injected"
 	}
-	if len(names) > maxDrawn {
-		all.Note = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawn)
-		names = names[:maxDrawn]
+	if len(names) > maxDrawnNodes {
+		all.Note = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawnNodes)
+		names = names[:maxDrawnNodes]
 	}
-	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxMeshes/(len(names)*len(names)), 1))] {
-		d := draw(names, []run.Fault{f}, r.leadersAt(f.Start))
+	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxTotalLinks/(len(names)*len(names)), 1))] {
+		d := layOutTopology(names, []run.Fault{f}, r.leadersAt(f.Start))
 		d.Title = faultLabel(f)
 		d.Note = quantity.At(f.Start) + " to " + quantity.At(f.End)
 		out = append(out, d)
@@ -159,7 +159,7 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 }
 
 // leadersAt returns the leader of each shard at a time.
-func (r *record) leadersAt(t int64) map[int]string {
+func (r *runData) leadersAt(t int64) map[int]string {
 	leaders := map[int]string{}
 	for _, e := range r.events {
 		if e.Type != run.LeaderChanged || e.T > t {
@@ -175,7 +175,7 @@ func (r *record) leadersAt(t int64) map[int]string {
 }
 
 // layOutTopology returns a diagram of the named nodes that marks the given faults and leaders.
-func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
+func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	var d diagram
 	onNode := make([][]string, len(names))
 	for _, f := range faults {
@@ -192,9 +192,9 @@ func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	for i, name := range names {
 		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
 		b.Text = name
-		if utf8.RuneCountInString(name) > maxName { // abbreviate the middle: the number at the end distinguishes nodes
+		if utf8.RuneCountInString(name) > maxNameLength { // abbreviate the middle: the number at the end distinguishes nodes
 			runes := []rune(name)
-			b.Text = string(runes[:maxName-4]) + "…" + string(runes[len(runes)-3:])
+			b.Text = string(runes[:maxNameLength-4]) + "…" + string(runes[len(runes)-3:])
 		}
 		for _, leader := range leaders {
 			if leader == name && !strings.HasPrefix(b.Text, "★") {
@@ -276,8 +276,8 @@ func (d *diagram) connect() {
 	for i := range d.Links {
 		l := &d.Links[i]
 		from, to := d.Boxes[l.from].box, d.Boxes[l.to].box
-		x1, y1 := from.edge(to)
-		x2, y2 := to.edge(from)
+		x1, y1 := from.edgeToward(to)
+		x2, y2 := to.edgeToward(from)
 		l.Path = fmt.Sprintf("M%.0f %.0fL%.0f %.0f", x1, y1, x2, y2)
 		text := idsLabel(l.ids)
 		for _, along := range []float64{0.5, 0.32, 0.68} {

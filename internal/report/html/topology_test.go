@@ -17,7 +17,7 @@ func TestDiagramsHaveNoOverlappingLabels(t *testing.T) {
 			name := fmt.Sprint(prefix, n)
 			faults = append(faults, run.Fault{ID: fmt.Sprint("f", n), Nodes: []string{name, name + ">" + names[n/2]}})
 			names = append(names, name)
-			d := draw(names, faults, map[int]string{0: names[1]})
+			d := layOutTopology(names, faults, map[int]string{0: names[1]})
 			boxes := d.Tags
 			for _, b := range d.Boxes {
 				boxes = append(boxes, b.box)
@@ -35,8 +35,8 @@ func TestDiagramsHaveNoOverlappingLabels(t *testing.T) {
 	}
 }
 
-func TestADiagramShowsDirectionsAndTheLeader(t *testing.T) {
-	d := draw([]string{clientNode, "n1", "n2", "n3"}, []run.Fault{
+func TestDiagramShowsLinkDirectionsAndLeader(t *testing.T) {
+	d := layOutTopology([]string{clientNode, "n1", "n2", "n3"}, []run.Fault{
 		{ID: "f1", Nodes: []string{"n1>n2", "n2>n1"}},
 		{ID: "f2", Nodes: []string{"n3>n1", "n3"}},
 	}, map[int]string{0: "n2"})
@@ -48,7 +48,7 @@ func TestADiagramShowsDirectionsAndTheLeader(t *testing.T) {
 	}
 }
 
-func TestPlaceOf(t *testing.T) {
+func TestDescribeLocation(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",
 		"n1 n2 n3":                "on n1, n2, n3",
@@ -57,7 +57,7 @@ func TestPlaceOf(t *testing.T) {
 		"n1>n3 n3>n1 n2>n3 n3>n2": "on 4 links of n3",
 		"n1>n2 n2>n3 n3>n1":       "on 3 links",
 	} {
-		if got := placeOf(strings.Fields(nodes)); got != want {
+		if got := describeLocation(strings.Fields(nodes)); got != want {
 			t.Errorf("%s: %q, want %q", nodes, got, want)
 		}
 	}

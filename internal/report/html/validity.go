@@ -16,9 +16,9 @@ type Fact struct {
 
 // validityFacts returns the facts that show how reliable the run's measurements are, such as host noise and load
 // accuracy.
-func trust(r run.Result) (out []Fact) {
+func validityFacts(r run.Result) (out []Fact) {
 	if h := r.Host; h.Noise == run.NotChecked {
-		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
+		out = append(out, Fact{verdictMark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {
 		text := fmt.Sprintf("other processes used up to %s %% of the CPU time in a phase",
 			quantity.Digits(100*h.ForeignCPU))
@@ -32,14 +32,14 @@ func trust(r run.Result) (out []Fact) {
 			text += fmt.Sprintf("; the host's disk stalled %s %% of the time, for up to %s",
 				quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
 		}
-		out = append(out, Fact{mark(h.Noise), "the host was " + h.Noise, allOf(text, h.Why)})
+		out = append(out, Fact{verdictMark(h.Noise), "the host was " + h.Noise, joinClauses(text, h.Why)})
 	}
 	if l := r.Load; l.Verdict == run.NotChecked {
-		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
+		out = append(out, Fact{verdictMark(l.Verdict), "load: not checked", l.Why})
 	} else if l.Tool != nil {
 		out = append(out, Fact{
-			mark(l.Verdict), "latency and throughput come from " + l.Origin(),
-			allOf(text.ToolWords(*l.Tool), l.Why),
+			verdictMark(l.Verdict), "latency and throughput come from " + l.Origin(),
+			joinClauses(text.ToolWords(*l.Tool), l.Why),
 		})
 	} else if l.Verdict != "" {
 		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s",
@@ -51,32 +51,32 @@ func trust(r run.Result) (out []Fact) {
 			"ok": "the load was sent on time", "waited": "the load was not sent as requested",
 			"starved": "the testbed was overloaded",
 		}[l.Verdict]
-		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
+		out = append(out, Fact{verdictMark(l.Verdict), what, joinClauses(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
-		sign := mark("ok")
+		sign := verdictMark("ok")
 		text := fmt.Sprintf("%d packets delayed, with a p99 timing error of %s",
 			w.Frames, quantity.Time(w.LatenessP99))
 		if w.Lost > 0 {
-			sign = mark("unknown")
+			sign = verdictMark("unknown")
 			text = fmt.Sprintf("%s; it fell behind and dropped %d", text, w.Lost)
 		}
 		out = append(out, Fact{sign, "link emulator", text})
 	}
 	for _, x := range r.Resources {
-		out = append(out, Fact{mark(x.Verified), text.ResourceName(x), x.Why})
+		out = append(out, Fact{verdictMark(x.Verified), text.ResourceName(x), x.Why})
 	}
 	if o := r.Overhead; o != nil {
-		out = append(out, Fact{mark("ok"), "CPU overhead", allOf(text.OverheadWords(*o), text.OverheadParts(*o))})
+		out = append(out, Fact{verdictMark("ok"), "CPU overhead", joinClauses(text.OverheadWords(*o), text.OverheadParts(*o))})
 	}
-	for _, left := range r.Cleanup.Residue {
-		out = append(out, Fact{"?", "possibly left on the host", left})
+	for _, residue := range r.Cleanup.Residue {
+		out = append(out, Fact{"?", "possibly left on the host", residue})
 	}
 	return out
 }
 
 // joinClauses joins the non-empty parts with semicolons.
-func allOf(parts ...string) string {
+func joinClauses(parts ...string) string {
 	var out []string
 	for _, p := range parts {
 		if p != "" {
@@ -87,7 +87,7 @@ func allOf(parts ...string) string {
 }
 
 // limitations returns caveats on what the run cannot show, whatever its verdict.
-func limits(m run.Manifest, r run.Result) []string {
+func limitations(m run.Manifest, r run.Result) []string {
 	out := []string{"All nodes ran on one host. Unlike production nodes, they shared its disk, memory and clock."}
 	if cpus := m.Host.CPUs; cpus > 0 && cpus < r.Target.Nodes {
 		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: all latencies include CPU contention. Compare phases "+
@@ -98,7 +98,7 @@ func limits(m run.Manifest, r run.Result) []string {
 	}
 	if r.Diagnosis.Answer != run.NotChecked {
 		for _, missing := range r.Diagnosis.Missing {
-			out = append(out, "The diagnosis ran without "+sentence(missing))
+			out = append(out, "The diagnosis ran without "+withFullStop(missing))
 		}
 	}
 	return out

@@ -31,7 +31,7 @@ type view struct {
 	Notes    []string
 	Cause    string
 	Next     string
-	Expected []expected
+	Expected []expectationView
 	Met      int
 	Broken   []faultView
 
@@ -53,21 +53,21 @@ type view struct {
 	Calls      *callDiagram
 	Waterfall  *Journey
 	Threads    []Cell // placeholders for the nodes' thread-time charts
-	Flames     *flames
+	Flames     *flameGraphs
 	Trust      []Fact
 	Limits     []string
 	File       string // text of the scenario file
 	Entries    []factList
 	Recovered  []string // lines that describe how the store recovered
 
-	About    about
+	About    scenarioInfo
 	Diagrams []diagram
 	Medians  [][]string // latency by fault and operation, under a header row
 	Errors   bool       // whether any operation failed, was late or has an unknown outcome
 	Events   []eventRow
 	Logs     *logView
 	Omitted  struct{ Diagrams, Medians, Journeys, Events, Faults, Slowdowns, Outages int }
-	logs     *logs
+	logs     *nodeLogs
 }
 
 // A section is an entry of the page's navigation.
@@ -127,8 +127,8 @@ func (v *view) During(t run.SlowTime) string {
 }
 
 // templateFuncs are the functions that the page template can call.
-var funcs = template.FuncMap{
-	"mark":     mark,
+var templateFuncs = template.FuncMap{
+	"mark":     verdictMark,
 	"word":     text.Word,
 	"injected": text.Injected,
 	"where":    text.Where,
@@ -143,10 +143,10 @@ var funcs = template.FuncMap{
 	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
 	"value":    func(v *float64, unit string) string { return text.Quantity(*v, unit) },
-	"quantity": signalWords,
+	"quantity": formatSignal,
 	"least":    func(a, b int) int { return min(a, b) },
-	"target":   targetWords,
-	"place":    placeOf,
+	"target":   describeTarget,
+	"place":    describeLocation,
 	"entry":    plan.EntryID,
 	"remedy":   func(culprit string) run.Suspect { return run.Suspect{Culprit: culprit}.WithRemedy() },
 	"evidence": furtherEvidence,
@@ -169,7 +169,7 @@ func hasBaseline(t run.SlowTime) bool {
 }
 
 // formatSignal formats a value of the diagnosis with its unit.
-func signalWords(v float64, unit string) string {
+func formatSignal(v float64, unit string) string {
 	if unit == "share" {
 		return quantity.Digits(100*v) + " %"
 	}
@@ -177,51 +177,51 @@ func signalWords(v float64, unit string) string {
 }
 
 // verdictMark returns the symbol that is shown with a verdict, so that the page conveys nothing by colour alone.
-func mark(word any) string { return text.Mark(fmt.Sprint(word)) }
+func verdictMark(word any) string { return text.Mark(fmt.Sprint(word)) }
 
 // A pageTask computes one part of the page, concurrently with other tasks. A run's files may be damaged in unforeseen
 // ways, so an error or a panic in a task removes only its part from the page.
-type part struct {
-	lacks string
-	make  func() error
-	err   error
+type pageTask struct {
+	gapText string
+	compute func() error
+	err     error
 }
 
-func (p *part) run() {
+func (p *pageTask) run() {
 	defer func() {
-		if what := recover(); what != nil {
-			p.err = fmt.Errorf("unexpected data in the run's files: %v", what)
+		if panicValue := recover(); panicValue != nil {
+			p.err = fmt.Errorf("unexpected data in the run's files: %v", panicValue)
 		}
 	}()
-	p.err = p.make()
+	p.err = p.compute()
 }
 
 // runTasks runs the tasks concurrently, waits for them, and records a gap for each task that failed.
-func (r *record) together(parts ...*part) {
-	var all sync.WaitGroup
-	for _, p := range parts {
-		all.Go(p.run)
+func (r *runData) runTasks(tasks ...*pageTask) {
+	var wg sync.WaitGroup
+	for _, p := range tasks {
+		wg.Go(p.run)
 	}
-	all.Wait()
-	for _, p := range parts {
-		r.gaps.add(p.lacks, p.err)
+	wg.Wait()
+	for _, p := range tasks {
+		r.gaps.add(p.gapText, p.err)
 	}
 }
 
 // clientStats holds the statistics of the history, collected in one pass.
-type clients struct {
-	line          *timeline
+type clientStats struct {
+	timeline      *timeline
 	distribution  *distribution
 	reads, writes availability
 	medians       periodLatencies
-	errors        bool
+	hasErrors     bool
 }
 
-func (c *clients) add(op *history.Op) {
-	c.line.add(op)
+func (c *clientStats) add(op *history.Op) {
+	c.timeline.add(op)
 	c.distribution.add(op)
 	c.medians.add(op)
-	c.errors = c.errors || op.Outcome != history.OK || c.line.late(op)
+	c.hasErrors = c.hasErrors || op.Outcome != history.OK || c.timeline.isLate(op)
 	if op.Kind.IsRead() {
 		c.reads.add(op)
 	} else {
@@ -230,104 +230,104 @@ func (c *clients) add(op *history.Op) {
 }
 
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
-func (r *record) view() (*view, Charts) {
+func (r *runData) buildView() (*view, Charts) {
 	res := text.Checked(r.result)
 	res.FailedNodes = r.failedNodes()
 	v := &view{
-		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res),
-		Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
+		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
+		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.Next(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
-		Trust: trust(res), Limits: limits(r.manifest, res),
+		Trust: validityFacts(res), Limits: limitations(r.manifest, res),
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // the latency recovered but the data did not, so "recovered" would mislead
 	}
-	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
+	v.Worst, v.Others = worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
 	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
 	for _, e := range res.Expectations {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
 		e.Why = text.OwnReason(e, res)
-		v.Expected = append(v.Expected, expected{e, gaugeOf(e, res), guarantees[e.Text]})
+		v.Expected = append(v.Expected, expectationView{e, newGauge(e, res), checkExplanations[e.Text]})
 	}
 	var listed []run.Fault
 	listed, v.Omitted.Faults = shortlist(res.Faults, faultRank)
 	for _, f := range listed {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
-	c := clients{
-		line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"},
-		writes: availability{what: "write"},
+	c := clientStats{
+		timeline: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{opClass: "read"},
+		writes: availability{opClass: "write"},
 	}
 	if !res.Load.Keyed() {
-		c.writes.what = "request"
+		c.writes.opClass = "request"
 	}
 	var p plan.Plan
 	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil {
-		c.line.timeout = int64(p.Load.Timeout)
+		c.timeline.timeout = int64(p.Load.Timeout)
 	}
-	c.medians.of = map[periodKind]*stats.Hist{}
+	c.medians.histograms = map[periodKindKey]*stats.Hist{}
 	c.medians.periods, v.Omitted.Medians = periodsOf(res)
 	end := int64(0)
 	for _, p := range res.Phases {
 		end = max(end, p.End)
 	}
-	met := &part{lacks: "some or all client operations", make: func() error { return eachOp(r.fsys, c.add) }}
+	historyTask := &pageTask{gapText: "some or all client operations", compute: func() error { return forEachOp(r.fsys, c.add) }}
 	if end == 0 { // without phases, only the operations show how long the run was
-		r.together(met)
-		met = &part{make: func() error { return nil }}
-		end = int64(len(c.line.slices)) * c.line.width
+		r.runTasks(historyTask)
+		historyTask = &pageTask{compute: func() error { return nil }}
+		end = int64(len(c.timeline.slices)) * c.timeline.width
 	}
-	var nodes *tracks
-	var ways *journeys
+	var nodes *nodeMetrics
+	var traces *requestTraces
 	var threads []Chart
-	r.together(met,
-		&part{lacks: "some or all node metrics", make: func() (err error) {
+	r.runTasks(historyTask,
+		&pageTask{gapText: "some or all node metrics", compute: func() (err error) {
 			if end > 0 { // a run of zero length has nothing to chart
-				nodes, err = readTracks(r.fsys, end)
+				nodes, err = readNodeMetrics(r.fsys, end)
 			}
 			return err
 		}},
-		&part{lacks: "the latency breakdown", make: func() (err error) {
-			ways, err = readJourneys(r.fsys, end, c.medians.periods)
+		&pageTask{gapText: "the latency breakdown", compute: func() (err error) {
+			traces, err = readRequestTraces(r.fsys, end, c.medians.periods)
 			return err
 		}},
-		&part{lacks: "the time account of the nodes", make: func() error {
+		&pageTask{gapText: "the time account of the nodes", compute: func() error {
 			if end > 0 {
 				// other tasks report damage to the same files
-				accounts, _ := diagnose.Timeline(r.fsys, accountSteps(end))
+				accounts, _ := diagnose.Timeline(r.fsys, accountWindowCount(end))
 				v.Threads, threads = accountCharts(accounts)
 			}
 			return nil
 		}},
-		&part{lacks: "some or all of the flame graphs", make: func() (err error) {
+		&pageTask{gapText: "some or all of the flame graphs", compute: func() (err error) {
 			v.Flames, err = readFlames(r.fsys, res, end)
 			return err
 		}},
-		&part{lacks: "some or all logs", make: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
-		&part{lacks: "the topology", make: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
-		&part{
-			lacks: "the timeline of the violation",
-			make:  func() (err error) { v.Conflicts, err = conflicts(r.fsys, res); return err },
+		&pageTask{gapText: "some or all logs", compute: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
+		&pageTask{gapText: "the topology", compute: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
+		&pageTask{
+			gapText: "the timeline of the violation",
+			compute: func() (err error) { v.Conflicts, err = conflictDiagrams(r.fsys, res); return err },
 		},
 	)
-	r.together(&part{lacks: "the latency of background operations", make: func() error {
+	r.runTasks(&pageTask{gapText: "the latency of background operations", compute: func() error {
 		return c.addBackground(r.fsys, backgroundKinds(res, p.Load.Kind), end)
 	}})
-	c.line.finish()
-	v.Charted = len(c.line.slices) > 0
+	c.timeline.finish()
+	v.Charted = len(c.timeline.slices) > 0
 	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
 		func(o Outage) int64 { return o.Start - o.End })
 	data := Charts{ // use empty lists instead of nil, so that the JSON has no null
-		End: seconds(end), Phases: []Band{}, Faults: bands(res, end), Marks: append([]Mark{}, r.marks()...),
-		Charts: clientCharts(res, c.line),
+		End: seconds(end), Phases: []Band{}, Faults: entryBands(res, end), Marks: append([]Mark{}, r.marks()...),
+		Charts: clientCharts(res, c.timeline),
 	}
 	data.Marks = thinMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
-	v.About = readAbout(r.fsys)
-	v.Errors = c.errors
-	addPlanned(&data.Charts[1], v.About.Load, res, c.line)
+	v.About = readScenarioInfo(r.fsys)
+	v.Errors = c.hasErrors
+	addPlannedRate(&data.Charts[1], v.About.Load, res, c.timeline)
 	for _, p := range res.Phases {
 		data.Phases = append(data.Phases, Band{Start: seconds(p.Start), End: seconds(p.End), Text: p.Name})
 	}
@@ -340,7 +340,7 @@ func (r *record) view() (*view, Charts) {
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)
 	}
-	v.Calls = drawCalls(res.Diagnosis.Graph)
+	v.Calls = layOutCallGraph(res.Diagnosis.Graph)
 	if v.Calls != nil {
 		waterfall, err := readWaterfall(r.fsys, res.Diagnosis.Graph)
 		r.gaps.add("the waterfall of the slowest request", err)
@@ -351,23 +351,23 @@ func (r *record) view() (*view, Charts) {
 	if v.Flames != nil {
 		data.Flames = v.Flames.graphs
 	}
-	if ways != nil {
-		v.Legend = ways.legend
-		v.Journeys = ways.told
-		v.Omitted.Journeys = ways.omitted
-		for _, chart := range ways.charts {
+	if traces != nil {
+		v.Legend = traces.legend
+		v.Journeys = traces.waterfalls
+		v.Omitted.Journeys = traces.omitted
+		for _, chart := range traces.charts {
 			v.Stages = append(v.Stages, chart.ID)
 			data.Charts = append(data.Charts, chart)
 		}
 	}
-	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.line.kinds)))
+	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.timeline.kinds)))
 	v.Events, v.Omitted.Events = eventRows(r.events)
 	if v.logs != nil {
-		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > milestone })
+		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > rankMilestone })
 		v.Logs = v.logs.view(res, logBudget)
-		if v.Logs != nil && v.Logs.Timed && end >= v.logs.width {
+		if v.Logs != nil && v.Logs.Timed && end >= v.logs.sliceWidth {
 			v.Logs.Charted = true
-			data.Charts = append(data.Charts, v.logs.chart())
+			data.Charts = append(data.Charts, v.logs.rateChart())
 		}
 	}
 	if text, err := readScenario(r.fsys); err == nil {
@@ -378,7 +378,7 @@ func (r *record) view() (*view, Charts) {
 }
 
 // formatStartTime returns the run's start time in UTC, to the second, or "" if it is unknown.
-func started(m run.Manifest) string {
+func formatStartTime(m run.Manifest) string {
 	t, err := time.Parse(time.RFC3339Nano, m.Started)
 	if err != nil {
 		return ""

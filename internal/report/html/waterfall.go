@@ -16,7 +16,7 @@ import (
 const maxWaterfallRows = 40
 
 // requestStateStyles holds the label of each request state, and the entry of stateStyles whose colour it uses.
-var requestStates = map[run.RequestState]struct {
+var requestStateStyles = map[run.RequestState]struct {
 	label string
 	like  run.State
 }{
@@ -68,13 +68,13 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 			Class: fmt.Sprint("fill", colour),
 		}
 	}
-	rows := []Bar{row(depth, fmt.Sprintf("%s:%s, %s", r.Node, r.Port, r.Command), r.Start, r.NS, ink)}
+	rows := []Bar{row(depth, fmt.Sprintf("%s:%s, %s", r.Node, r.Port, r.Command), r.Start, r.NS, totalColour)}
 	callees := slices.SortedFunc(slices.Values(r.Callees), func(a, b run.SlowRequest) int {
 		return cmp.Compare(a.Start, b.Start)
 	})
 	for i, s := range r.Steps {
-		if float64(s.NS) >= visibleShare*float64(root.NS) {
-			colour := states[requestStates[s.State].like].colour
+		if float64(s.NS) >= minVisibleShare*float64(root.NS) {
+			colour := stateStyles[requestStateStyles[s.State].like].colour
 			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
 		}
 		// Place a callee by its midpoint, because a nearby callee can receive the request before the caller begins to
@@ -90,7 +90,7 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 // waitLabel returns the label of a request's step, including the thread that the request waited for, if any.
 func waitLabel(w run.RequestWait) string {
 	name := func(state run.RequestState, why string) string {
-		label := cmp.Or(requestStates[state].label, string(state))
+		label := cmp.Or(requestStateStyles[state].label, string(state))
 		if state == run.StatePeer {
 			label += " " + cmp.Or(w.Peer.Node, w.Peer.Addr, "a peer")
 		}
