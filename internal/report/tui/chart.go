@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// blocks are a cell that is filled from below by eighths.
+// blockRunes holds the characters for a cell that is filled from the bottom by 0 to 8 eighths.
 var blocks = []rune(" ▁▂▃▄▅▆▇█")
 
-// none marks a column without a value.
+// noValue marks a chart column that has no value.
 var none = math.NaN()
 
-// chart draws a value from 0 to 1 for each column, in rows lines from the top. level is
-// marked where there is room for it, unless it is [none].
+// barChart draws one column for each value from 0 to 1, and returns the chart's rows lines from top to bottom. Unless
+// level is [noValue], a chart of several rows has a dotted line at that height in the empty cells.
 func chart(values []float64, rows int, level float64) []string {
 	const steps = 8
 	mark := -1
@@ -26,7 +26,8 @@ func chart(values []float64, rows int, level float64) []string {
 		for _, v := range values {
 			filled := 0
 			if !math.IsNaN(v) {
-				all := max(1, int(math.Round(v*float64(rows*steps)))) // what was measured is seen
+				// at least one step, so that every measured value is visible
+				all := max(1, int(math.Round(v*float64(rows*steps))))
 				filled = min(max(all-floor*steps, 0), steps)
 			}
 			if filled == 0 && floor == mark {
@@ -40,15 +41,16 @@ func chart(values []float64, rows int, level float64) []string {
 	return out
 }
 
-// A scale puts values between 0 and 1.
+// A scale maps a value to a height between 0 and 1.
 type scale func(v float64) float64
 
-// linear has 0 at the bottom and most at the top.
+// linearScale returns a linear scale from 0 to top.
 func linear(most float64) scale {
 	return func(v float64) float64 { return min(ratio(v, most), 1) }
 }
 
-// logarithmic has least at the bottom and most at the top, which is at least eight times as much.
+// logScale returns a logarithmic scale from bottom to top. It raises top if necessary, so that the scale spans at least
+// a factor of eight.
 func logarithmic(least, most float64) scale {
 	span := math.Log(max(ratio(most, least), 8))
 	return func(v float64) float64 {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Line returns the progress line for an event, or "" if the event is only for machines.
+// Line returns the progress line for an event, or "" if the event is not shown to users.
 func Line(e run.Event) string {
 	nodes := strings.Join(e.Nodes, " ")
 	switch e.Type {
@@ -40,7 +40,7 @@ func Line(e run.Event) string {
 		if len(e.Nodes) > 0 {
 			return fmt.Sprintf("  %s %s  moved with the role to %s", e.Fault, e.Kind, nodes)
 		}
-		// The ends of its range only: a sine has forty levels.
+		// Report only the lowest and highest intensity, because a sine profile has forty levels.
 		if v := dataOf[run.ChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
 			return fmt.Sprintf("  %s %s  at %.0f%% intensity", e.Fault, e.Kind, *v*100)
 		}
@@ -95,7 +95,8 @@ func Line(e run.Event) string {
 	return ""
 }
 
-// BriefLine is [Line] without what the result repeats: measurements, and verifications that succeeded.
+// BriefLine is like [Line], but omits details that the final result also prints: measurements and successful
+// verifications.
 func BriefLine(e run.Event) string {
 	switch e.Type {
 	case run.FaultFired:
@@ -118,7 +119,7 @@ func BriefLine(e run.Event) string {
 	case run.RoleMoved, run.CheckRan:
 		return ""
 	case run.LeaderChanged:
-		if e.T <= 0 { // the note on the cluster names the first leader
+		if e.T <= 0 { // the note about the cluster's start already names the first leader
 			return ""
 		}
 	case run.Note:
@@ -129,8 +130,8 @@ func BriefLine(e run.Event) string {
 	return Line(e)
 }
 
-// dataOf reads the data of an event of this very process; what is wrong with them is
-// found when the run is judged.
+// eventData decodes the data of an event that this process produced. It ignores errors, which are detected later when
+// the run is judged.
 func dataOf[T any](e run.Event) T {
 	d, _ := run.Unpack[T](e)
 	return d
@@ -138,5 +139,5 @@ func dataOf[T any](e run.Event) T {
 
 func firstLine(s string) string { s, _, _ = strings.Cut(s, "\n"); return s }
 
-// Dose formats a fault's parameters: "add 20ms, op fsync".
+// Dose formats a fault's parameters (its intensity), as in "add 20ms, op fsync".
 func Dose(m map[string]any) string { return text.Params(m) }

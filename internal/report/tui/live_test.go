@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "write the screens in testdata anew")
 
 const sec = time.Second
 
-// zero is when the runs of these tests begin.
+// startTime is the wall-clock time at which the simulated runs begin.
 var zero = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 func quickstart() *plan.Plan {
@@ -44,8 +44,8 @@ func quickstart() *plan.Plan {
 	}
 }
 
-// play tells a model what the run of a plan like quickstart's would, until a time: the first
-// fault is felt by nobody, the second makes every write wait.
+// simulateRun returns a model that has received the events, load progress and samples of a run of p up to the time
+// until. p must resemble quickstartPlan: the first fault has no client impact, and the second delays every write.
 func play(p *plan.Plan, until time.Duration) *Model {
 	m := New(p, "")
 	event := func(e run.Event) {
@@ -96,7 +96,7 @@ func play(p *plan.Plan, until time.Duration) *Model {
 	return m
 }
 
-// sample measures a node whose fsyncs took so many nanoseconds so far.
+// feedNodeSamples sends m the telemetry of node i at time at. fsyncNS is the node's total time in fsync so far.
 func sample(m *Model, i int, at time.Duration, fsyncs float64) {
 	name, s := fmt.Sprintf("n%d", i+1), at.Seconds()+1
 	tell := func(source string, values map[string]float64) {
@@ -144,7 +144,7 @@ func TestScreens(t *testing.T) {
 	}
 }
 
-// TestEverySizeFits shows every moment of a run, with text that is wide, on terminals of many sizes.
+// TestScreenFitsEveryTerminalSize renders each stage of a run, with double-width text, on terminals of many sizes.
 func TestEverySizeFits(t *testing.T) {
 	p := quickstart()
 	p.Faults[1].On = "n1 名前名前名前名前名前名前名前名前"
@@ -182,7 +182,7 @@ func TestNothingThatATerminalObeysIsShown(t *testing.T) {
 	}
 }
 
-// fits fails if a screen has more lines or longer ones than there is room for.
+// checkFits fails the test if a screen has more than height lines, or a line of more than width columns.
 func fits(t *testing.T, screen string, width, height int) {
 	t.Helper()
 	lines := strings.Split(screen, "\n")
@@ -196,7 +196,7 @@ func fits(t *testing.T, screen string, width, height int) {
 	}
 }
 
-// golden compares the text of a screen, without its styles, with the file of that name.
+// checkGolden compares the text of a screen, without its styles, with testdata/NAME.txt.
 func golden(t *testing.T, name, screen string) {
 	t.Helper()
 	lines := strings.Split(ansi.Strip(screen), "\n")
@@ -218,7 +218,7 @@ func golden(t *testing.T, name, screen string) {
 	}
 }
 
-// BenchmarkScreen makes a screen, of which there are four a second.
+// BenchmarkScreen measures the rendering of one screen. The live view renders four per second.
 func BenchmarkScreen(b *testing.B) {
 	m := play(quickstart(), 19*sec)
 	for _, size := range [][2]int{{80, 24}, {200, 60}} {

@@ -18,15 +18,15 @@ import (
 type Model struct {
 	mu    sync.Mutex
 	title string
-	total time.Duration // of the plan
+	total time.Duration // planned duration of the run
 	plan  *plan.Plan
 
-	zero     time.Time // of the run's time line; the zero value until the load begins
+	zero     time.Time // wall-clock time of the run's time 0; the zero value until the load begins
 	phase    string
-	doing    string // what goes on before the first phase and after the last
-	manual   bool   // a person has changed the run
-	held     string // the phase that a person has go on
-	violated string // a contradiction that was found
+	doing    string // status text shown before the first phase and after the last
+	manual   bool   // whether the user has changed the run by healing a fault or holding a phase
+	held     string // the phase that the user is holding; "" if none is held
+	violated string // description of the consistency violation found; "" if there is none
 	faults   []*fault
 	nodes    []*node
 	leads    map[int]string // leader of each shard
@@ -41,11 +41,11 @@ type Model struct {
 type fault struct {
 	plan.Fault
 	state     state
-	from, to  time.Duration // active
+	from, to  time.Duration // when the fault was actually injected and healed
 	nodes     string
 	requested string
 	bit       run.Bit
-	seen      string // what was measured, in words
+	seen      string // the probe's measurement, or the reason why the fault failed
 	manual    bool
 }
 
@@ -58,24 +58,24 @@ const (
 	failed
 )
 
-// A point is the load of a second.
+// A loadPoint holds the load's p99 latency and throughput over one second.
 type point struct {
 	at     time.Duration
 	p99    float64 // ns
 	okPerS float64
 }
 
-// baseline holds the load's metrics in the baseline phase.
+// baselineLoad holds the load's median metrics in the baseline phase.
 type baseline struct{ p99, okPerS float64 }
 
-// A logged event is one line of the event list.
+// An eventLine is one line of the event list.
 type logged struct {
-	at   time.Duration // meaningless before the run's zero
-	live bool          // it is after that
+	at   time.Duration // time since the run's time 0; valid only if hasTime is set
+	live bool          // whether the load had started when the event occurred
 	text string
 }
 
-// Most events that are kept to be shown, more than the tallest screen has lines.
+// maxEventLines is the number of event lines that a Model keeps. It exceeds the height of the tallest screen.
 const maxLogged = 200
 
 // New returns the state of a run before it starts. label identifies one of several runs; it is "" for a single run.
@@ -98,7 +98,7 @@ func New(p *plan.Plan, label string) *Model {
 	return m
 }
 
-// selectorOf says in the scenario's words where a fault is to be.
+// selectorOf returns the nodes or links that a fault targets, as the scenario writes them.
 func selectorOf(f plan.Fault) string {
 	if f.From != "" || f.To != "" {
 		return f.From + ">" + f.To
@@ -119,7 +119,8 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	}
 	switch e.Type {
 	case run.PhaseStarted:
-		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" { // it waits for the last heal
+		// recovery may start late, because it waits for the last fault to heal
+		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" {
 			planned := m.plan.Phases[n-1].Start
 			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))
 			m.total = m.plan.Phases[n-1].End
@@ -159,7 +160,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	}
 }
 
-// event takes in one of the fault's own.
+// applyEvent updates the fault's state from an event about this fault.
 func (f *fault) event(e run.Event) {
 	at := time.Duration(e.T)
 	if len(e.Nodes) > 0 && e.Type != run.FixApplied {
@@ -191,7 +192,7 @@ func (f *fault) event(e run.Event) {
 	}
 }
 
-// lengthen has the phase that is held go on until now, and puts off what comes after it.
+// extendHeldPhase extends the held phase until now, and postpones all later phases and faults accordingly.
 func (m *Model) lengthen(now time.Duration) {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.held })
 	if i < 0 || now <= m.plan.Phases[i].End {
@@ -204,8 +205,8 @@ func (m *Model) lengthen(now time.Duration) {
 	}
 }
 
-// settled is the load of the baseline: the middle of what was seen of each of its seconds.
-// The first second still has the warm-up's in it.
+// measureBaseline returns the medians of the per-second load metrics in the baseline phase, or nil if there are none.
+// It skips the phase's first second, whose metrics still include the warm-up.
 func (m *Model) settled() *baseline {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == "baseline" })
 	if i < 0 {
@@ -224,7 +225,7 @@ func (m *Model) settled() *baseline {
 	return &baseline{stats.Median(p99), stats.Median(rate)}
 }
 
-// Load records the load generator's latest second.
+// Load records the load generator's metrics for the latest second.
 func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -248,7 +249,7 @@ func (m *Model) Sample(s run.Sample) {
 	}
 }
 
-// ratio returns how many times b fits into a; 0 if that says nothing.
+// ratio returns a/b, or 0 if b is not positive or the result is not finite.
 func ratio(a, b float64) float64 {
 	if r := a / b; b > 0 && !math.IsNaN(r) && !math.IsInf(r, 0) {
 		return r

@@ -17,25 +17,25 @@ type node struct {
 	pauses, resent       rate
 	fsyncs               mean
 	memory               float64
-	position             map[string]float64 // in what is replicated, by the metrics of behindBy
+	position             map[string]float64 // replication position, keyed by a metric name from positionMetrics
 	to                   map[string]trip
-	baseline             map[string]float64 // in the baseline, by the titles of columns
+	baseline             map[string]float64 // values at the end of the baseline phase, keyed by column title
 }
 
 func newNode(name string) *node {
 	return &node{name: name, position: map[string]float64{}, to: map[string]trip{}, baseline: map[string]float64{}}
 }
 
-// A trip is how long packets took to another node lately.
+// A linkDelay is the latest one-way delay measured from one node to another.
 type trip struct {
-	at int64 // time of the latest that arrived
+	at int64 // time of the latest sample in which a packet arrived
 	ns float64
 }
 
-// window is the least time over which counters become rates.
+// minRateWindow is the shortest time, in ns, over which a rate or mean is computed from counters.
 const window = int64(time.Second)
 
-// A rate is how much a counter grows in a second.
+// A counterRate tracks a counter's increase per second.
 type rate struct {
 	t     int64
 	v     float64
@@ -45,7 +45,7 @@ type rate struct {
 
 func (r *rate) add(t int64, v float64) {
 	switch d := t - r.t; {
-	case r.t == 0 || v < r.v: // a program that was started anew counts from 0
+	case r.t == 0 || v < r.v: // first sample, or the counter was reset by a restart of the process
 		r.t = t
 		r.v = v
 	case d >= window:
@@ -56,7 +56,7 @@ func (r *rate) add(t int64, v float64) {
 	}
 }
 
-// A mean is how long something took lately, of a counter of times and one of their sum.
+// A meanLatency tracks the recent mean duration of a call, from a counter of calls and a counter of their total time.
 type mean struct {
 	t          int64
 	count, sum float64
@@ -71,7 +71,7 @@ func (m *mean) add(t int64, count, sum float64) {
 		m.count = count
 		m.sum = sum
 	case t-m.t >= window && sum > m.sum:
-		// One that hangs counts with its time so far.
+		// If a call hangs, the count does not grow, and the result is the time that it has spent in this window.
 		m.ns = (sum - m.sum) / max(count-m.count, 1)
 		m.known = true
 		m.t = t
@@ -80,8 +80,8 @@ func (m *mean) add(t int64, count, sum float64) {
 	}
 }
 
-// behindBy are the metrics that say how far a node has come with what is replicated: the
-// first that a target has counts.
+// positionMetrics lists the metrics that give a node's replication position, each with a formatter for the lag. The
+// first metric that the target reports is used.
 var behindBy = []struct {
 	name string
 	unit func(float64) string
@@ -91,7 +91,7 @@ var behindBy = []struct {
 	{run.ZKTransactions, func(v float64) string { return fmt.Sprintf("%.0f", v) }},
 }
 
-// sample takes in one of the node's samples.
+// addSample updates the node's metrics from one of its telemetry samples.
 func (n *node) sample(s run.Sample) {
 	count := func(r *rate, name string) {
 		if v, ok := s.Values[name]; ok {
@@ -132,16 +132,17 @@ func (n *node) sample(s run.Sample) {
 	}
 }
 
-// A column is one number of each node.
+// A column is one metric in the table of nodes.
 type column struct {
 	title string
 	doc   string
 	value func(m *Model, n *node) (v float64, known bool)
 	text  func(v float64) string
-	much  float64 // what is never worth a mark below this
+	much  float64 // values up to this are never flagged as anomalous
 }
 
-// columns are shown from the first on, as far as there is room and the target has them.
+// columns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
+// screen is wide enough.
 var columns = []column{
 	{"cpu", "CPU usage, in percent of one CPU", of(func(n *node) *rate { return &n.cpu }), share, 0.5},
 	{"fsync", "mean fsync latency, as seen by the node", func(_ *Model, n *node) (float64, bool) {
@@ -166,7 +167,7 @@ var columns = []column{
 	}, func(v float64) string { return fmt.Sprintf("%.0fMiB", v/(1<<20)) }, 1 << 30},
 }
 
-// of makes a share of a second of a counter of nanoseconds.
+// timeShare returns a column's value function that converts the rate of a nanosecond counter to a share of wall time.
 func of(counter func(*node) *rate) func(*Model, *node) (float64, bool) {
 	return func(_ *Model, n *node) (float64, bool) {
 		r := counter(n)
@@ -176,7 +177,7 @@ func of(counter func(*node) *rate) func(*Model, *node) (float64, bool) {
 
 func share(v float64) string { return fmt.Sprintf("%.0f%%", v*100) }
 
-// lost stands for a time that has no end.
+// rttLost is the round-trip time that stands for a link on which no packets arrive.
 const lost = -1
 
 func duration(ns float64) string {
@@ -189,7 +190,8 @@ func duration(ns float64) string {
 // leader returns the node that leads shard 0; "" if none does.
 func (m *Model) leader() string { return m.leads[0] }
 
-// roundTrip is how long a packet takes from a node to the leader and back, or [lost] if none arrives.
+// roundTrip returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived recently
+// in either one of the directions.
 func (m *Model) roundTrip(n *node) (ns float64, known bool) {
 	for _, l := range m.nodes {
 		if l.name != m.leader() || l == n {
@@ -208,7 +210,7 @@ func (m *Model) roundTrip(n *node) (ns float64, known bool) {
 	return 0, false
 }
 
-// behind is how far a node is behind the one that has come furthest.
+// replicationLag returns how far a node's replication position is behind that of the most advanced node.
 func (m *Model) behind(n *node) (v float64, known bool) {
 	for _, by := range behindBy {
 		own, ok := n.position[by.name]
@@ -224,7 +226,7 @@ func (m *Model) behind(n *node) (v float64, known bool) {
 	return 0, false
 }
 
-// role says in a word what a node is.
+// role returns a node's role or state, such as "leader", "follower" or "down".
 func (m *Model) role(n *node) string {
 	led := 0
 	for _, leader := range m.leads {
@@ -247,7 +249,7 @@ func (m *Model) role(n *node) string {
 	return "follower"
 }
 
-// cell prints a node's number, and says whether it is far from what it was in the baseline.
+// formatCell formats a node's value in column c. anomalous reports whether the value is far above the node's baseline.
 func (m *Model) cell(c *column, n *node) (text string, odd bool) {
 	v, known := c.value(m, n)
 	if !known {
@@ -265,7 +267,7 @@ func (m *Model) cell(c *column, n *node) (text string, odd bool) {
 	return c.text(v), odd
 }
 
-// remember keeps what is usual of each node.
+// saveNodeBaselines saves each node's current metrics as its baseline.
 func (m *Model) remember() {
 	for _, n := range m.nodes {
 		for i := range columns {

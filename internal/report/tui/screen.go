@@ -18,13 +18,13 @@ import (
 	"brownout/internal/run"
 )
 
-// The smallest screen with a timeline.
+// The smallest terminal size at which the full view, with its timeline, is shown.
 const (
 	minWidth  = 60
 	minHeight = 15
 )
 
-// Styles: none of them says anything that the text does not.
+// Text styles. A style never conveys information that the text does not.
 var (
 	plain = lipgloss.NewStyle()
 	bold  = plain.Bold(true)
@@ -35,13 +35,13 @@ var (
 	line  = plain.Foreground(lipgloss.Cyan)
 )
 
-// A row is a line of the screen on its way, of a certain width.
+// A row builds one line of the screen, and tracks how many columns remain.
 type row struct {
 	b    strings.Builder
 	left int
 }
 
-// add escapes text and writes as much of it as there is room for.
+// add escapes text and appends it, truncated to the remaining width.
 func (r *row) add(s lipgloss.Style, text string) *row {
 	text, width := cut(escape.Line(text), r.left)
 	r.left -= width
@@ -51,7 +51,8 @@ func (r *row) add(s lipgloss.Style, text string) *row {
 	return r
 }
 
-// draw writes characters of which each takes one column; there must be room for them.
+// addGlyphs appends text without escaping or truncating it. Each character must be one column wide, and the caller must
+// ensure that text fits.
 func (r *row) draw(s lipgloss.Style, text string) *row {
 	r.left -= utf8.RuneCountInString(text)
 	if text != "" {
@@ -60,7 +61,7 @@ func (r *row) draw(s lipgloss.Style, text string) *row {
 	return r
 }
 
-// cell writes text into a column of a width.
+// cell appends text, truncated or padded to the given width.
 func (r *row) cell(s lipgloss.Style, text string, width int) *row {
 	left := max(r.left-width, 0)
 	r.left -= left
@@ -70,7 +71,8 @@ func (r *row) cell(s lipgloss.Style, text string, width int) *row {
 	return r
 }
 
-// cut shortens text to a width, with a sign that there was more. It returns its width, too.
+// truncate shortens text to at most width columns, with an ellipsis if it was longer. It returns the text and its
+// width.
 func cut(text string, width int) (string, int) {
 	if has := lipgloss.Width(text); has <= width {
 		return text, has
@@ -89,11 +91,11 @@ func cut(text string, width int) (string, int) {
 	return text, used
 }
 
-// A sheet is a screen on its way.
+// A canvas collects the lines of a screen that is being rendered.
 type sheet struct {
 	width, height int
-	now           time.Duration // of the run's time line
-	gutter        int           // for words before what is drawn over time
+	now           time.Duration // current time since the start of the run
+	gutter        int           // width of the label column to the left of the timeline and the charts
 	rows          []string
 }
 
@@ -118,7 +120,7 @@ func (m *Model) Screen(width, height int, now time.Time) string {
 	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
 }
 
-// small says in words what a screen is too small to draw.
+// drawCompact draws a text-only summary, for a terminal that is too small for the full view.
 func (m *Model) small(s *sheet) {
 	s.put(s.row().add(bold, m.title+"  ").add(plain, m.where()+"  "+s.clock(m.total)))
 	for _, f := range m.faults {
@@ -133,7 +135,7 @@ func (m *Model) small(s *sheet) {
 	s.put(s.row().add(faint, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
 }
 
-// large draws the run over time, its nodes and its latest events.
+// drawFull draws the full view: the timeline, the charts, the nodes and the latest events.
 func (m *Model) large(s *sheet) {
 	l := m.layout(s.height)
 	m.head(s)
@@ -174,16 +176,16 @@ func (s *sheet) gap(wanted bool) {
 	}
 }
 
-// A layout says how many lines each part of a screen has.
+// A layout holds the number of lines that each part of the screen gets.
 type layout struct {
 	bands, chart, doses, nodes, expect, logged int
-	airy                                       bool // there are empty lines between parts
+	airy                                       bool // whether blank lines separate the parts
 }
 
-// layout shares out the lines of a screen, to what matters most first.
+// layout divides the lines of a screen among its parts, the most important parts first.
 func (m *Model) layout(height int) layout {
 	l := layout{chart: 1, doses: 2}
-	left := height - 7 - l.doses // title, phases, time, two charts, operations, keys
+	left := height - 7 - l.doses // 7 fixed lines: title, phases, time, two charts, operation counts, keys
 	l.nodes = min(len(m.nodes), left-1)
 	left -= l.nodes + 1
 	l.bands = min(len(m.faults), left)
@@ -208,7 +210,7 @@ func (m *Model) layout(height int) layout {
 	return l
 }
 
-// atOnce is how many faults are active at once, at most.
+// maxConcurrentFaults returns the largest number of faults that are planned to be active at the same time.
 func atOnce(fs []plan.Fault) (most int) {
 	var starts, ends []time.Duration
 	for _, f := range fs {
@@ -238,7 +240,7 @@ func (m *Model) head(s *sheet) {
 	s.put(r.add(bold, right))
 }
 
-// where says what the run is at.
+// status returns the current phase or, outside the phases, the current activity.
 func (m *Model) where() string {
 	if m.held != "" {
 		return m.held + ", held"
@@ -246,7 +248,7 @@ func (m *Model) where() string {
 	return cmp.Or(m.phase, m.doing)
 }
 
-// clock prints how much of the plan is over.
+// formatElapsed formats the elapsed and the total time, as in "0:19 of 0:27".
 func (s *sheet) clock(total time.Duration) string {
 	print := func(d time.Duration) string {
 		return fmt.Sprintf("%d:%02d", int(d.Minutes()), int(d.Seconds())%60)
@@ -254,10 +256,10 @@ func (s *sheet) clock(total time.Duration) string {
 	return print(s.now) + " of " + print(total)
 }
 
-// plot returns the columns that lie after the gutter.
+// plotWidth returns the number of columns to the right of the gutter that the timeline and the charts use.
 func (s *sheet) plot() int { return s.width - s.gutter - 1 }
 
-// column returns the one in which a time lies.
+// columnAt returns the plot column that corresponds to time t.
 func (m *Model) column(s *sheet, t time.Duration) int {
 	if m.total <= 0 {
 		return 0
@@ -265,11 +267,12 @@ func (m *Model) column(s *sheet, t time.Duration) int {
 	return min(max(int(float64(t)/float64(m.total)*float64(s.plot())), 0), s.plot()-1)
 }
 
-// timeline draws the phases and how far the run is. It returns the first fault that is shown.
+// drawTimeline draws the phases and the progress bar. bands is the number of faults that fit on the screen. It returns
+// the index of the first fault to show.
 func (m *Model) timeline(s *sheet, bands int) (first int) {
 	title := ""
 	if bands < len(m.faults) {
-		// From the last that is over on.
+		// Start at the fault just before the first one that is still planned or active.
 		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == planned || f.state == active })
 		first = min(max(next-1, 0), len(m.faults)-bands)
 		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
@@ -292,7 +295,7 @@ func (m *Model) timeline(s *sheet, bands int) (first int) {
 	return first
 }
 
-// band draws when a fault is active.
+// drawFaultBand draws a line with a bar over the time in which a fault is active.
 func (m *Model) band(s *sheet, f *fault) {
 	from := f.Start
 	to := f.End
@@ -320,7 +323,8 @@ func (m *Model) band(s *sheet, f *fault) {
 		draw(plain, strings.Repeat(" ", a)).draw(style, strings.Repeat(fill, max(b-a, 1))))
 }
 
-// figures are those of the load now, and beside the baseline's.
+// loadMetrics formats the latest p99 latency and throughput, each followed by its ratio to the baseline. The ratios are
+// "" until the baseline is known.
 func (m *Model) figures() (p99, times, perS, share string) {
 	if len(m.points) == 0 {
 		return "-", "", "-", ""
@@ -338,7 +342,7 @@ func (m *Model) figures() (p99, times, perS, share string) {
 	return p99, times, perS, share
 }
 
-// charts draws response times and throughput, each in some lines.
+// drawCharts draws the p99 latency chart and the throughput chart, each with the given number of lines.
 func (m *Model) charts(s *sheet, lines int) {
 	p99, rate := make([]float64, s.plot()), make([]float64, s.plot())
 	for i := range p99 {
@@ -351,7 +355,7 @@ func (m *Model) charts(s *sheet, lines int) {
 	from := 0
 	for _, p := range m.points {
 		to := m.column(s, p.at)
-		for i := min(from, to); i <= to; i++ { // the worst of each column
+		for i := min(from, to); i <= to; i++ { // keep the worst value in each column
 			p99[i] = max(p.p99, zeroIfNone(p99[i]))
 			rate[i] = min(p.okPerS, rate[i])
 			if math.IsNaN(rate[i]) {
@@ -393,7 +397,8 @@ func scaled(values []float64, by scale) []float64 {
 	return values
 }
 
-// chart puts a chart beside its name, its latest value, and what that is of the baseline's.
+// drawLabelledChart draws a chart's lines, with its name, its latest value and that value's ratio to the baseline in
+// the gutter.
 func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
 	for i, l := range lines {
 		r := s.row()
@@ -409,7 +414,7 @@ func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
 	}
 }
 
-// operations says how many there were, and what became of them.
+// drawOperationCounts draws the number of operations by outcome, and the state of the live consistency check.
 func (m *Model) operations(s *sheet) {
 	p := m.load
 	r := s.row().add(faint, " ops  ").add(plain, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
@@ -427,7 +432,8 @@ func (m *Model) operations(s *sheet) {
 	s.put(r)
 }
 
-// doses says what is active, as asked and as measured, in some lines.
+// drawActiveFaults draws the active faults with their requested and measured intensity, in exactly the given number of
+// lines.
 func (m *Model) doses(s *sheet, lines int) {
 	end := len(s.rows) + lines
 	var now []*fault
@@ -472,7 +478,7 @@ func (m *Model) doses(s *sheet, lines int) {
 	}
 }
 
-// next says which fault comes next.
+// describeNextFault returns a clause that announces the next planned fault, or "" if there is none.
 func (m *Model) next(s *sheet) string {
 	var next *fault
 	for _, f := range m.faults {
@@ -487,7 +493,7 @@ func (m *Model) next(s *sheet) string {
 		(next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requested)
 }
 
-// table has a line for each node, as many as there is room for.
+// drawNodeTable draws a header and a row for each node, up to the given number of lines.
 func (m *Model) table(s *sheet, lines int) {
 	const name, role, wide, marks = 6, 10, 11, 16
 	var shown []*column
@@ -529,12 +535,12 @@ func (m *Model) table(s *sheet, lines int) {
 	}
 }
 
-// hits reports whether a fault is at a node, or at one of its links.
+// affects reports whether the fault is on the given node or on one of its links.
 func (f *fault) hits(node string) bool {
 	return slices.Contains(strings.FieldsFunc(f.nodes, func(r rune) bool { return r == ' ' || r == '>' }), node)
 }
 
-// keys says what a person can do.
+// keyHints returns the row that lists the keyboard commands.
 func (m *Model) keys(s *sheet) *row {
 	heal := faint
 	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == active }) {
