@@ -13,20 +13,22 @@ import (
 type BankOp struct {
 	Op
 	Read     bool
-	Accounts []Account // of a read
+	Accounts []Account // the balances that a read returned
 }
 
 // An Account is a balance as a read returned it.
 type Account struct {
 	Name    string
 	Balance int64
-	Missing bool // the read returned null
+	Missing bool // set if the read returned null for this account
 }
 
-// BankOptions state what a history does not record.
+// BankOptions supply facts about the workload that a history does not record.
 type BankOptions struct {
-	Total    *int64 // the default is that of most reads before the first transfer, or else of most reads
-	Negative bool   // transfers may overdraw an account
+	// Total is the expected sum of all balances. If it is nil, the most common sum among the reads before the first
+	// transfer is used, or among all reads if none came that early.
+	Total    *int64
+	Negative bool // set if transfers may overdraw an account
 }
 
 // Bank checks that each read has the same total, and no negative or missing balance.
@@ -34,7 +36,7 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	var reads []BankOp
 	var end tail
 	firstTransfer := Op{Call: math.MaxInt64}
-	firstCommit := int64(math.MaxInt64) // call of the first acknowledged transfer
+	firstCommit := int64(math.MaxInt64) // the call time of the first acknowledged transfer
 	for _, op := range ops {
 		end.add(op.Op, op.Read)
 		if op.Read && op.ok() {
@@ -53,7 +55,7 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	var found anomaly.Set
 	evidence := 0
 	for _, r := range reads {
-		// Balances that moved prove a transfer whose outcome the history lacks.
+		// Changed balances prove that a transfer committed, even if the history lacks its outcome.
 		if len(r.Accounts) > 0 && (r.Return > firstCommit || !sameBalances(r, reads[0])) {
 			evidence++
 		}
@@ -85,7 +87,8 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	return found.Finding(check)
 }
 
-// initialTotal prefers the reads before the first transfer: after an early lost update, most reads are wrong.
+// initialTotal returns the most common total among the reads. It prefers the reads before the first transfer, because
+// after an early lost update most reads are wrong.
 func initialTotal(reads []BankOp, firstTransfer Op) (total int64) {
 	early := func(r BankOp) bool { return r.before(firstTransfer) && len(r.Accounts) > 0 }
 	anyEarly := slices.ContainsFunc(reads, early)

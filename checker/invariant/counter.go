@@ -18,8 +18,8 @@ type CounterOp struct {
 	Value int64
 }
 
-// Counter checks each read against two bounds: it includes the adds that were acknowledged before it began, and may
-// include any other that was sent before it ended and did not fail.
+// Counter checks each read against a lower and an upper bound. A read must include the adds that were acknowledged
+// before it began. It may include any other add that was sent before it ended and did not fail.
 func Counter(ops []CounterOp) checker.Finding {
 	var found anomaly.Set
 	reads := 0
@@ -66,7 +66,8 @@ func Counter(ops []CounterOp) checker.Finding {
 	return found.Finding(check)
 }
 
-// sums are the positive and the negative adds up to each time.
+// runningSums holds the positive and the negative adds separately, by time. After accumulate, each entry is the sum of
+// all adds up to its time.
 type (
 	sums []sum
 	sum  struct{ at, up, down int64 }
@@ -82,6 +83,7 @@ func (s sums) accumulate() {
 	}
 }
 
+// upTo returns the sums of the adds at or before the given time. Call accumulate first.
 func (s sums) until(at int64) sum {
 	if n := sort.Search(len(s), func(i int) bool { return s[i].at > at }); n > 0 {
 		return s[n-1]

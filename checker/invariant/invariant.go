@@ -8,7 +8,7 @@ import (
 	"brownout/checker"
 )
 
-// An Op is what all operations have.
+// An Op holds the fields that the operations of all three workloads have in common.
 type Op struct {
 	ID           int64
 	Call, Return int64
@@ -20,7 +20,7 @@ func (o Op) ok() bool { return o.Outcome == checker.OutcomeOK }
 // before reports whether o was acknowledged before next began.
 func (o Op) before(next Op) bool { return o.ok() && o.Return < next.Call }
 
-// explain returns the explanation of an anomaly that a read shows.
+// explain returns a function that describes an anomaly in read o, for [anomaly.Set.Add].
 func (o Op) explain(key, format string, args ...any) func() (string, []checker.Step) {
 	return func() (string, []checker.Step) {
 		text := fmt.Sprintf(format, args...)
@@ -31,7 +31,7 @@ func (o Op) explain(key, format string, args ...any) func() (string, []checker.S
 	}
 }
 
-// byKey splits a history into those of its keys, in the order of their first operations.
+// byKey groups operations by key. The groups are in the order of their first operations.
 func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 	index := map[string]int{}
 	for _, op := range ops {
@@ -48,12 +48,12 @@ func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 // unreadTolerance is the share of acknowledged writes that may follow the last read in workloads without a final read.
 const unreadTolerance = 0.05
 
-// A tail finds the acknowledged writes at the end of a key's history that no read could have checked.
+// An unreadTail finds the acknowledged writes at the end of a key's history that no read could have checked.
 type tail struct {
 	lastRead   *Op   // the successful read that ended last
-	lastFailed int64 // call of the last read that did not succeed
+	lastFailed int64 // the call time of the last read that did not succeed
 	failed     bool
-	writes     []Op // acknowledged
+	writes     []Op // the acknowledged writes
 }
 
 func (t *tail) add(op Op, read bool) {
@@ -69,8 +69,8 @@ func (t *tail) add(op Op, read bool) {
 	}
 }
 
-// undecided returns a reason if more than a tolerated share of the writes follow the last read, or if any do and the
-// store then stopped answering reads. what names the writes.
+// undecided returns a reason if more than the tolerated share of the writes follow the last read, or if any do and the
+// store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
 func (t *tail) undecided(what string, tolerated float64) string {
 	unread := 0
 	for _, w := range t.writes {

@@ -8,7 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// check reads operations such as "ok add 1". Those between "|" are concurrent, and ";" waits for all before it.
+// checkScript parses a script of operations such as "ok add 1", and checks it with the given model. Operations
+// separated by "|" are concurrent, and ";" waits for all earlier operations.
 func check(model, script string) checker.Finding {
 	var bank []BankOp
 	var set []SetOp

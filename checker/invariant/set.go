@@ -16,8 +16,8 @@ type SetOp struct {
 	Elements []string
 }
 
-// Set checks that the last read of each set has every element that was acknowledged or read before it began, and that
-// no read has an element more often than it may have been added. Earlier reads may be stale.
+// Set checks that the last read of each set contains every element that was acknowledged or read before it began. It
+// also checks that no read contains an element more often than it may have been added. Earlier reads may be stale.
 func Set(ops []SetOp) checker.Finding {
 	var c setCheck
 	undecided := ""
@@ -46,7 +46,7 @@ func Set(ops []SetOp) checker.Finding {
 
 type setCheck struct {
 	found              anomaly.Set
-	covered, uncovered int // adds that were acknowledged before the last read began, and the others
+	covered, uncovered int // the number of adds acknowledged before the last read began, and of the others
 }
 
 func (c *setCheck) findLost(ops []SetOp) {
@@ -56,7 +56,7 @@ func (c *setCheck) findLost(ops []SetOp) {
 			last = op
 		}
 	}
-	settled := map[string]bool{} // in the last read, or reported
+	settled := map[string]bool{} // elements that are in the last read, or already reported as lost
 	for _, e := range last.Elements {
 		settled[e] = true
 	}
@@ -82,7 +82,7 @@ func (c *setCheck) findLost(ops []SetOp) {
 }
 
 func (c *setCheck) findUnexpected(ops []SetOp) {
-	adds := map[string]int{} // that may have happened
+	adds := map[string]int{} // by element: the number of adds that may have taken effect
 	first := map[string]int64{}
 	for _, op := range ops {
 		if op.Read || op.Outcome == checker.OutcomeFail {
