@@ -9,22 +9,24 @@ import (
 	"brownout/checker"
 )
 
-// Options hold what a history does not record.
+// Options supply facts about the run that a history does not record.
 type Options struct {
-	// Monitored says that Disturbed is complete. Otherwise the store may have been disturbed at any time, and what a
-	// disturbance would explain is undecided.
+	// Monitored declares that Disturbed is complete. If it is not set, the store may have been disturbed at any time,
+	// and an anomaly that a disturbance would explain is undecided.
 	Monitored bool
-	// Disturbed are the faults, elections and restarts. They may restart or delay expiries.
+	// Disturbed lists the periods of faults, elections and restarts. These may restart or delay expiries.
 	Disturbed []checker.Span
-	// ClockFaults are the periods in which a clock of the store was wrong. No TTL is checked across them.
+	// ClockFaults lists the periods in which a clock of the store was wrong. No TTL is checked across them.
 	ClockFaults []checker.Span
 }
 
-// mayBeDeposed reports whether any reply may have come from a deposed leader.
+// mayHaveDeposedLeader reports whether any reply may have come from a deposed leader, because the store declares a
+// slack and the times of its elections are unknown.
 func (c *leaseChecker) mayBeDeposed() bool { return !c.opt.Monitored && c.slack > 0 }
 
-// findDisturbances collects the periods in which a correct store's timers may be off. An election, a restart or the
-// loss of a quorum restarts or delays expiries, and not all of them leave an event, so stalls count too.
+// findDisturbances collects the periods in which a correct store's timers may be inaccurate. An election, a restart or
+// the loss of a quorum restarts or delays expiries. Not all of these are recorded as events, so periods without any
+// reply count too.
 func (c *leaseChecker) findDisturbances() {
 	for _, s := range c.opt.Disturbed {
 		c.disturbed = append(c.disturbed, span{s.Start, s.End})
@@ -46,13 +48,13 @@ func (c *leaseChecker) findDisturbances() {
 	c.clocks = c.clocks.merged()
 }
 
-// A span is a period, both ends included.
+// A span is a time interval that includes both ends.
 type span struct{ start, end int64 }
 
-// spans must be merged before they are queried.
+// spans is a list of time intervals. Call merged before any of the other methods.
 type spans []span
 
-// merged returns the union of the spans, in order.
+// merged returns the union of the spans as disjoint spans in time order.
 func (all spans) merged() (out spans) {
 	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.start, b.start) })
 	for _, s := range all {
@@ -65,7 +67,7 @@ func (all spans) merged() (out spans) {
 	return out
 }
 
-// from returns the spans that have not ended before a time.
+// endingFrom returns the spans that end at time t or later.
 func (all spans) from(t int64) spans {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].end >= t }):]
 }
@@ -75,7 +77,7 @@ func (all spans) overlap(start, end int64) bool {
 	return len(rest) > 0 && rest[0].start <= end
 }
 
-// longestGap returns the length of the longest part of a period that no span covers.
+// longestGap returns the length of the longest part of [start, end] that no span covers.
 func (all spans) longestGap(start, end int64) (longest int64) {
 	for _, s := range all.from(start) {
 		if s.start > end {

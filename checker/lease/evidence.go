@@ -8,7 +8,7 @@ import (
 	"brownout/checker/internal/anomaly"
 )
 
-// count adds what was tried with a lease to the evidence.
+// countEvidence adds lease l to the evidence counts of the guarantees that it exercised.
 func (c *leaseChecker) count(k *lockLog, l *lease) {
 	if l.expired() && l.gone.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
 		!c.clocks.overlap(l.acquire.Sent, l.gone.Returned) {
@@ -34,8 +34,8 @@ func (c *leaseChecker) count(k *lockLog, l *lease) {
 	}
 }
 
-// challenged returns the time of a reply that could have shown the lease to have ended early: that of a renewal, or of
-// an inspect or a rival's acquire while the lease had to hold.
+// firstChallenge returns the time of a reply that could have shown that lease l ended early. That is the reply to a
+// renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
 func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
@@ -67,7 +67,7 @@ func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
 	return 0, false
 }
 
-// sightingFrom returns the index of the first sighting of a state from a time on.
+// sightingFrom returns the index of the first sighting whose notBefore is t or later.
 func (k *lockLog) sightingFrom(t int64) int {
 	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].after >= t })
 }

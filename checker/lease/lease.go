@@ -19,31 +19,34 @@ import (
 	"brownout/internal/quantity"
 )
 
-// The lease checks use only the times at which requests were sent and answered. A store starts a TTL no earlier than
-// the request was sent, and reads a lock no later than its reply arrived. So a slow host or load generator weakens the
-// evidence against a store, and never adds any.
+// The lease checks use only the times at which requests were sent and replies arrived. A store starts a TTL no earlier
+// than the request was sent, and reads a lock no later than its reply arrived. So a slow host or load generator can
+// only weaken the evidence against a store, and cannot cause a false alarm.
 
 const (
-	// expiryGrace is how long a store may take to notice and apply an expiry, beyond its own slack.
+	// expiryGrace is how long a store may take to notice and apply an expiry, in addition to the slack that it
+	// declares.
 	expiryGrace = int64(time.Second)
-	// stallAfter is the time without any reply from which the store, the host or the load generator counts as stalled.
+	// stallThreshold is the time without any reply after which the store, the host or the load generator counts as
+	// stalled.
 	stallAfter = expiryGrace / 2
 )
 
-// clockError allows for the resolution and the rate of the store's clock.
+// clockError returns the tolerance for a TTL, in ns. It allows for the resolution and the drift of the store's clock.
 func clockError(ttl int64) int64 { return ttl/100 + int64(2*time.Millisecond) }
 
+// A leaseChecker is the [checker.Checker] for lease histories.
 type leaseChecker struct {
 	opt        Options
 	locks      map[string]*lockLog
-	ttl, slack int64 // the largest that were granted
+	ttl, slack int64 // the largest TTL and slack of any acquire, in ns
 	malformed  string
 	refusal    string // the error of the last acquire that failed
 
-	replies   []int64 // times of the successful operations
-	disturbed spans   // when the store may have delayed an expiry
-	handovers spans   // when a deposed leader may have acknowledged a renewal
-	clocks    spans   // clock faults
+	replies   []int64 // the return times of the successful operations
+	disturbed spans   // periods in which the store may have delayed an expiry
+	handovers spans   // periods in which a deposed leader may have acknowledged a renewal
+	clocks    spans   // periods in which a clock of the store was wrong
 
 	exclusive, expires, fenced, available guarantee
 
@@ -51,21 +54,21 @@ type leaseChecker struct {
 	granted, renewed, races, lateRenewals, lateReleases int
 }
 
-// A guarantee collects what the history shows for and against one check.
+// A guarantee collects the violations and the evidence for one finding.
 type guarantee struct {
 	anomaly.Set
 	evidence int
-	doubt    string // an anomaly that a disturbance may explain
-	code     string // of doubt; see [checker.Finding]
+	doubt    string // describes an anomaly that a disturbance may explain; "" if there is none
+	code     string // the [checker.Finding] code that goes with undecided
 }
 
-// doubtUnmonitored records an anomaly that is undecided for want of [Options.Monitored].
+// markUnmonitored records an anomaly that is undecided because [Options.Monitored] is not set.
 func (g *guarantee) doubtUnmonitored(anomaly string) {
 	g.doubt = anomaly + ", which a fault or an election would explain"
 	g.code = checker.NeedsMonitoring
 }
 
-// doubtOtherwise records an anomaly that is undecided for any other reason.
+// markUndecided records an anomaly that is undecided for any other reason.
 func (g *guarantee) doubtOtherwise(why string) {
 	g.doubt = why
 	g.code = ""
@@ -87,41 +90,41 @@ type lockLog struct {
 	byName    map[string]*lease
 	leases    []*lease
 	sightings []sighting
-	attempts  []attempt // by the time of their calls
+	attempts  []attempt // all acquires, sorted by call time in Findings
 }
 
-// A lease is an acquire and what followed it.
+// A lease is the history of one holder name: its acquire, and the renewals and releases that followed.
 type lease struct {
 	name     string
 	acquire  anomaly.Ref
 	acquired bool
-	refused  bool // the acquire certainly had no effect
+	refused  bool // set if the acquire certainly had no effect
 	ttl      int64
-	token    int64 // -1 for none
+	token    int64 // the fencing token, or -1 if there is none
 
-	renewals []anomaly.Ref // that succeeded
-	unsure   int64         // renewals with an unknown outcome
-	lastSent int64         // when the last acquire or renewal ended
-	denial   *anomaly.Ref  // the first renewal that found it gone
-	release  *anomaly.Ref  // the first, of any outcome
-	released *anomaly.Ref  // the first release that succeeded
-	denied   []int64       // when each denied renewal was sent
+	renewals []anomaly.Ref // the successful renewals
+	unsure   int64         // the number of renewals with an unknown outcome
+	lastSent int64         // the time at which the last acquire or renewal returned
+	denial   *anomaly.Ref  // the first renewal that found the lease gone, or nil
+	release  *anomaly.Ref  // the first release of any outcome, or nil
+	released *anomaly.Ref  // the first release that succeeded, or nil
+	denied   []int64       // the call time of each denied renewal
 
-	gone                *sighting // the earliest proof that it no longer held the lock
+	gone                *sighting // the earliest proof that the lease had lost the lock, or nil
 	firstSeen, lastSeen *sighting
 }
 
-// A sighting is an operation that saw the state of a lock: an inspect, or an acquire that succeeded.
+// A sighting is an operation that observed the state of a lock: an inspect, or a successful acquire.
 type sighting struct {
 	anomaly.Ref
-	after   int64  // the lock had this state at some time from here until the operation returned
-	holder  *lease // nil if it was free
+	after   int64  // the lock had this state at some time between notBefore and the operation's return
+	holder  *lease // nil if the lock was free
 	acquire bool
 }
 
 func (*leaseChecker) Close() {}
 
-// New returns a checker without operations.
+// New returns an empty checker for lease histories.
 func New(opt Options) checker.Checker { return &leaseChecker{opt: opt, locks: map[string]*lockLog{}} }
 
 func (k *lockLog) lease(name string) *lease {
@@ -201,14 +204,14 @@ func (c *leaseChecker) Add(op *history.Op) {
 	}
 }
 
-// reject remembers the first operation that breaks the rules of a lease history.
+// reject marks the history as malformed because of op. Only the first such operation is reported.
 func (c *leaseChecker) reject(op *history.Op, why string) {
 	if c.malformed == "" {
 		c.malformed = fmt.Sprintf("%s (op %d) %s", op.Kind, op.ID, why)
 	}
 }
 
-// earlier returns the operation that was sent first; known may be nil.
+// firstSent returns known or a reference to op, whichever was sent first. known may be nil.
 func earlier(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
 	if known != nil && known.Sent <= op.Call {
 		return known
@@ -280,7 +283,7 @@ func (k *lockLog) sort() {
 	}
 }
 
-// firstWithout returns the earliest proof that a lease no longer held its lock, or nil.
+// firstSightingWithout returns the earliest sighting that proves that lease l had lost its lock, or nil.
 func (k *lockLog) firstWithout(l *lease) (gone *sighting) {
 	if l.firstSeen == nil {
 		return nil
@@ -298,7 +301,7 @@ func (k *lockLog) firstWithout(l *lease) (gone *sighting) {
 	return gone
 }
 
-// checkEarly compares the end of a lease with the time until which the store had guaranteed it.
+// checkEarlyEnd checks that a lease did not end before the time until which the store had guaranteed it.
 func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	if l.refused && l.firstSeen != nil {
 		c.exclusive.Add("phantom holder", func() (string, []checker.Step) {
@@ -362,7 +365,8 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	})
 }
 
-// checkLate checks that a lease stays ended, and that it ends once the store has had an undisturbed TTL to expire it.
+// checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had an
+// undisturbed TTL in which to expire it.
 func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 	seen := l.lastSeen
 	if seen == nil {
@@ -403,12 +407,12 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 	}
 }
 
-// checkRenewals checks that the store tells no client that it holds a lease whose end was already known.
+// checkRenewals checks that the store acknowledges no renewal of a lease that was already known to have ended.
 func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 	for _, r := range l.renewals {
 		var end checker.Step
 		switch {
-		// A leader that answers renewals alone may learn of a release after the client does.
+		// A leader that serves renewals without a quorum may learn of a release later than the client does.
 		case l.released != nil && l.released.Returned+c.slack < r.Sent:
 			end = l.released.Step(l.released.Returned, "release of %s acknowledged", l.name)
 		case l.expired() && l.gone.Returned < r.Sent:
@@ -420,7 +424,7 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 			quantity.At(end.At))
 		switch {
 		case c.clocks.overlap(l.acquire.Sent, r.Returned):
-		case c.slack > 0 && c.disturbed.overlap(r.Sent-2*c.slack, r.Returned): // by a deposed leader
+		case c.slack > 0 && c.disturbed.overlap(r.Sent-2*c.slack, r.Returned): // a deposed leader may have replied
 		case c.mayBeDeposed():
 			c.expires.doubtUnmonitored("expiry undecided: " + text)
 		default:
@@ -436,7 +440,7 @@ func (l *lease) expired() bool {
 	return l.gone != nil && (l.release == nil || l.release.Sent >= l.gone.Returned)
 }
 
-// checkTokens checks that an acquire gets a higher token than all that had returned before it was sent.
+// checkTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was sent.
 func (c *leaseChecker) checkTokens(k *lockLog) {
 	bySent := slices.DeleteFunc(slices.Clone(k.leases), func(l *lease) bool { return !l.acquired || l.token < 0 })
 	byReturn := slices.SortedFunc(slices.Values(bySent), func(a, b *lease) int {

@@ -15,7 +15,7 @@ func open() checker.Checker { return New(Options{Monitored: true}) }
 
 type script []history.Op
 
-// acquire adds the acquire of a lease with a TTL of 2 s and a slack of 500 ms. It takes 1 ms, as do the others.
+// acquire adds a successful acquire with a TTL of 2 s and a slack of 500 ms. Every operation of a script takes 1 ms.
 func (s *script) acquire(at int64, name string, token int64) *history.Op {
 	return checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
 		Acquisition{Acquired: true, Token: token, TTLMS: 2000, SlackMS: 500})
@@ -29,7 +29,7 @@ func (s *script) release(at int64, name string, outcome history.Outcome) *histor
 	return checktest.Add(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
-// refusedAfterRelease releases the lease a, and adds acquires that are refused while inspects find the lock free.
+// refusedAfterRelease releases lease "a", and adds acquires that are refused while inspects find the lock free.
 func (s *script) refusedAfterRelease(times ...int64) {
 	s.release(100, "a", history.OK)
 	s.inspect(150, 3000, "")
@@ -38,7 +38,7 @@ func (s *script) refusedAfterRelease(times ...int64) {
 	}
 }
 
-// inspect adds one inspect every 100 ms of a period.
+// inspect adds an inspect every 100 ms in [from, to]. Each finds the named holder, or a free lock if name is "".
 func (s *script) inspect(from, to int64, name string) (last *history.Op) {
 	var found Inspection
 	if name != "" {
@@ -62,7 +62,7 @@ func TestLeaseAnomalies(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
 		events     *Options
-		rest       func(s *script) // after a acquired the lock at 0 with token 5
+		rest       func(s *script) // adds the operations after "a" acquired the lock at time 0 with token 5
 	}{
 		{"expires on time", "", nil, func(s *script) { s.inspect(10, 1990, "a"); s.acquire(2000, "b", 6) }},
 		{"free too soon", "lease ended early", nil, func(s *script) { s.inspect(1900, 1900, "") }},
@@ -184,8 +184,8 @@ func TestLeaseAnomalies(t *testing.T) {
 	}
 }
 
-// lockHistory simulates a store that ends leases after ttl milliseconds, although it grants 2000. Requests and replies
-// are delayed at random, and some time out.
+// lockHistory simulates a store that ends leases after ttl milliseconds, although it grants a TTL of 2000 ms. Requests
+// and replies are delayed at random, and some time out.
 func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
 	var holder string
 	var now, expiry, token int64

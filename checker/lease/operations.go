@@ -13,7 +13,7 @@ const (
 	Inspect = history.Inspect
 )
 
-// Their requests and replies; see [checker.Payload].
+// These are the request and reply payloads of the lease operations; see [checker.Payload].
 type (
 	LeaseRequest = payload.LeaseRequest
 	Acquisition  = payload.Acquisition

@@ -16,7 +16,7 @@ type attempt struct {
 	anomaly.Ref
 	lease             *lease
 	answered, granted bool
-	raced             bool // another acquire of the lock was in flight
+	raced             bool // set if another acquire of the lock was in flight at the same time
 }
 
 func (k *lockLog) sortAttempts() {
@@ -29,11 +29,12 @@ func (k *lockLog) sortAttempts() {
 	}
 }
 
-// checkRefusals checks that a refused acquire had a reason. A correct store may refuse while a lease may hold the lock,
-// when acquires race, and for a TTL after a disturbance, in which it waits out the leases that it may not know.
+// checkRefusals checks that each refused acquire had a valid reason. A correct store may refuse while a lease may hold
+// the lock, and when acquires race. It may also refuse for one TTL after a disturbance, while it waits for leases that
+// it may not know about to expire.
 func (c *leaseChecker) checkRefusals(k *lockLog) {
 	held, lostAt := c.mayBeHeld(k)
-	var starved []attempt // the acquires of the free lock since the last grant
+	var starved []attempt // the unsuccessful acquires of the free lock since the last grant
 	for _, a := range k.attempts {
 		if a.granted {
 			c.granted++
@@ -63,7 +64,7 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 			return text, []checker.Step{k.freeBefore(a.Sent), a.Step(a.Returned, "acquire of %s refused", a.lease.name)}
 		})
 	}
-	// Each failure may have an excuse, but a lock that is never granted again is no pass.
+	// Each single failure may be justified, but a lock that is never granted again must not pass.
 	if n := len(starved); n > 0 && starved[n-1].Sent-starved[0].Sent > expiryGrace {
 		c.available.doubtOtherwise(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
 			"failed or were refused", k.key, n, quantity.At(starved[0].Sent)))
@@ -73,14 +74,14 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 	}
 }
 
-// mayBeHeld returns the periods in which a lease may have held the lock. They do not cover the acquires with an unknown
-// outcome that nobody saw, which may take effect at any time from lostAt on.
+// mayBeHeld returns the periods in which a lease may have held the lock. The periods do not cover acquires that have an
+// unknown outcome and were never observed. Those may take effect at any time from unknownFrom on.
 func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
 	lostAt = math.MaxInt64
 	if len(k.sightings) == 0 {
 		return spans{{math.MinInt64, math.MaxInt64}}, lostAt
 	}
-	held = spans{{math.MinInt64, k.sightings[0].Returned}} // by a lease from before the history
+	held = spans{{math.MinInt64, k.sightings[0].Returned}} // a lease from before the history may hold the lock
 	for _, l := range k.leases {
 		s := span{l.acquire.Sent, math.MaxInt64}
 		switch {
@@ -95,7 +96,7 @@ func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
 		if l.acquired && l.released != nil {
 			s.end = min(s.end, l.released.Returned+c.slack)
 		}
-		if l.lastSeen != nil { // one that came back is another check's finding
+		if l.lastSeen != nil { // a lease that came back is reported by checkLateEnd
 			s.end = max(s.end, l.lastSeen.Returned)
 		}
 		held = append(held, s)
@@ -103,14 +104,15 @@ func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
 	return held.merged(), lostAt
 }
 
-// watched reports whether sightings enclose an operation so closely that no lease of some length fits between them.
+// closelyObserved reports whether the sightings before and after op are so close together that no lease of the given
+// length fits between them.
 func (k *lockLog) watched(op anomaly.Ref, length int64) bool {
 	before := k.sightingBefore(op.Sent)
 	next := k.sightingFrom(op.Returned)
 	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
 }
 
-// sightingBefore returns the last sighting that had returned by a time, or nil.
+// sightingBefore returns the last sighting that had returned by time t, or nil.
 func (k *lockLog) sightingBefore(t int64) *sighting {
 	for i := k.sightingFrom(t) - 1; i >= 0; i-- {
 		if k.sightings[i].Returned <= t {
@@ -120,7 +122,7 @@ func (k *lockLog) sightingBefore(t int64) *sighting {
 	return nil
 }
 
-// freeBefore returns the step that shows the lock free, at a time after its first sighting.
+// freeBefore returns the step that shows that the lock was free at time t, which must be after the first sighting.
 func (k *lockLog) freeBefore(t int64) checker.Step {
 	s := k.sightingBefore(t)
 	if l := s.holder; l != nil && l.released != nil {
