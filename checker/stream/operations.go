@@ -11,7 +11,7 @@ const (
 	Consume = history.Consume
 )
 
-// Their requests and replies; see [checker.Payload].
+// These are the request and reply payloads of the stream operations; see [checker.Payload].
 type (
 	Fetch   = payload.Fetch
 	Batch   = payload.Batch

@@ -11,14 +11,14 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A cursor is the position of a client in a stream: as a consumer, or in its final read.
+// A cursor tracks the position of one client in a stream, either as a consumer or during its final read.
 type cursor struct {
 	client      int
 	final       bool
-	first, next int64       // the offset at which it began, and the one that it needs
-	advanced    anomaly.Ref // the latest consume that raised next, or else its first one
+	first, next int64       // the offset at which the client began, and the offset that it needs next
+	advanced    anomaly.Ref // the latest consume that raised next, or else the client's first consume
 	last        anomaly.Wait
-	batches     []int // indexes in the stream's batches
+	batches     []int // indexes into streamLog.batches
 }
 
 func (s *streamLog) cursor(client int, final bool) *cursor {
@@ -30,7 +30,7 @@ func (s *streamLog) cursor(client int, final bool) *cursor {
 	return nil
 }
 
-// addBatch moves a cursor, and keeps the batch if the checks need it.
+// addBatch advances the client's cursor, and keeps the batch if it has messages or belongs to a final read.
 func (s *streamLog) addBatch(op *history.Op, b fetched) {
 	at := s.cursor(b.client, b.final)
 	if at == nil {
@@ -48,7 +48,7 @@ func (s *streamLog) addBatch(op *history.Op, b fetched) {
 	}
 }
 
-// markReceived sets the latest batch of a cursor's messages to the result.
+// markReceived sets lastBatch to a new sentinel in every message that the cursor received, and returns the sentinel.
 func (s *streamLog) markReceived(at *cursor, byNumber map[int64]*published) *fetched {
 	id := new(fetched)
 	for _, i := range at.batches {
@@ -57,13 +57,15 @@ func (s *streamLog) markReceived(at *cursor, byNumber map[int64]*published) *fet
 	return id
 }
 
-// owedFrom reports whether a message of the load took effect, at or after an offset if its own is known.
+// expectedFrom reports whether a consumer that starts at offset must receive m. That is the case if m is a message of
+// the load that took effect, and its offset is unknown or not lower.
 func (m *published) owedFrom(offset int64) bool {
 	applied := m.outcome == history.OK || m.first != nil
 	return applied && !m.marker && (m.position() < 0 || m.position() >= offset)
 }
 
-// checkStalls requires each consumer to reach its marker from its own offset, and each final read from the start.
+// checkStalls requires each consumer to reach its marker from its own offset, and each final read to reach it from the
+// start of the stream.
 func (c *streamChecker) checkStalls(s *streamLog, byNumber map[int64]*published) {
 	for _, at := range s.cursors {
 		who := "a consumer"
@@ -94,14 +96,14 @@ func (c *streamChecker) checkStalls(s *streamLog, byNumber map[int64]*published)
 				return text, marker.steps(at.advanced.Step(since, "client %d reached offset %d", at.client, at.next),
 					at.last.Step(at.last.Returned, "client %d still received nothing new", at.client))
 			})
-		case !at.final: // an unfinished final read leaves the check of losses undecided
+		case !at.final: // for an unfinished final read, the loss check is undecided instead
 			c.behind = cmp.Or(c.behind, text)
 		}
 	}
 }
 
-// lags yields the time from each publish of the load to its delivery at each consumer. A message that a consumer never
-// received has an unknown outcome, and its age at the consumer's last request.
+// yieldLags yields the time from each publish of the load to its delivery at each consumer. For a message that a
+// consumer never received, it yields the age at the consumer's last request, with an unknown outcome.
 func (s *streamLog) lags(yield func(*history.Op) bool) bool {
 	byNumber := s.index()
 	var op history.Op

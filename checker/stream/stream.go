@@ -1,11 +1,11 @@
 // Package stream checks the history of the producers and consumers of message streams.
 //
-// It keeps these rules:
+// The checker applies these rules:
 //
 //   - Each value is published once, so a delivery identifies its publish.
 //   - An offset has one message, and a publish that returned before another began has the lower offset.
 //   - A message is lost only if a final read went beyond it. An empty batch proves nothing, because a replica may lag.
-//   - A consumer that is behind is judged by whether it reaches the marker after the load, from its own offset.
+//   - A consumer that is behind must reach the marker, a message published after the load, from its own offset.
 package stream
 
 import (
@@ -26,34 +26,35 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Options hold what a history does not record. The zero value assumes nothing.
+// Options supply facts about the run that a history does not record. The zero value makes no assumptions.
 type Options struct {
 	// FinalReads requires a final read of each stream. Otherwise a stream without one is complete if consumers have
 	// received all its acknowledged messages.
 	FinalReads bool
 }
 
-// New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
+// New returns an empty checker for stream histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &streamChecker{opt: opt, streams: map[string]*streamLog{}, numbers: map[string]int64{}}
 }
 
-// A streamChecker keeps about 100 bytes for each message and 16 for each delivery.
+// A streamChecker is the [checker.Checker] for stream histories. It keeps about 100 bytes for each message and 16 for
+// each delivery.
 type streamChecker struct {
 	streams  map[string]*streamLog
 	opt      Options
-	texts    []string         // the values that are not of the form v17; see [streamChecker.number]
-	numbers  map[string]int64 // of those
+	texts    []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
+	numbers  map[string]int64 // the ID of each value in texts
 	badReply string
 	refusal  string // the error of the last publish that failed
 
 	lost, duplicate, disorder, phantom anomaly.Set
 	acknowledged, delivered            int
-	unread                             string // the first stream whose final read did not reach its end
+	unread                             string // describes the first stream that was not read to its end, or ""
 
 	stalled  anomaly.Set
-	followed int    // consumers that reached their marker, and stalls
-	behind   string // the first consumer that did neither
+	followed int    // the number of cursors that either reached their marker or provably stalled
+	behind   string // describes the first consumer that is behind without a proven stall, or ""
 }
 
 // A streamLog is the history of one stream.
@@ -64,23 +65,23 @@ type streamLog struct {
 	deliveries   []delivery
 	cursors      []*cursor
 	acknowledged int
-	markers      map[int]int64 // by client: the number of its final read's acknowledged marker
+	markers      map[int]int64 // by client: the value ID of the acknowledged marker for its final read
 }
 
-// A published is a message, and what consumers saw of it.
+// A publishedMessage is a publish operation, and what consumers observed of its message.
 type published struct {
 	anomaly.Ref
-	number   int64   // of its value
-	text     *string // its value, if the number is negative
-	offset   int64   // in its acknowledgement, or -1
+	number   int64   // identifies the message's value; see [streamChecker.valueID]
+	text     *string // the message's value, if valueID is negative
+	offset   int64   // the offset in the acknowledgement, or -1
 	outcome  history.Outcome
-	first    *fetched // the first batch that had it, or nil
-	seenAt   int64    // its offset in that batch
-	latest   *fetched // scratch: the batch or final read that is being checked has it
-	final    bool     // a final read had it
-	marker   bool     // it was published before or after the load
-	lost     bool     // a final read did not have it
-	repeated bool     // it was delivered at two offsets
+	first    *fetched // the first batch that contained the message, or nil
+	seenAt   int64    // the message's offset in firstBatch
+	latest   *fetched // scratch space that marks the message as part of the batch or read being checked
+	final    bool     // set if a final read contained the message
+	marker   bool     // set if the message was published before or after the load
+	lost     bool     // set if a final read lacked the message
+	repeated bool     // set if the message was delivered at two offsets
 }
 
 // position returns the message's offset, or -1 if that is unknown.
@@ -91,11 +92,11 @@ func (m *published) position() int64 {
 	return m.offset
 }
 
-// A fetched is a consume that succeeded, or any consume of the final read.
+// A fetchedBatch is a consume that returned messages, or any consume of a final read.
 type fetched struct {
 	anomaly.Ref
 	from       int64
-	start, end int // in deliveries
+	start, end int // the batch's messages are streamLog.deliveries[start:end]
 	client     int
 	final      bool
 }
@@ -117,7 +118,7 @@ func (c *streamChecker) Add(op *history.Op) {
 		if m.number < 0 {
 			m.text = new(c.texts[^m.number])
 		}
-		switch op.Outcome { // constants: op's texts are not retained
+		switch op.Outcome { // assign constants, so that op's strings are not retained
 		case history.OK:
 			m.outcome = history.OK
 			m.offset = reply.Field("offset").Number(-1)
@@ -126,7 +127,7 @@ func (c *streamChecker) Add(op *history.Op) {
 		case history.Unknown:
 		}
 		switch {
-		case op.Phase == history.Preload: // it does not show that the store served the load
+		case op.Phase == history.Preload: // a preloaded message does not show that the store served the load
 		case ok && final:
 			if s.markers == nil {
 				s.markers = map[int]int64{}
@@ -166,7 +167,8 @@ func unquote(value payload.Raw) string {
 	return value.Text()
 }
 
-// number identifies a value: 17 for v17, and for any other form the complement of its index in texts.
+// valueID returns a number that identifies a value. It is 17 for "v17". For any other form, it is the bitwise
+// complement of the value's index in texts, and so is negative.
 func (c *streamChecker) number(value string) int64 {
 	digits, ok := strings.CutPrefix(value, "v")
 	if n, err := strconv.ParseUint(digits, 10, 63); ok && err == nil && (digits[0] != '0' || digits == "0") {
@@ -305,8 +307,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 	}
 }
 
-// checkOffsets checks that each offset has one message, and that offsets follow real time. It returns the messages
-// whose offset is known, by offset.
+// checkOffsets checks that each offset has one message, and that offsets follow real-time order. It returns the
+// messages whose offset is known, sorted by offset.
 func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 	for i := range s.messages {
 		m := &s.messages[i]
@@ -323,7 +325,7 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 	slices.SortFunc(placed, func(a, b *published) int {
 		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.Sent, a.Sent))
 	})
-	var earliest *published // of the acknowledged messages at higher offsets
+	var earliest *published // the acknowledged message at a higher offset that returned first
 	for i, m := range slices.Backward(placed) {
 		switch {
 		case i+1 < len(placed) && placed[i+1].position() == m.position():
@@ -345,7 +347,8 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 	return placed
 }
 
-// checkLoss checks each client's final read. One that reaches the end of the stream decides.
+// checkLoss checks each client's final read for lost messages. One read that reaches the end of the stream is enough
+// for a verdict.
 func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 	reads := map[int][]*fetched{}
 	for i := range s.batches {
@@ -374,9 +377,9 @@ func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 	}
 }
 
-// checkRead finds the messages that a final read passed over: it went beyond their offset, or reached a marker that was
-// published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read leaves no
-// message in doubt.
+// checkFinalRead finds the messages that a final read skipped: the read went beyond their offset, or reached a marker
+// that was published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read
+// shows for every message whether it was kept or lost.
 func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, read []*fetched) (decided bool) {
 	id := read[0]
 	reached := int64(-1)
@@ -421,7 +424,7 @@ func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, r
 	return decided
 }
 
-// mark sets the latest batch of the messages in b.
+// markBatch sets lastBatch to latest in every message of batch b.
 func (s *streamLog) mark(b *fetched, byNumber map[int64]*published, latest *fetched) {
 	for _, d := range s.deliveries[b.start:b.end] {
 		if m := byNumber[d.number]; m != nil {
@@ -430,7 +433,7 @@ func (s *streamLog) mark(b *fetched, byNumber map[int64]*published, latest *fetc
 	}
 }
 
-// checkGaps finds the messages that a consumer passed over, except those reported as lost.
+// checkGaps finds the messages that a consumer skipped, except those already reported as lost.
 func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, placed []*published) {
 	for i := range s.batches {
 		b := &s.batches[i]
@@ -441,7 +444,7 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 		last := s.lastOffset(b)
 		at := sort.Search(len(placed), func(i int) bool { return placed[i].position() >= b.from })
 		for ; at < len(placed) && placed[at].position() <= last; at++ {
-			// An offset that the consumer got another message for was reused, not skipped.
+			// If two messages have this offset, the offset was reused, and the consumer skipped nothing.
 			m := placed[at]
 			moved := m.first != nil && m.seenAt != m.position()
 			reused := at > 0 && placed[at-1].position() == m.position() ||
@@ -488,7 +491,7 @@ func (m *published) steps(more ...checker.Step) []checker.Step {
 	return append([]checker.Step{step}, more...)
 }
 
-// placement returns the steps that show the message's position.
+// offsetSteps returns the steps that prove the message's offset.
 func (m *published) placement() []checker.Step {
 	if m.offset < 0 && m.first != nil {
 		return m.steps(m.first.delivered(m, m.seenAt))
@@ -507,7 +510,7 @@ func (b *fetched) delivered(value any, offset int64) checker.Step {
 	return b.Step(b.Returned, "%s returned %s at offset %d", b, value, offset)
 }
 
-// without describes a batch that lacks a message.
+// stepWithout returns a step that describes batch b as lacking message m.
 func (s *streamLog) without(b *fetched, m *published) checker.Step {
 	if b.end == b.start {
 		return b.Step(b.Returned, "%s returned nothing", b)

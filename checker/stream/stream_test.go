@@ -16,7 +16,7 @@ func open() checker.Checker { return New(Options{}) }
 
 type script []history.Op
 
-// publish adds the publish of vN, which takes 1 ms.
+// publish adds a publish of the value "v<n>", which takes 1 ms.
 func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
 	var reply any
 	if outcome == history.OK {
@@ -27,7 +27,7 @@ func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *hi
 	return op
 }
 
-// consume adds a batch of pairs: an offset, and the number of its message.
+// consume adds a batch. pairs holds two numbers for each message: its offset, and the n of its value "v<n>".
 func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	var b Batch
 	for pair := range slices.Chunk(pairs, 2) {
@@ -36,7 +36,7 @@ func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	return checktest.Add(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
 }
 
-// finalRead adds a marker at an offset, and a read that ends with it.
+// finalRead publishes a marker at the given offset, and adds a final read that returns pairs and then the marker.
 func (s *script) finalRead(at, offset int64, pairs ...int64) {
 	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
 	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
@@ -45,7 +45,7 @@ func (s *script) finalRead(at, offset int64, pairs ...int64) {
 func TestStreamAnomalies(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
-		rest       func(s *script) // after v1 and v2 were acknowledged at offsets 1 and 2
+		rest       func(s *script) // adds the operations after v1 and v2 were acknowledged at offsets 1 and 2
 	}{
 		{"all there", "", func(s *script) {
 			s.consume(30, 0, 1, 1)
@@ -138,8 +138,9 @@ func TestStreamAnomalies(t *testing.T) {
 	}
 }
 
-// correctStream simulates a correct store: messages take effect at any time between their call and return, or later
-// after a timeout, and consumers lag. It returns the history without its final read, and the stream.
+// correctStream simulates a correct store. Messages take effect at any time between their call and return, or later
+// after a timeout, and consumers lag. It returns the history without a final read, and the stream's content as pairs of
+// offset and message number.
 func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 	var from [2]int64
 	for n := range int64(messages) {
