@@ -12,8 +12,8 @@ import (
 
 type database map[string][]int64
 
-// possible tries every order of commits and every snapshot. It knows nothing of dependencies. states has the database
-// after each commit so far.
+// executionExists reports whether the transactions in rest can run at the given level. It tries every commit order and
+// every snapshot, and does not use dependency graphs. states holds the database after each commit so far.
 func possible(level Level, rest []Transaction, states []database) bool {
 	if !slices.ContainsFunc(rest, func(t Transaction) bool { return t.Outcome == checker.OutcomeOK }) {
 		return true
@@ -38,7 +38,8 @@ func possible(level Level, rest []Transaction, states []database) bool {
 	return false
 }
 
-// execute returns the state after a commit; nil if a read differs, or a written key has changed since the snapshot.
+// execute returns the state after t commits. It returns nil if a read of t differs from the snapshot, or if a key that
+// t writes has changed since the snapshot.
 func execute(t Transaction, snapshot, latest database) database {
 	view := maps.Clone(snapshot)
 	next := maps.Clone(latest)
@@ -56,7 +57,7 @@ func execute(t Transaction, snapshot, latest database) database {
 	return next
 }
 
-// damage changes an outcome or a read.
+// corrupt randomly changes one transaction's outcome or one read's result.
 func damage(r *rand.Rand, all []Transaction) {
 	t := &all[r.IntN(len(all))]
 	s := &t.Steps[r.IntN(len(t.Steps))]
@@ -100,7 +101,8 @@ func orderKnown(all []Transaction) bool {
 	return true
 }
 
-// agree compares the checker with brute force on one random history, and returns its strongest level.
+// compareWithBruteForce compares the checker with brute force on one random history, and returns the history's
+// strongest level.
 func agree(t *testing.T, seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 2))
 	n := 2 + r.IntN(4)

@@ -8,27 +8,30 @@ import (
 	"brownout/internal/history"
 )
 
-// A search finds the cycles that one level forbids.
+// A cycleSearch finds the dependency cycles that one isolation level forbids.
 //
-// It works on states: twice a node, plus 1 if an rw edge may not follow. Snapshot isolation allows exactly the cycles
-// with two rw edges in a row, so there an rw edge leads to an odd state. Other levels use only the even ones.
+// It searches over states rather than nodes. A state is 2*node, plus 1 if the next edge must not be an rw edge.
+// Snapshot isolation allows exactly the cycles with two consecutive rw edges, so at that level an rw edge leads to an
+// odd state. The other levels use only the even states.
 type search struct {
 	*analysis
-	last      kind // the last kind that the level follows
-	alternate bool // no rw edge may follow another
+	last      kind // the search follows edges of this kind and of all lower kinds
+	alternate bool // set if an rw edge must not follow another rw edge
 
-	suspect   []bool  // nodes in a cycle of the previous, stronger level; nil at first
-	component []int32 // by state: the same negative number within a cyclic component, else acyclic or 0
+	suspect []bool // marks the nodes in a cycle at the previous, stronger level; nil at first
+	// component holds each state's strongly connected component: a negative ID if the component has a cycle, acyclic if
+	// it has none, or 0 if the state was not visited.
+	component []int32
 
-	visited []int32 // by state: the number of the last shortest search that reached it
+	visited []int32 // by state: the round of the last breadth-first search that reached it
 	round   int32
 	queue   []reached
-	work    int // edges that those searches looked at
+	work    int // the number of edges that the breadth-first searches have examined
 }
 
 const acyclic = math.MinInt32
 
-// findCycles goes from the strongest level to the first that has no cycle.
+// findCycles searches each level for cycles, from the strongest down, and stops at the first level that has none.
 func (a *analysis) findCycles(ctx context.Context) error {
 	s := search{analysis: a, component: make([]int32, 2*len(a.graph.first))}
 	follows := map[Level]kind{
@@ -45,7 +48,7 @@ func (a *analysis) findCycles(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// follow returns the state to which an edge leads, or none.
+// follow returns the state that edge e leads to from state, or none if the search must not follow the edge.
 func (s *search) follow(state int32, e edge) int32 {
 	switch {
 	case s.suspect != nil && !s.suspect[e.to]:
@@ -54,7 +57,8 @@ func (s *search) follow(state int32, e edge) int32 {
 		return 2*e.to + state&1
 	case e.kind > s.last, e.kind == rw && state&1 == 1:
 		return none
-	case s.last == ww && !s.txns[e.to].ok: // where dirty reads are allowed, a read does not prove a commit
+	case s.last == ww && !s.txns[e.to].ok:
+		// if dirty reads are allowed, a read does not prove that its writer committed
 		return none
 	case e.kind == rw && s.alternate:
 		return 2*e.to + 1
@@ -62,8 +66,8 @@ func (s *search) follow(state int32, e edge) int32 {
 	return 2 * e.to
 }
 
-// findComponents is Tarjan's algorithm without recursion. It reports whether there is a cycle. While a state is on the
-// stack, its component is its position there, from 1.
+// findComponents runs Tarjan's algorithm without recursion, and reports whether there is a cycle. While a state is on
+// the stack, its entry in component is its stack position, counted from 1.
 func (s *search) findComponents() (cyclic bool) {
 	type frame struct{ state, next, low int32 }
 	var path []frame
@@ -116,12 +120,13 @@ func (s *search) findComponents() (cyclic bool) {
 	return cyclic
 }
 
-// findShortCycles notes the shortest cycle through each transaction of a cyclic component. The first search has no
-// limit, so the verdict is certain. The others only improve the examples, and their work is linear in the graph.
+// findShortCycles records the shortest cycle through each transaction of a cyclic component. The first search has no
+// length limit, so the verdict is certain. The later searches only look for clearer examples, and their total work is
+// linear in the size of the graph.
 func (s *search) findShortCycles() {
 	const (
-		short    = 4       // transactions; every named anomaly has an example of this size
-		freeWork = 1 << 19 // after this, only short cycles are looked for
+		short    = 4       // a cycle length in transactions; every named anomaly has an example this short
+		freeWork = 1 << 19 // after examining this many edges, look only for short cycles
 	)
 	if s.visited == nil {
 		s.visited = make([]int32, len(s.component))
@@ -146,14 +151,15 @@ func (s *search) findShortCycles() {
 	}
 }
 
-// A reached is a state in a breadth-first search.
+// A queueEntry is a state that the breadth-first search has reached.
 type reached struct {
-	state, parent int32 // parent is a position in the queue
-	length        int32 // transactions on the way, both ends included
+	state, parent int32 // parent is the index in the queue of the entry that this one was reached from
+	length        int32 // the number of transactions on the path, including both ends
 	by            edge
 }
 
-// shortest returns a short cycle of at most limit transactions, or nil. It starts at a transaction's even state.
+// shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins at start's
+// even state.
 func (s *search) shortest(start int32, limit int) []edge {
 	s.round++
 	s.queue = append(s.queue[:0], reached{state: 2 * start, length: 1})
@@ -169,7 +175,8 @@ func (s *search) shortest(start int32, limit int) []edge {
 			if to == 2*start {
 				return s.trace(i, e)
 			}
-			// A shortest cycle has at most one real-time edge, which the test above finds from the right start.
+			// A shortest cycle has at most one real-time edge. The endedBefore test above finds that edge when the
+			// search starts at its target.
 			if to == none || e.kind == realtime && limit != math.MaxInt {
 				continue
 			}
@@ -190,7 +197,8 @@ func (s *search) endedBefore(node, txn int32) bool {
 	return !s.opt.NoRealTime && int(node) < len(s.txns) && s.txns[node].ok && s.txns[node].ret < s.txns[txn].call
 }
 
-// trace returns the cycle that an edge closes from position i of the queue, without junctions.
+// traceCycle returns the cycle that consists of the path to queue entry i and the closing edge. Paths through junctions
+// are collapsed into single edges.
 func (s *search) trace(i int32, closing edge) []edge {
 	cycle := append(make([]edge, 0, s.queue[i].length), closing)
 	for ; i > 0; i = s.queue[i].parent {
@@ -217,8 +225,8 @@ func (s *search) trace(i int32, closing edge) []edge {
 	return cycle
 }
 
-// withoutRepeats shortens a cycle that passes a transaction in both of its states. It falls into two cycles there, of
-// which at most one has two rw edges in a row.
+// withoutRepeats shortens a cycle that visits a transaction in both of its states. The cycle splits into two at that
+// transaction, and at most one of the two has two consecutive rw edges.
 func withoutRepeats(cycle []edge) []edge {
 	position := map[int32]int{}
 	for j, e := range cycle {
@@ -235,7 +243,7 @@ func withoutRepeats(cycle []edge) []edge {
 	return cycle
 }
 
-// classify names a cycle.
+// classify returns the anomaly class of a cycle.
 func (a *analysis) classify(cycle []edge) (c class) {
 	var count [onward]int
 	var adjacent, severalKeys, unknown bool

@@ -7,14 +7,14 @@ import (
 	"brownout/checker"
 )
 
-// losses compares the appends of committed transactions with the final reads. A transaction of unknown outcome counts
-// as committed once a read has returned one of its appends.
+// A lossCheck compares the appends of committed transactions with the final reads. A transaction with an unknown
+// outcome counts as committed once a read has returned one of its appends.
 type losses struct {
-	fates  []fate             // by transaction
-	seen   map[int32]sighting // by transaction of unknown outcome
-	unread int                // keys
+	fates  []fate             // indexed by transaction
+	seen   map[int32]sighting // for transactions with an unknown outcome: a read of one of their appends
+	unread int                // the number of keys with appends that no final read covers
 
-	// The loss that showed first.
+	// These fields describe the earliest loss. key is nil if there is no loss.
 	key         *key
 	write, read access
 	at          int64
@@ -26,8 +26,8 @@ type sighting struct {
 	write, read access
 }
 
-// noteSightings finds the transactions of unknown outcome whose appends to a key were read. At read uncommitted,
-// an ordinary read may return an append that is rolled back later, so only final reads count there.
+// recordSightings finds the transactions with an unknown outcome whose appends to key k were read. At read uncommitted,
+// an ordinary read may return an append that is rolled back later, so only final reads count at that level.
 func (a *analysis) noteSightings(k *key) {
 	dirty := !slices.ContainsFunc(a.opt.Levels, func(l Level) bool { return l != ReadUncommitted })
 	for _, read := range k.accesses {
@@ -53,7 +53,7 @@ func (a *analysis) noteSighting(k *key, v *version, read access) {
 	}
 }
 
-// A fate is the worst that happened to one of a commit's appends.
+// A commitStatus is the worst result that the final reads show for any append of a commit.
 type fate uint8
 
 const (
@@ -62,7 +62,8 @@ const (
 	lost
 )
 
-// checkFinalReads looks for the committed appends to a key. Of several final reads, one that has the value is enough.
+// checkFinalReads checks that the final reads of a key contain all committed appends. If there are several final reads,
+// it is enough that one of them contains the value.
 func (a *analysis) checkFinalReads(k *key) {
 	l := &a.losses
 	found := a.zeros(len(k.accesses))
@@ -102,7 +103,8 @@ func (a *analysis) checkFinalReads(k *key) {
 	}
 }
 
-// noteLoss dates a loss by the first later commit that the final read does have. A search for the cause needs that time.
+// recordLoss keeps a loss if it is the earliest so far. The time of a loss is the return of the first later commit that
+// the final read does contain, or else of the final read. That time is needed to look for the cause.
 func (a *analysis) noteLoss(k *key, write, final access) {
 	at := a.txns[final.txn].ret
 	for v := range k.backwards(final.version) {
@@ -149,7 +151,7 @@ func (a *analysis) durability() checker.Finding {
 	return f.RequireEvidence("no transaction with an append committed")
 }
 
-// explainLoss explains the loss that showed first.
+// explainLoss describes the earliest loss.
 func (a *analysis) explainLoss() checker.Conflict {
 	l := &a.losses
 	seen, unknown := l.seen[l.write.txn]
@@ -170,7 +172,7 @@ func (a *analysis) explainLoss() checker.Conflict {
 	return c
 }
 
-// basis says how the commits are known.
+// commitBasis returns a phrase for messages about how the transactions are known to have committed.
 func (l *losses) basis() string {
 	if len(l.seen) > 0 {
 		return "acknowledged or observed"

@@ -8,7 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// An engine simulates a database of one level, and nothing stronger. Writers lock their keys and abort if they cannot.
+// An engine simulates a database that provides exactly one isolation level. Writers lock their keys, and abort if a key
+// is already locked.
 type engine struct {
 	level   Level
 	random  *rand.Rand
@@ -21,19 +22,20 @@ type engine struct {
 type simulatedList struct {
 	name    string
 	values  []int64
-	times   []int64 // of their commits
+	times   []int64 // the commit time of each value
 	owner   *session
-	pending []int64 // the owner's appends
+	pending []int64 // the owner's uncommitted appends
 }
 
 type session struct {
 	Transaction
-	lists    []*simulatedList // of each step
+	lists    []*simulatedList // the list that each step uses
 	next     int
 	snapshot int64
 }
 
-// simulate returns n transactions of some clients, and final reads. A key is replaced after 32 appends.
+// simulate returns n transactions of the given number of clients, followed by final reads. A key is replaced by a new
+// one after 32 appends.
 func simulate(level Level, seed uint64, n, clients, keys int) []Transaction {
 	e := &engine{level: level, random: rand.New(rand.NewPCG(seed, 1)), active: make([]*simulatedList, keys)}
 	sessions := make([]*session, clients)
@@ -125,7 +127,7 @@ func (e *engine) end(s *session, commit bool) {
 	}
 	s.Return = e.now
 	switch {
-	case e.random.IntN(20) == 0: // the client gave up long before
+	case e.random.IntN(20) == 0: // the client timed out long before the transaction ended
 		s.Outcome = checker.OutcomeUnknown
 		s.Return = s.Call
 	case commit:

@@ -10,13 +10,14 @@ import (
 	"brownout/checker/internal/anomaly"
 )
 
-// A user is a committed transaction that used the key at hand.
+// A keyUser is a committed transaction that accessed the key being analyzed.
 type user struct {
 	*transaction
 	writes bool
 }
 
-// markOverlaps marks the commits that used a key at the same time as another, if at least one of the two appended.
+// markOverlaps marks the committed transactions that accessed key k concurrently with another, where at least one of
+// the two appended.
 func (a *analysis) markOverlaps(k *key) {
 	users := a.users[:0]
 	for own := range k.byTransaction {
@@ -48,7 +49,7 @@ func (a *analysis) markOverlaps(k *key) {
 type evidence struct {
 	checker.Evidence
 	text    string
-	missing string // why there may be none
+	missing string // the reason to report if the count is 0
 }
 
 func (a *analysis) evidence() (e evidence) {

@@ -12,7 +12,7 @@ import (
 	"brownout/checker"
 )
 
-// maxEdges is how many dependencies of a cycle are explained.
+// maxEdges is the maximum number of a cycle's dependencies that are explained.
 const maxEdges = 24
 
 func (a *analysis) name(txn int32) string { return fmt.Sprint("T", a.txns[txn].id) }
@@ -24,7 +24,8 @@ func (a *analysis) value(v int64) string {
 	return strconv.FormatInt(v, 10)
 }
 
-// String distinguishes a numeric key from a value.
+// String returns the key's name for messages. A numeric name gets the prefix "key ", so that it is not taken for a
+// value.
 func (k *key) String() string {
 	if strings.Trim(k.name, "-0123456789") == "" {
 		return "key " + k.name
@@ -32,7 +33,7 @@ func (k *key) String() string {
 	return k.name
 }
 
-// list prints a version. Of a long one it prints the end, and the values that matter.
+// formatList formats the list of version at. A long list is abbreviated to its end and the relevant values.
 func (a *analysis) list(k *key, at int32, matter ...int64) string {
 	const whole, tail, most = 5, 2, 12
 	var words []string
@@ -47,7 +48,7 @@ func (a *analysis) list(k *key, at int32, matter ...int64) string {
 	return "[" + strings.Join(words, " ") + "]"
 }
 
-// did describes a step as a clause.
+// describeAccess returns a clause that describes a read or an append, such as "T1 appended 7 to x".
 func (a *analysis) did(k *key, s access, matter ...int64) string {
 	if s.write {
 		return fmt.Sprintf("%s appended %s to %s", a.name(s.txn), a.value(s.value), k)
@@ -55,7 +56,7 @@ func (a *analysis) did(k *key, s access, matter ...int64) string {
 	return fmt.Sprintf("%s read %s = %s", a.name(s.txn), k, a.list(k, s.version, matter...))
 }
 
-// addStep adds a transaction's part to a conflict.
+// addStep adds a step of transaction txn to conflict c.
 func (a *analysis) addStep(c *checker.Conflict, txn int32, text string) {
 	t := &a.txns[txn]
 	if t.node != (unique.Handle[string]{}) {
@@ -67,7 +68,7 @@ func (a *analysis) addStep(c *checker.Conflict, txn int32, text string) {
 	}
 }
 
-// explainSteps fills a format with the clauses of some steps.
+// explainSteps returns a conflict whose text is format, filled in with one clause for each step.
 func (a *analysis) explainSteps(k *key, format string, steps []access, matter ...int64) (c checker.Conflict) {
 	for _, s := range steps {
 		if s.write {
@@ -84,11 +85,11 @@ func (a *analysis) explainSteps(k *key, format string, steps []access, matter ..
 	return c
 }
 
-// noteOf notes an anomaly that some steps show.
+// recordAnomaly records an anomaly of class c that the given steps prove.
 func (a *analysis) noteOf(c class, steps []access, explain func() checker.Conflict) {
 	e := example{class: c, size: 2, explain: explain}
 	if c == movedAppend {
-		e.size++ // a cycle explains a lost update better
+		e.size++ // rank it below a cycle, which explains a lost update better
 	}
 	for _, s := range steps {
 		e.at = max(e.at, a.txns[s.txn].ret)
@@ -110,7 +111,8 @@ func (a *analysis) noteFork(anomaly class, k *key, x, y *version) {
 	})
 }
 
-// undone explains a version whose last append was read, never acknowledged, and gone later. It is "" for others.
+// explainUndoneCommit returns a remark if version v's last append has an unknown outcome, was read, and is missing from
+// a later read. Otherwise it returns "".
 func (a *analysis) undone(k *key, v *version) string {
 	if v.write == none {
 		return ""
@@ -174,7 +176,7 @@ func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 	return c
 }
 
-// because states an edge in one sentence.
+// describeEdge returns a sentence that explains a dependency.
 func (a *analysis) because(e edge) string {
 	second := a.name(e.to)
 	if e.kind == realtime {
@@ -193,7 +195,8 @@ func (a *analysis) because(e edge) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s used %s before %s did", a.name(e.from), k, second) // the key's reads are incompatible
+	// no specific reason is found if the key's reads are incompatible
+	return fmt.Sprintf("%s used %s before %s did", a.name(e.from), k, second)
 }
 
 func (k *key) appendedBefore(x, y access) bool {
@@ -209,7 +212,7 @@ func (k *key) contains(at int32, value int64) bool {
 	return false
 }
 
-// stepsOf collects a transaction's steps from all keys.
+// stepsOf returns descriptions of a transaction's steps on all keys, in their original order.
 func (a *analysis) stepsOf(txn int32) (steps []string) {
 	texts := map[int32]string{}
 	for _, k := range a.keys {

@@ -11,13 +11,13 @@ import (
 	"brownout/internal/history"
 )
 
-// A class is a kind of anomaly.
+// An anomalyClass is a kind of isolation anomaly.
 type class struct {
-	label, code string // the common and the formal name
-	level       Level  // the weakest that forbids it
+	label, code string // the common name and the formal name
+	level       Level  // the weakest level that forbids the anomaly
 }
 
-// Anomalies that one key shows.
+// These anomalies can be detected from the accesses to a single key.
 var (
 	unwritten     = class{"unwritten value", "garbage-read", ReadUncommitted}
 	duplicate     = class{"duplicate value", "duplicate-elements", ReadUncommitted}
@@ -32,7 +32,7 @@ var (
 	lostUpdate    = class{"lost update", "G-single", SnapshotIsolation}
 )
 
-// An example is the clearest anomaly of its class: the smallest, and then the earliest.
+// An example is the clearest anomaly found of one class: the smallest, and the earliest among equals.
 type example struct {
 	class
 	size    int
@@ -40,20 +40,21 @@ type example struct {
 	explain func() checker.Conflict
 }
 
-// An analysis is the state of [Checker.Findings].
+// An analysis holds the working state of one call of [Checker.Findings].
 type analysis struct {
 	*Checker
 	graph    graph
 	examples []example
 	losses   losses
 
-	// Buffers for the key at hand.
+	// These buffers are reused for each key.
 	indexes, counts []int32
 	users           []user
 }
 
-// Findings returns a finding for each level, and one for durability if there are final reads. Lost commits come first,
-// because they also look like anomalies of isolation. A value that was appended twice is a [*checker.InvalidError].
+// Findings returns a finding for each level, and one for durability if there are final reads. A finding of lost commits
+// comes first, because lost commits also look like isolation anomalies. If a value was appended to a key twice,
+// Findings returns a [*checker.InvalidError].
 func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checker.Finding, _ error) {
 	for _, level := range c.opt.Levels {
 		if rank(level) < 0 {
@@ -104,7 +105,7 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 	return all, nil
 }
 
-// note keeps an example if it is the clearest of its class.
+// recordExample keeps e if it is the clearest example of its class so far.
 func (a *analysis) note(e example) {
 	i := slices.IndexFunc(a.examples, func(old example) bool { return old.class == e.class })
 	if i < 0 {

@@ -1,15 +1,16 @@
 package txn
 
-// checkForks explains the lists of a key that continue in different ways.
+// checkForks reports the places at which two reads of a key share a prefix and then differ.
 //
-// A store may buffer appends until the commit. A transaction then reads its own at the end of a list, and the commit
-// installs them at another position, which no read need show. Read committed allows that lost update, but no other
-// fork.
+// A store may buffer appends until the commit. A transaction then reads its own appends at the end of the list, while
+// the commit installs them at a later position, which no read has to show. Read committed allows this kind of lost
+// update, but no other fork.
 func (a *analysis) checkForks(k *key) {
 	if k.forks == nil {
 		return
 	}
-	shared := make([]bool, len(k.versions)) // it was read, other than as the reader's own latest appends
+	// by version: set if a read returned it, not counting the reader's own latest appends
+	shared := make([]bool, len(k.versions))
 	for _, read := range k.accesses {
 		if read.write {
 			continue
@@ -23,12 +24,12 @@ func (a *analysis) checkForks(k *key) {
 		}
 	}
 	for _, parent := range k.versions {
-		var first *version // that no buffer explains
+		var first *version // the first child that buffered appends do not explain
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
 			case !shared[at]:
-				a.txns[k.writer(at)].depends = true // its read could have shown the other append
+				a.txns[k.writer(at)].depends = true // the writer's read could have shown the other append
 				other := parent.child
 				if other == at {
 					other = v.sibling

@@ -6,36 +6,37 @@ import (
 	"slices"
 )
 
-// A kind is a reason why one transaction precedes another. An earlier kind makes a cycle violate more levels.
+// An edgeKind is the reason why one transaction precedes another. A cycle of lower kinds violates more levels.
 type kind uint8
 
 const (
-	ww       kind = iota // the second appended after the first
-	wr                   // the second read the first's append
-	rw                   // the first read a list without the second's append
-	realtime             // the first committed before the second began
-	onward               // leaves a junction, and continues the edge that entered it
+	ww       kind = iota // the second transaction appended after the first
+	wr                   // the second transaction read the first one's append
+	rw                   // the first transaction read a list without the second one's append
+	realtime             // the first transaction committed before the second began
+	onward               // an edge that leaves a junction, and continues the edge that entered it
 )
 
 func (k kind) String() string { return [...]string{"ww", "wr", "rw", "realtime", "onward"}[k] }
 
 type edge struct {
 	from, to int32
-	key      int32 // none for realtime
+	key      int32 // the index of the key that causes the dependency; none for realtime
 	kind     kind
 }
 
-// A graph's first nodes are the transactions. The others are junctions, which link m transactions to n others with
-// m+n edges. No path leads from a transaction to itself through junctions alone.
+// A graph is the dependency graph. Its first nodes are the transactions. The other nodes are junctions: auxiliary nodes
+// that connect m transactions to n others with m+n edges instead of m*n. No path leads from a transaction back to
+// itself through junctions alone.
 type graph struct {
-	first  []int32            // by node: the number of its latest edge, or 0
-	edges  int32              // they are numbered from 1
-	chunks []*[chunkSize]link // one growing slice would be copied many times
+	first  []int32            // by node: the number of its most recently added outgoing edge, or 0
+	edges  int32              // the number of edges, which are numbered from 1
+	chunks []*[chunkSize]link // edge storage; a single growing slice would be copied many times
 }
 
 const chunkSize = 512
 
-// A link is an edge in the list of the node that it leaves.
+// An edgeRecord stores an edge in the linked list of its source node's outgoing edges.
 type link struct {
 	next, to, key int32
 	kind          kind
@@ -57,7 +58,7 @@ func (g *graph) junction() int32 {
 	return int32(len(g.first)) - 1
 }
 
-// from yields the edges that leave a node.
+// edgesFrom yields the outgoing edges of a node.
 func (g *graph) from(node int32) iter.Seq[edge] {
 	return func(yield func(edge) bool) {
 		for n := g.first[node]; n != 0; {
@@ -70,10 +71,10 @@ func (g *graph) from(node int32) iter.Seq[edge] {
 	}
 }
 
-// depend adds a dependency between two transactions that may have committed.
+// addDependency adds an edge between two transactions, unless one of them failed.
 //
-// An edge leaves a transaction with an unknown outcome only if one of its appends was read. So it is in a cycle only if
-// it committed, or else was read after an abort.
+// A transaction with an unknown outcome gets an outgoing edge only if one of its appends was read. So it is part of a
+// cycle only if it committed, or if it was read after an abort.
 func (a *analysis) depend(from, to int32, k *key, why kind) {
 	if from == none || to == none || from == to || a.txns[from].failed || a.txns[to].failed {
 		return
@@ -85,7 +86,8 @@ func (a *analysis) depend(from, to int32, k *key, why kind) {
 	}
 }
 
-// addDependencies adds the edges of a key. Without one order of its appends, only that of the longest read is used.
+// addDependencies adds the edges that key k causes. If the reads disagree on the order of its appends, the order in the
+// longest read is used, and no rw edges are added.
 func (a *analysis) addDependencies(k *key, ordered bool) {
 	var longest int32
 	for at, v := range k.versions {
@@ -116,7 +118,7 @@ func (a *analysis) addDependencies(k *key, ordered bool) {
 	}
 }
 
-// addUnread orders the appends that were never read after the last version and its readers.
+// addUnreadAppends adds edges that order the appends that were never read after the last version and its readers.
 func (a *analysis) addUnread(k *key, last int32) {
 	var writers, readers, both []int32
 	for own := range k.byTransaction {
@@ -133,7 +135,8 @@ func (a *analysis) addUnread(k *key, last int32) {
 			readers = append(readers, t)
 		}
 	}
-	// A junction would link these to themselves. Two of them already violate snapshot isolation, so one is enough.
+	// A junction would connect a transaction that both reads and appends to itself. Two such transactions already
+	// violate snapshot isolation, so direct edges from one of them are enough.
 	if both != nil {
 		for _, w := range writers {
 			a.depend(both[0], w, k, rw)
@@ -156,7 +159,7 @@ func (a *analysis) addUnread(k *key, last int32) {
 }
 
 // addRealTime links each commit to the transactions that began after it, through a chain of junctions in time order.
-// Commits between which nothing began share a junction.
+// Commits share a junction if no transaction began between them.
 func (a *analysis) addRealTime() {
 	calls := make([]int32, 0, len(a.txns))
 	commits := make([]int32, 0, len(a.txns))
@@ -168,7 +171,7 @@ func (a *analysis) addRealTime() {
 			commits = append(commits, int32(i))
 		}
 	}
-	// Both are nearly in order, for which the stable sort is the faster one.
+	// Both slices are nearly sorted, and for such input the stable sort is faster.
 	slices.SortStableFunc(calls, func(i, j int32) int { return cmp.Compare(a.txns[i].call, a.txns[j].call) })
 	slices.SortStableFunc(commits, func(i, j int32) int { return cmp.Compare(a.txns[i].ret, a.txns[j].ret) })
 	junction := int32(none)

@@ -6,31 +6,31 @@ import (
 	"slices"
 )
 
-// A key holds every step on one list. The lists that were read form a tree of versions, so a read takes constant space.
-// At snapshot isolation and above, the tree is one path.
+// A key holds every access to one list. The lists that were read form a tree of versions, so a read takes constant
+// space. At snapshot isolation and above, the tree is a single path.
 type key struct {
 	name     string
 	index    int32
-	accesses []access       // by transaction, then by step
-	versions []version      // 0 is the empty list; a parent precedes its children
-	forks    map[fork]int32 // the children other than the first of each version
+	accesses []access       // sorted by transaction, then by step
+	versions []version      // index 0 is the empty list; a parent precedes its children
+	forks    map[fork]int32 // each version's children, except for its first child
 }
 
-// An access is a step. Reads are kept only of committed transactions.
+// An access is one read or append of a key. Reads are kept only for committed transactions.
 type access struct {
-	value     int64 // of an append
+	value     int64 // the appended value; unused for a read
 	txn, step int32
-	version   int32 // what a read returned; for an append, a version that ends in its value, or none
+	version   int32 // the version that a read returned; for an append, one that ends in its value, or none
 	write     bool
 }
 
-// A version is its parent's list and one more value.
+// A version is a list that was read, or a prefix of one. It consists of its parent's list and one more value.
 type version struct {
 	value                  int64
-	parent, child, sibling int32 // 0 for no child or sibling
+	parent, child, sibling int32 // indexes into key.versions; 0 means no child or no sibling
 	length                 int32
-	write                  int32 // the access that appended the value, or none
-	reader                 int32 // a read that returned this list or an extension of it
+	write                  int32 // the index of the access that appended the value, or none
+	reader                 int32 // the index of a read that returned this list or an extension of it
 }
 
 type fork struct {
@@ -38,7 +38,8 @@ type fork struct {
 	value  int64
 }
 
-// intern returns the version of a list that the next access reads.
+// intern returns the version of a list, and creates it if necessary. The read of the list must be the next access that
+// is added.
 func (k *key) intern(list []int64) (at int32) {
 	for _, value := range list {
 		next := k.versions[at].child
@@ -87,7 +88,7 @@ func (k *key) walk(enter, leave func(*version)) {
 	}
 }
 
-// backwards yields a version and its ancestors, except the empty list.
+// backwards yields version at and then its ancestors, except the empty list.
 func (k *key) backwards(at int32) iter.Seq[*version] {
 	return func(yield func(*version) bool) {
 		for v := at; v != 0 && yield(&k.versions[v]); {
@@ -118,7 +119,7 @@ func (k *key) byTransaction(yield func([]access) bool) {
 	}
 }
 
-// of returns the accesses of one transaction.
+// accessesOf returns the accesses of one transaction.
 func (k *key) of(txn int32) []access {
 	order := func(a access, txn int32) int { return cmp.Compare(a.txn, txn) }
 	from, _ := slices.BinarySearchFunc(k.accesses, txn, order)
@@ -126,7 +127,8 @@ func (k *key) of(txn int32) []access {
 	return k.accesses[from:to]
 }
 
-// neighbour returns the same transaction's next append after access i, or with direction -1 its previous one, or none.
+// adjacentAppend returns the index of the same transaction's next append after access i, or of its previous append if
+// direction is -1. It returns none if there is no such append.
 func (k *key) neighbour(i, direction int32) int32 {
 	for j := i + direction; j >= 0 && int(j) < len(k.accesses); j += direction {
 		if k.accesses[j].txn != k.accesses[i].txn {
@@ -141,7 +143,8 @@ func (k *key) neighbour(i, direction int32) int32 {
 
 func isWrite(a access) bool { return a.write }
 
-// add is append with larger steps of growth. The copies that append leaves behind would be most of a check's memory.
+// appendGrow is like append, but grows the capacity faster. The old arrays that append leaves behind would make up most
+// of a check's memory.
 func add[T any](s []T, v T) []T {
 	if len(s) == cap(s) {
 		s = slices.Grow(s, len(s)+min(2*len(s), 16)+2)

@@ -11,25 +11,25 @@ import (
 // A Level is an isolation level, and the name of its finding.
 type Level = history.Isolation
 
-// Each level forbids the anomalies beside it, and those of the levels above it in this list.
+// Each level forbids the anomalies in its comment, and those of the levels above it in this list.
 const (
 	ReadUncommitted    = history.ReadUncommitted    // G0, duplicate and unwritten values
 	ReadCommitted      = history.ReadCommitted      // G1a, G1b, G1c, incompatible and future reads
 	SnapshotIsolation  = history.SnapshotIsolation  // lost update, G-single, G-nonadjacent, internal
 	Serializable       = history.Serializable       // G2-item
-	StrictSerializable = history.StrictSerializable // cycles that include the order in real time
+	StrictSerializable = history.StrictSerializable // cycles that include a real-time edge
 )
 
-// NoLevel is the strongest level of a history that violates all.
+// NoLevel is reported as the strongest level of a history that violates every level.
 const NoLevel = "none"
 
-// ParseLevel reads the name of a level, with spaces, hyphens or underscores.
+// ParseLevel parses the name of a level. Words may be separated by spaces, hyphens or underscores.
 func ParseLevel(name string) (Level, error) {
 	level := Level(strings.NewReplacer("-", " ", "_", " ").Replace(strings.ToLower(name)))
 	switch {
 	case rank(level) >= 0:
 		return level, nil
-	case level == "strong serializable": // Elle's name
+	case level == "strong serializable": // the name that Elle uses
 		return StrictSerializable, nil
 	case level == "repeatable read":
 		return "", fmt.Errorf("%q differs between databases: use snapshot-isolation for PostgreSQL's, "+
@@ -39,7 +39,7 @@ func ParseLevel(name string) (Level, error) {
 		"serializable or strict-serializable", name)
 }
 
-// Implies reports whether every history that has the level a also has b.
+// Implies reports whether every history that satisfies level a also satisfies level b.
 func Implies(a, b Level) bool { return rank(b) >= 0 && rank(a) >= rank(b) }
 
 func rank(l Level) int { return slices.Index(history.Isolations, l) }

@@ -18,14 +18,14 @@ const (
 	Query    = history.Query
 )
 
-// Their requests and replies; see [checker.Payload].
+// These are the request and reply payloads of the transaction operations; see [checker.Payload].
 type (
 	Request     = payload.Transaction
 	RequestStep = payload.Step
 	Reply       = payload.Committed
 )
 
-// Add takes a transaction as brownout records it.
+// Add adds a transaction in the form in which brownout records it.
 func (c *Checker) Add(op *checker.Operation) {
 	d := &c.decoder
 	ok := op.Outcome == history.OK
@@ -41,14 +41,14 @@ func (c *Checker) Add(op *checker.Operation) {
 	})
 }
 
-// A decoder reads payloads into buffers that it reuses.
+// A decoder parses transaction payloads into buffers that it reuses.
 type decoder struct {
 	steps  []Step
 	values []int64
 	rest   string
 }
 
-// unmarshal reads any payload, and returns what is wrong with it.
+// unmarshal is the slow path, which parses any JSON payload. It returns a description of what is malformed, or "".
 func (d *decoder) unmarshal(op *checker.Operation) (problem string) {
 	d.steps = d.steps[:0]
 	var request Request
@@ -77,7 +77,8 @@ func (d *decoder) unmarshal(op *checker.Operation) (problem string) {
 	return ""
 }
 
-// scan is a fast path for payloads exactly as brownout's own clients write them. It reports whether this is one.
+// scan is the fast path for payloads in exactly the form that brownout's own clients write. It returns false for any
+// other form.
 func (d *decoder) scan(data string, committed bool) bool {
 	*d = decoder{steps: d.steps[:0], values: d.values[:0], rest: data}
 	if !d.skip(`{"request":{"steps":[`) {

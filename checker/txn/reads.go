@@ -8,7 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// findWriters links each version with the append of its last value. A failed append may be repeated.
+// findWriters links each version to the append of its last value. It returns an error if a value was appended twice,
+// except that the value of a failed append may be used again.
 func (a *analysis) findWriters(k *key) error {
 	writes := a.indexes[:0]
 	for i, w := range k.accesses {
@@ -47,22 +48,22 @@ func (a *analysis) findWriters(k *key) error {
 	return nil
 }
 
-// zeros returns n zeros, which are valid until the next call.
+// zeros returns a scratch slice of n zeros, which is valid until the next call.
 func (a *analysis) zeros(n int) []int32 {
 	a.counts = slices.Grow(a.counts[:0], n)[:n]
 	clear(a.counts)
 	return a.counts
 }
 
-// checkVersions checks the lists that were read. It reports whether they give the key's appends one order. If so, the
-// index of a version is its length. If not, the history violates snapshot isolation.
+// checkVersions checks the lists that were read. It reports whether they agree on one order of the key's appends. If
+// so, the index of a version equals its length. If not, the history violates snapshot isolation.
 func (a *analysis) checkVersions(k *key) (ordered bool) {
 	ordered = k.forks == nil
 	report := func(c class, format string, steps ...access) {
 		ordered = false
 		a.noteSteps(c, k, format, steps...)
 	}
-	inList := a.zeros(len(k.accesses)) // how often each append is in the list at hand
+	inList := a.zeros(len(k.accesses)) // by access: how often the append occurs in the current list
 	k.walk(func(v *version) {
 		read := k.accesses[v.reader]
 		if v.write == none {
@@ -88,11 +89,12 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 	return ordered
 }
 
-// checkReads compares each read with the other steps of its transaction, and with those of the last writer.
+// checkReads compares each read with the other steps of its transaction, and with the steps of the transaction that
+// appended its last value.
 func (a *analysis) checkReads(k *key, ordered bool) {
 	for own := range k.byTransaction {
-		previous := none // read
-		longest := none  // read
+		previous := none // the index of the transaction's previous read
+		longest := none  // the index of its longest read so far
 		for i, s := range own {
 			if s.write {
 				if longest != none && k.saw(own[longest], s, ordered) {
@@ -118,7 +120,7 @@ func (a *analysis) checkReads(k *key, ordered bool) {
 	}
 }
 
-// saw reports whether a read returned an append's value.
+// readContains reports whether a read returned the value of an append.
 func (k *key) saw(read, write access, ordered bool) bool {
 	if ordered {
 		return write.version != none && write.version <= read.version
@@ -126,7 +128,8 @@ func (k *key) saw(read, write access, ordered bool) bool {
 	return k.contains(read.version, write.value)
 }
 
-// withoutOwn returns a read's version without the transaction's own appends, in which it must end.
+// withoutOwnAppends returns a read's version without the transaction's own appends. If the read does not end in those
+// appends, it records an anomaly and returns false.
 func (a *analysis) withoutOwn(k *key, read access, appends []access) (at int32, ok bool) {
 	at = read.version
 	for _, w := range slices.Backward(appends) {
@@ -140,9 +143,9 @@ func (a *analysis) withoutOwn(k *key, read access, appends []access) (at int32, 
 }
 
 // checkUpdates finds two transactions that read the same version and then appended. Either order of their appends
-// closes a cycle with one rw dependency, so that order need not be known.
+// closes a cycle with one rw dependency, so the order need not be known.
 func (a *analysis) checkUpdates(k *key, ordered bool) {
-	updater := a.zeros(len(k.versions)) // of each version, plus 1
+	updater := a.zeros(len(k.versions)) // by version: 1 + the first transaction that read it and then appended
 	for own := range k.byTransaction {
 		i := slices.IndexFunc(own, isWrite)
 		if i <= 0 {
@@ -150,7 +153,7 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 		}
 		base := own[i-1].version
 		if k.saw(own[i-1], own[i], ordered) {
-			continue // a future read
+			continue // checkReads reports this as a future read
 		}
 		if updater[base] == 0 {
 			updater[base] = own[i].txn + 1

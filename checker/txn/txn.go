@@ -1,11 +1,12 @@
 // Package txn checks the isolation of transactions that read lists and append unique values to them.
 //
-// A read shows the order of all earlier appends to its key. That gives the dependencies between transactions, and each
-// isolation level forbids some cycles of them. The anomalies are Adya's ("Weak Consistency", 1999), and the use of
-// lists is Kingsbury's and Alvaro's ("Elle", 2020).
+// A read shows the order of all earlier appends to its key. That order gives the dependencies between transactions, and
+// each isolation level forbids certain cycles of dependencies. The anomalies are those of Adya ("Weak Consistency",
+// 1999), and the use of lists follows Kingsbury and Alvaro ("Elle", 2020).
 //
-// A violation holds whichever way the transactions with an unknown outcome ended. No search is cut short before its
-// verdict. If appends were never read, a violation of snapshot isolation that depends on their order may be missed.
+// A reported violation holds regardless of how the transactions with an unknown outcome ended. No search is cut short
+// before its verdict. If appends were never read, a violation of snapshot isolation that depends on their order may be
+// missed.
 package txn
 
 import (
@@ -19,24 +20,24 @@ import (
 
 // Options configure a check.
 type Options struct {
-	Levels []Level // one finding for each; the default is Serializable
+	Levels []Level // the levels to check, with one finding each; the default is Serializable
 	// Durability adds the finding [checker.Durable] even if the history has no final reads.
 	Durability bool
 	// NeedOverlap counts a conflict as evidence only if its transactions ran at the same time.
 	NeedOverlap bool
-	// NoRealTime says that the times do not show which transaction ended before another began.
+	// NoRealTime declares that the timestamps do not show whether one transaction ended before another began.
 	NoRealTime bool
-	// Value prints a list's element; the default is its decimal form.
+	// Value formats a list element for messages. The default is its decimal form.
 	Value func(int64) string
 }
 
-// A Transaction is one attempt to commit some steps.
+// A Transaction is one attempt to run and commit a sequence of steps.
 type Transaction struct {
 	ID           int64
 	Call, Return int64
 	Outcome      checker.Outcome // an abort is OutcomeFail
-	Node         string          // optional
-	Final        bool            // it began after all faults had healed, and must see every earlier commit
+	Node         string          // the node that served the transaction; optional
+	Final        bool            // set if it began after all faults had healed, and so must see every earlier commit
 	Steps        []Step
 }
 
@@ -44,11 +45,11 @@ type Transaction struct {
 type Step struct {
 	Key    string
 	Append bool
-	Value  int64   // unique for the key
-	List   []int64 // ignored unless the outcome is OK
+	Value  int64   // must be unique among the appends to the key
+	List   []int64 // ignored unless the transaction's outcome is OK
 }
 
-// Check returns the findings of a history, whose transactions may be in any order.
+// Check checks a history and returns its findings. The transactions may be in any order.
 func Check(ctx context.Context, all []Transaction, opt Options) ([]checker.Finding, error) {
 	c := New(opt)
 	c.txns = make([]transaction, 0, len(all))
@@ -58,27 +59,29 @@ func Check(ctx context.Context, all []Transaction, opt Options) ([]checker.Findi
 	return c.Findings(ctx, checker.Options{})
 }
 
-// A Checker is a [checker.Checker] for transactions. It takes them in any order.
+// A Checker is a [checker.Checker] for transactions. It accepts them in any order.
 type Checker struct {
 	opt       Options
 	txns      []transaction
 	keys      []*key
 	byName    map[string]*key
 	decoder   decoder
-	malformed string // why the first bad payload is bad
+	malformed string // describes the first malformed payload, or ""
 	lastError string
 }
 
 // none stands for a missing index.
 const none = -1
 
-// A transaction is what remains of a [Transaction]; the keys hold its steps.
+// A transaction is the compact form of a [Transaction]. Its steps are stored with the keys.
 type transaction struct {
-	id, call, ret    int64
-	node             unique.Handle[string] // zero if unknown
-	ok, failed       bool                  // neither if the outcome is unknown
-	final            bool
-	depends, overlap bool // it has a dependency; it ran at the same time as a conflicting commit
+	id, call, ret int64
+	node          unique.Handle[string] // the zero value if the node is unknown
+	ok, failed    bool                  // both are false if the outcome is unknown
+	final         bool
+	// hasDependency is set if the transaction has a dependency on another. overlaps is set if it ran concurrently with
+	// a conflicting commit.
+	depends, overlap bool
 }
 
 // New returns an empty checker.
@@ -89,7 +92,7 @@ func New(opt Options) *Checker {
 	return &Checker{opt: opt, byName: map[string]*key{}}
 }
 
-// AddTransaction takes a transaction, and retains nothing of it.
+// AddTransaction adds a transaction. It retains no reference to t.
 func (c *Checker) AddTransaction(t *Transaction) {
 	kept := transaction{
 		id: t.ID, call: t.Call, ret: max(t.Call, t.Return), final: t.Final,
@@ -123,7 +126,7 @@ func (c *Checker) key(name string) *key {
 	return k
 }
 
-// Size returns the numbers of transactions and keys so far.
+// Size returns the number of transactions and of keys added so far.
 func (c *Checker) Size() (transactions, keys int) { return len(c.txns), len(c.keys) }
 
 // Close does nothing: the checker has no files.

@@ -15,14 +15,16 @@ import (
 	"brownout/internal/history"
 )
 
-// script reads transactions such as "x+1 y=1,2 fail". Those between "|" are concurrent, and ";" waits for all before it.
+// parseScript parses transactions such as "x+1 y=1,2 fail", where x+1 is an append and y=1,2 a read. Transactions
+// separated by "|" are concurrent, and ";" waits for all earlier ones.
 func script(text string) (all []Transaction) {
 	for round, group := range strings.Split(text, ";") {
 		for one := range strings.SplitSeq(group, "|") {
 			t := Transaction{ID: int64(len(all) + 1), Call: int64(10 * round), Return: int64(10*round + 5), Outcome: "ok"}
 			for word := range strings.FieldsSeq(one) {
 				var values []int64
-				_ = json.Unmarshal([]byte("["+word[2:]+"]"), &values) // only steps have any
+				// fails for words that are not steps, which have no values
+				_ = json.Unmarshal([]byte("["+word[2:]+"]"), &values)
 				switch {
 				case word[1] == '+':
 					t.Steps = append(t.Steps, Step{Key: word[:1], Append: true, Value: values[0]})
@@ -160,7 +162,7 @@ func TestRepeatedValuesAreInvalid(t *testing.T) {
 	}
 }
 
-// ring returns one write skew of n transactions.
+// writeSkewRing returns n transactions that form a single write skew cycle.
 func ring(n int) (all []Transaction) {
 	for i := range n {
 		all = append(all, Transaction{ID: int64(i), Return: 1, Outcome: checker.OutcomeOK, Steps: []Step{
@@ -234,7 +236,8 @@ func FuzzScanAgreesWithUnmarshal(f *testing.F) {
 	})
 }
 
-// measure reports the rate, and all bytes allocated for a transaction, which bound the peak from above.
+// measure reports the transactions checked per second, and the bytes allocated per transaction, which are an upper
+// bound on the peak memory.
 func measure(b *testing.B, n int, check func()) {
 	var before, after runtime.MemStats
 	runtime.GC()
