@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// decode parses an operation's payloads. The texts of the answer may point into d.
+// decode parses an operation's request and reply. The strings in the reply may share memory with d.
 func decode(d history.Data) (q Query, a Answer, err error) {
 	if d == "" {
 		return q, a, nil
@@ -15,7 +15,7 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	if s := (scanner{rest: string(d)}); s.payload(&q, &a) {
 		return q, a, nil
 	}
-	var slow struct { // apart from the results, which would escape
+	var slow struct { // separate variables keep q and a from escaping to the heap on the fast path
 		q Query
 		a Answer
 	}
@@ -23,8 +23,8 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	return slow.q, slow.a, err
 }
 
-// A scanner reads the most frequent payloads, of writes and polls, about five times as fast as encoding/json. It
-// gives up on anything else.
+// A scanner parses the most frequent payloads, those of writes and polls, about five times as fast as encoding/json. It
+// fails on any other payload.
 type scanner struct {
 	rest string
 	bad  bool
@@ -59,7 +59,7 @@ func (s *scanner) payload(q *Query, a *Answer) bool {
 	return !s.bad && s.rest == "}}"
 }
 
-// txn reads the rest of a txn's request. The checker keeps its keys, so they are copies.
+// txn parses the rest of a txn's request. It copies the keys, because the checker retains them.
 func (s *scanner) txn(q *Query) {
 	for more := true; more && !s.bad; more = s.take(`,"`) {
 		q.Put = append(q.Put, strings.Clone(s.text()))
@@ -108,7 +108,7 @@ func (s *scanner) number() int64 {
 	return v
 }
 
-// text reads the rest of a string of printable ASCII without escapes.
+// text parses the rest of a JSON string. It accepts only printable ASCII without escapes.
 func (s *scanner) text() string {
 	n := 0
 	for n < len(s.rest) && s.rest[n] >= ' ' && s.rest[n] <= '~' && s.rest[n] != '"' && s.rest[n] != '\\' {

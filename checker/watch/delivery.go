@@ -7,8 +7,9 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Derived yields the lag of each event of the live watchers, from when its write was due. An event that a watcher was
-// owed and never received has an unknown outcome, and its age at the watcher's last request.
+// Derived yields the lag of each event at the live watchers, measured from the time when its write was due. For an
+// event that a watcher should have received but did not, it yields the age at the watcher's last request, with an
+// unknown outcome.
 func (c *watchChecker) Derived(yield func(*history.Op) bool) {
 	for _, who := range c.sortedWatchers() {
 		for _, w := range who.watches {
@@ -46,7 +47,7 @@ func (c *watchChecker) deliveries(who *watcher, w *openWatch, yield func(*histor
 		}
 	}
 	if w != who.watches[len(who.watches)-1] {
-		return true // the next watch resumes here
+		return true // the watcher's next watch resumes from here
 	}
 	for i := firstAt(rest, w.next); i < len(rest) && rest[i].Revision <= c.goal; i++ {
 		if !emit(&rest[i], history.Unknown, who.last.Returned) {

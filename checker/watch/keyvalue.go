@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// NewRevisions returns the checker of the revisions and range reads in a key-value history. It has no finding if the
+// NewRevisions returns a checker for the revisions and range reads in a key-value history. It reports no finding if the
 // history has neither.
 func NewRevisions(opt Options) checker.Checker { return &keyValue{revisions: newRevisions(opt)} }
 
@@ -20,7 +20,7 @@ func (*keyValue) Close() {}
 
 func (k *keyValue) Add(op *history.Op) {
 	wrote := op.Outcome == history.OK && op.Kind != history.Get && (op.Kind != history.CAS || op.Swapped)
-	// A write without a revision, before any reply had one, means that the store has none.
+	// If a write returns no revision, and no earlier reply had one, the store does not have revisions.
 	if wrote && op.Data == "" && k.checked == 0 {
 		k.noRevisions = true
 	}

@@ -10,13 +10,13 @@ import (
 	"brownout/internal/history"
 )
 
-// A change is an event that took place: a write was acknowledged, or an event or a read showed the revision of a write
-// with an unknown outcome.
+// A change is a modification of a key that is known to have happened. Either its write was acknowledged, or an event or
+// a read showed the revision of a write with an unknown outcome.
 type change struct {
 	Entry
 	by         *call
-	witness    *checker.Step // what showed the change, if the write did not return it
-	superseded int64         // the earliest call of the key's later changes, or MaxInt64
+	witness    *checker.Step // the event or read that proves the change; nil if the write returned its revision
+	superseded int64         // the earliest call time of the key's later changes, or MaxInt64
 	successor  int64         // the revision of the key's next change, or MaxInt64
 }
 
@@ -29,7 +29,7 @@ func (c *watchChecker) changeLog() []change {
 	for _, w := range c.writes {
 		l.addWrite(w)
 	}
-	// Puts come first: they identify a txn with an unknown outcome, which then explains its delete.
+	// Process puts first: a put identifies a txn with an unknown outcome, and that txn then explains its delete.
 	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
 		if deleted {
@@ -53,7 +53,7 @@ func (c *watchChecker) changeLog() []change {
 		w.broken = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
 	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
-	later := map[string]*change{} // by key
+	later := map[string]*change{} // by key: the change that follows the current one
 	for i := range slices.Backward(l.log) {
 		ch := &l.log[i]
 		ch.superseded = math.MaxInt64
@@ -67,8 +67,8 @@ func (c *watchChecker) changeLog() []change {
 	return l.log
 }
 
-// placeSightings adds the puts whose revision only a read returned. A read that no write explains is left to the check
-// of revisions.
+// placeSightings adds to the log the puts whose revision only a read returned. A read that no write explains is left to
+// the revision check.
 func (c *watchChecker) placeSightings(l *logBuilder) {
 	for _, s := range c.sightings {
 		if s.Revision <= 0 || l.byRevision[s.Revision] != nil {
@@ -95,28 +95,31 @@ type logBuilder struct {
 	log        []change
 	byRevision map[int64]*call
 	writes     []*call
-	byValue    map[string]*call   // made on first use: most events are found by their revision
+	byValue    map[string]*call   // built on first use, since most events are found by their revision
 	deletes    map[string][]*call // by key: the plain deletes whose revision is unknown, in the order of their calls
-	maybe      map[*call][]Entry  // the deletes of a txn that a watcher revealed; the key may have been absent
+	// maybeDeletes holds the delete of each txn with an unknown outcome that an event revealed. The delete is no
+	// certain change, because its key may have been absent.
+	maybe map[*call][]Entry
 }
 
 func (l *logBuilder) addWrite(w *call) {
 	if w.value == "" && w.revision == 0 && w.outcome != history.Fail {
 		l.deletes[w.key] = append(l.deletes[w.key], w)
 	}
-	if w.revision > 0 && l.byRevision[w.revision] == nil { // a second one is the revision check's finding
+	// the revision check reports a second write with the same revision
+	if w.revision > 0 && l.byRevision[w.revision] == nil {
 		l.place(w, w.changes, nil)
 	}
 }
 
-// writeOf returns the write of a value, or nil.
+// writeOf returns the write of a value, or nil if there is none.
 func (l *logBuilder) writeOf(value string) *call {
 	if l.byValue == nil {
 		l.byValue = make(map[string]*call, len(l.writes))
 		for _, w := range l.writes {
 			l.byValue[w.value] = w
 		}
-		delete(l.byValue, "") // a delete or an append
+		delete(l.byValue, "") // deletes and appends have no value
 	}
 	return l.byValue[value]
 }
@@ -129,7 +132,8 @@ func (l *logBuilder) place(w *call, changes []Entry, witness *checker.Step) {
 	}
 }
 
-// addEvent finds the write of an event. If there is none, it returns why, and the write that contradicts the event.
+// addEvent matches an event with its write, and adds the write to the log if necessary. If no write matches, it returns
+// the reason, and the write that contradicts the event if there is one.
 func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *call, why string) {
 	same := func(o Entry) bool { return o.Key == e.Key && o.Value == e.Value && o.Deleted == e.Deleted }
 	if w := l.byRevision[e.Revision]; w != nil {

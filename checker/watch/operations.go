@@ -15,7 +15,7 @@ const (
 	Poll     = history.Poll
 )
 
-// Their requests and replies; see [checker.Payload].
+// These are the request and reply payloads of the operations above; see [checker.Payload].
 type (
 	Query  = payload.Query
 	Answer = payload.Answer

@@ -11,50 +11,50 @@ import (
 	"brownout/internal/history"
 )
 
-// revisions checks a store that numbers its writes:
+// A revisionChecker checks these guarantees of a store that numbers its writes:
 //
 //   - An operation never gets a lower revision than one that returned before its call, and a write gets a higher one.
 //   - No two writes have the same revision.
-//   - Where revisions are consecutive, there are no more of them than writes that may have taken effect.
-//   - A read returns the state at its revision; see [revisions.snapshot].
+//   - If revisions are consecutive, there are no more of them than writes that may have taken effect.
+//   - A read returns the state at its revision; see [revisionChecker.checkSnapshot].
 //
-// It takes operations in the order of their calls, and keeps only those in flight and the latest writes of each key.
+// It takes operations in call order, and keeps only those in flight and the latest writes of each key.
 type revisions struct {
 	found     anomaly.Set
 	malformed error
-	checked   int // operations with a revision
-	// Completed range reads, and those of them without a revision.
+	checked   int // the number of operations that returned a revision
+	// The number of completed range reads, and of those among them that returned no revision.
 	ranges, unnumbered int
 
 	inFlight byReturn
-	floor    *call           // has the highest revision of those that have returned
+	floor    *call           // the operation with the highest revision among those that have returned
 	owners   map[int64]*call // the writes in flight, by revision
 
 	consecutive bool
-	unowned     int64 // revisions up to the floor that no acknowledged write has
-	unknown     int64 // writes that may have one of them
+	unowned     int64 // the number of revisions up to floor's that belong to no acknowledged write
+	unknown     int64 // the number of writes with an unknown revision, which may explain those
 
 	keys  map[string]*keyState
-	count int // of the keys k0, k1, …, as far as they were written
+	count int // one more than the highest n among the written keys "k<n>"
 }
 
-// A call is what the checks keep of an operation.
+// An operation holds the fields of a recorded read or write that the checks need.
 type call struct {
 	id, due, start, end int64
 	kind                history.Kind
 	outcome             history.Outcome
 	key, value, node    string
 	revision            int64
-	changes             []Entry // of a write, without revisions; an append has no value
-	final               bool    // it is a final read or a marker
-	read                *read   // until it returns
+	changes             []Entry // what a write changes, without revisions; the entry of an append has no value
+	final               bool    // set for a final read or a marker write
+	read                *read   // a read's result; reset to nil once it has been checked
 }
 
 func newRevisions(opt Options) *revisions {
 	return &revisions{consecutive: opt.Consecutive, owners: map[int64]*call{}, keys: map[string]*keyState{}}
 }
 
-// decode parses an operation's payloads, and remembers the first that is malformed.
+// decode parses an operation's payloads, and records the first payload that is malformed.
 func (r *revisions) decode(op *history.Op) (Query, Answer) {
 	q, a, err := decode(op.Data)
 	if err != nil && r.malformed == nil {
@@ -63,7 +63,7 @@ func (r *revisions) decode(op *history.Op) (Query, Answer) {
 	return q, a
 }
 
-// add takes a read or a write, and returns what it keeps of it.
+// add processes a read or a write, and returns the checker's record of it.
 func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
 	r.advance(op.Call)
 	c := &call{
@@ -100,7 +100,7 @@ func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
 	return c
 }
 
-// changesOf returns what an operation did to the keys, or may have done; nil for nothing.
+// changesOf returns the changes that an operation made or may have made to the keys, or nil if there are none.
 func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
 	switch op.Kind {
 	case history.CAS:
@@ -129,7 +129,8 @@ func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
 	return []Entry{{Key: c.key, Value: c.value, Deleted: op.Value == nil}}
 }
 
-// order compares an operation with those that returned before its call, and a write with the writes in flight.
+// checkOrder compares an operation's revision with those of the operations that returned before its call. For a write,
+// it also compares it with the writes in flight.
 func (r *revisions) order(c *call) {
 	f := r.floor
 	other := r.owners[c.revision]
@@ -153,7 +154,7 @@ func (r *revisions) order(c *call) {
 	}
 }
 
-// advance ends the operations that returned before a time. Every write that they can have seen is known by then.
+// advance finishes the operations that returned before now. Every write that they can have observed is known by then.
 func (r *revisions) advance(now int64) {
 	for len(r.inFlight) > 0 && r.inFlight[0].end < now {
 		c := heap.Pop(&r.inFlight).(*call)
@@ -171,7 +172,7 @@ func (r *revisions) advance(now int64) {
 	}
 }
 
-// grow looks for the write of each revision between the floor and c.
+// checkConsecutive checks that a write can account for each revision between floor's and c's.
 func (r *revisions) grow(c *call) {
 	f := r.floor
 	if f == nil || !r.consecutive {
@@ -183,7 +184,7 @@ func (r *revisions) grow(c *call) {
 		}
 		r.unowned++
 		if r.unowned > r.unknown {
-			r.consecutive = false // the counts are void from here on
+			r.consecutive = false // the counts are meaningless after a violation, so stop checking
 			r.found.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
 						"with an unknown outcome explain", f.revision, c.revision, r.unknown),
@@ -194,7 +195,7 @@ func (r *revisions) grow(c *call) {
 	}
 }
 
-// check returns the result.
+// finding finishes all operations in flight and returns the finding "revisions".
 func (r *revisions) check() checker.Finding {
 	r.advance(math.MaxInt64)
 	passed := fmt.Sprintf("revisions consistent (%d operations", r.checked)
@@ -225,7 +226,7 @@ func (c *call) step() checker.Step {
 	return checker.Step{Op: c.id, At: c.end, Text: text}
 }
 
-// byReturn is a heap of operations; the first returned first.
+// byReturn is a min-heap of operations, ordered by return time.
 type byReturn []*call
 
 func (h byReturn) Len() int           { return len(h) }

@@ -12,18 +12,18 @@ import (
 	"brownout/internal/history"
 )
 
-// Bounds of the check of reads. Beyond them it checks less, and stays sound.
+// Limits of the read check. Beyond them it checks less, but raises no false alarms.
 const (
-	keptVersions = 64                      // of a key
-	keptFor      = int64(10 * time.Second) // after a version was replaced
-	walkedKeys   = 256                     // in which a range's missing keys are looked for
+	keptVersions = 64                      // per key
+	keptFor      = int64(10 * time.Second) // how long a version is kept after it was replaced
+	walkedKeys   = 256                     // the keys of a range that are checked for omissions
 )
 
 // A keyState holds the latest acknowledged writes of a key.
 type keyState struct {
-	versions []version // by revision
-	since    int64     // versions has every acknowledged write from this revision on
-	// A write or a delete with an unknown outcome may take effect at any time.
+	versions []version // sorted by revision
+	since    int64     // versions contains every acknowledged write from this revision on
+	// These are set once the key has a write or a delete with an unknown outcome, which may take effect at any time.
 	maybeWritten, maybeDeleted bool
 }
 
@@ -32,16 +32,16 @@ type version struct {
 	by *call
 }
 
-// A read is the result of a get or a range.
+// A readResult is the result of a get or a range read.
 type read struct {
 	entries []Entry
-	query   Query // of a range
+	query   Query // the request of a range read; zero for a get
 }
 
 func readOf(op *history.Op, q Query, a Answer) *read {
 	switch {
 	case op.Kind == Range:
-		return &read{a.Keys, q} // they never point into the operation: the scanner does not read ranges
+		return &read{a.Keys, q} // no copy is needed: ranges are parsed by encoding/json, not the scanner
 	case op.Kind == history.Get && op.Result == nil:
 		return &read{}
 	case op.Kind == history.Get && a.ModRevision > 0:
@@ -51,7 +51,7 @@ func readOf(op *history.Op, q Query, a Answer) *read {
 	return nil
 }
 
-// remember adds a write that did not fail to the states of its keys.
+// recordWrite adds a write that did not fail to the states of its keys.
 func (r *revisions) remember(c *call) {
 	for _, e := range c.changes {
 		k := r.keys[e.Key]
@@ -77,7 +77,7 @@ func (r *revisions) remember(c *call) {
 	}
 }
 
-// upTo returns the number of versions up to a revision.
+// countUpTo returns the number of versions whose revision is at most the given one.
 func (k *keyState) upTo(revision int64) int {
 	n := len(k.versions)
 	for n > 0 && k.versions[n-1].Revision > revision {
@@ -86,7 +86,7 @@ func (k *keyState) upTo(revision int64) int {
 	return n
 }
 
-// snapshot checks that a read returned each key as it was at the read's revision, and omitted none.
+// checkSnapshot checks that a read returned each key as it was at the read's revision, and omitted no key.
 func (r *revisions) snapshot(c *call) {
 	entries := c.read.entries
 	q := c.read.query
@@ -119,6 +119,7 @@ func (r *revisions) snapshot(c *call) {
 	}
 }
 
+// checkPresent checks entry e of read c against the key's last known write up to the read's revision.
 func (r *revisions) present(c *call, e Entry) {
 	saw := func() string { return fmt.Sprintf("%s = %.40s of revision %d", e.Key, e.Value, e.Revision) }
 	if e.Revision > c.revision {
@@ -141,6 +142,7 @@ func (r *revisions) present(c *call, e Entry) {
 	}
 }
 
+// checkAbsent checks that a key that read c did not return can have been absent at the read's revision.
 func (r *revisions) absent(c *call, key string) {
 	k := r.keys[key]
 	if k == nil || k.maybeDeleted {
@@ -151,7 +153,7 @@ func (r *revisions) absent(c *call, key string) {
 	}
 }
 
-// wrongRead reports what a read saw, against the last write of that key if there is one.
+// reportWrongRead reports that read c returned the result described by saw. last is the key's last write, or nil.
 func (r *revisions) wrongRead(c, last *call, saw string) {
 	r.found.Add("inconsistent snapshot", func() (string, []checker.Step) {
 		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)
@@ -165,14 +167,15 @@ func (r *revisions) wrongRead(c, last *call, saw string) {
 	})
 }
 
-// keyNumber returns 17 for k17.
+// keyNumber returns the number in a key of the form "k17", and whether the key has that form.
 func keyNumber(key string) (int, bool) {
 	digits, found := strings.CutPrefix(key, "k")
 	n, err := strconv.ParseUint(digits, 10, 30)
 	return int(n), found && err == nil
 }
 
-// nextKey returns the number below count that follows n in the order of their decimal strings.
+// nextKey returns the number below count that follows n when the numbers are sorted as decimal strings. It returns
+// false if n is the last.
 func nextKey(n, count int) (int, bool) {
 	if n > 0 && n*10 < count {
 		return n * 10, true

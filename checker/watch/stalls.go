@@ -13,17 +13,19 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Cut is a period in which a fault may have broken the connections between clients and a node without an error.
+// A Cut is a period in which a fault may have silently broken the connections between clients and a node.
 type Cut struct {
 	checker.Span
-	Node  string // "" for all
-	Fault string // its name in messages
+	Node  string // the affected node, or "" for all nodes
+	Fault string // the name of the fault, for messages
 }
 
 const (
-	// cutSlack is how much later than its neighbours a healthy watch may receive an event, beyond its usual pauses.
+	// cutSlack is how much later than other watches on its node a healthy watch may receive an event, in addition to
+	// its longest earlier pause.
 	cutSlack = int64(time.Second)
-	// suspectAfter is the silence that leaves a replaced watch in doubt, in a history without a marker.
+	// suspectSilence applies to histories without a marker write. If a watch was silent for this long before it was
+	// replaced, the result is undecided.
 	suspectAfter = int64(3 * time.Second)
 )
 
@@ -39,8 +41,8 @@ func (c *watchChecker) sortedWatchers() []*watcher {
 	return slices.SortedFunc(maps.Values(c.watchers), func(a, b *watcher) int { return a.client - b.client })
 }
 
-// checkStalls requires every watcher to reach the goal from its own position. A new watch does not make up for a silent
-// one, because an application does not replace a watch that looks healthy.
+// checkStalls requires every watcher to reach the target revision from its own position. A new watch does not make up
+// for a silent one, because an application does not replace a watch that looks healthy.
 func (c *watchChecker) checkStalls() {
 	for _, who := range c.sortedWatchers() {
 		for _, w := range who.watches {
@@ -52,7 +54,8 @@ func (c *watchChecker) checkStalls() {
 	}
 }
 
-// owed returns the first change up to the goal that a watch had not covered at its end, or nil.
+// firstUndelivered returns the first change up to the target revision that watch w had not passed when it ended, or
+// nil.
 func (c *watchChecker) owed(w *openWatch) *change {
 	for i := firstAt(c.log, w.next); i < len(c.log) && c.log[i].Revision <= c.goal; i++ {
 		if w.watches(c.log[i].Key) {
@@ -62,7 +65,7 @@ func (c *watchChecker) owed(w *openWatch) *change {
 	return nil
 }
 
-// checkSilence reports a watch that stayed open and behind, unless a fault explains that.
+// checkSilence reports a watch that stayed open but stopped receiving events, unless a fault explains that.
 func (c *watchChecker) checkSilence(w *openWatch) {
 	since := max(w.opened, w.advanced)
 	proven := c.marker != nil && w.idle.Stalled(max(since, c.marker.end))
@@ -88,9 +91,9 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 	}
 }
 
-// cutOf returns a cut that explains why a watch never received a change, or nil.
+// explainingCut returns a cut that explains why watch w never received the pending change, or nil.
 func (c *watchChecker) cutOf(w *openWatch, owed *change) *Cut {
-	// The connection worked when it was opened, and after the call of each write that it delivered.
+	// The connection worked when the watch was opened, and after the call of each write that the watch delivered.
 	worked := w.called
 	if i := firstAt(c.log, w.next) - 1; i >= 0 && c.log[i].Revision >= w.from {
 		worked = max(worked, c.log[i].by.start)
@@ -104,8 +107,8 @@ func (c *watchChecker) cutOf(w *openWatch, owed *change) *Cut {
 	return nil
 }
 
-// stalledBefore reports whether a watch was already silent well before a time, while its node served a change to
-// another watch. Without that witness the node itself may have been behind.
+// stalledBefore reports whether watch w was already silent well before time t, while its node delivered the pending
+// change or a later one to another watch. Without that proof, the node itself may have been behind.
 func (c *watchChecker) stalledBefore(w *openWatch, owed *change, t int64) bool {
 	t -= cutSlack + w.longestPause
 	if max(w.opened, w.advanced) >= t {
@@ -120,7 +123,7 @@ func (c *watchChecker) stalledBefore(w *openWatch, owed *change, t int64) bool {
 	})
 }
 
-// checkArrival reports a watcher that did not reach the goal with any of its watches.
+// checkReachedTarget reports a watcher that did not reach the target revision with any of its watches.
 func (c *watchChecker) checkArrival(who *watcher) {
 	failure := anomaly.LastError(who.last.Error)
 	if len(who.watches) == 0 {
@@ -135,7 +138,7 @@ func (c *watchChecker) checkArrival(who *watcher) {
 	since := who.advanced()
 	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.next-1,
 		c.goal, who.last.Length(since), failure)
-	// A store that refuses the watch may only be short of connections. One that accepts it owes the events.
+	// A store that refuses the watch may only be short of connections. A store that accepts it must deliver the events.
 	switch waited := c.marker != nil && who.last.Stalled(max(since, c.marker.end)); {
 	case waited && w.called > c.marker.end:
 		c.report("stalled watch", w, text, owed.by.step(), c.marker.step(), w.before(0),
@@ -145,7 +148,7 @@ func (c *watchChecker) checkArrival(who *watcher) {
 	}
 }
 
-// advanced returns when the watcher's position last rose.
+// lastProgress returns the time at which the watcher's position last advanced.
 func (who *watcher) advanced() (at int64) {
 	for i, w := range who.watches {
 		if i == 0 || w.from > who.watches[i-1].next {
@@ -161,7 +164,7 @@ func (w *openWatch) lastAdvance() checker.Step {
 	return w.before(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advanced }))
 }
 
-// caveats returns what the reason of a pass must add.
+// caveats returns the remarks to append to the reason of a passed check.
 func (c *watchChecker) caveats() (text string) {
 	if len(c.excused) > 0 {
 		text = "; " + checker.Conflict{Text: c.excused[0], More: len(c.excused) - 1}.Summary()

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/history"
 )
 
-// timed is [scripted] with one operation a second. A line may begin with "final", or with "later" for a pause of 40 s.
+// parseTimedScript is like [parseScript], with one operation per second. A line may begin with "final" for the final
+// phase, or with "later" for a pause of 40 s.
 func timed(script string) []history.Op {
 	ops := scripted(strings.NewReplacer("final", "", "later", "").Replace(script))
 	var now time.Duration

@@ -12,11 +12,13 @@ import (
 	"brownout/internal/history"
 )
 
-// A write with an unknown outcome was applied once anything shows it. An event, or a read with the write's revision,
-// puts it into the log. Other evidence only bounds its revision. Such a write is "unplaced": no watch has received it,
-// so it is missing if the watches have covered all revisions within the bounds.
+// This file checks writes with an unknown outcome. Such a write counts as applied once there is any evidence of it. An
+// event, or a read that returns the write's revision, puts it into the log. Other evidence only bounds its revision,
+// and the write is then called unplaced. No watch has received an unplaced write, so its event is missing if the
+// watches have passed all revisions within the bounds.
 
-// A sighting is the state of a key in a read. Deleted means absent, and the revision is 0 if the read has none.
+// A sighting is the state of a key as a read returned it. Deleted means that the key was absent. Revision is 0 if the
+// read returned none.
 type sighting struct {
 	Entry
 	by *call
@@ -44,26 +46,28 @@ func (s sighting) step() checker.Step {
 	return step
 }
 
+// unplaced reports whether the operation may have taken effect but has no known revision.
 func (c *call) unplaced() bool { return c.revision == 0 && c.outcome != history.Fail }
 
-// A revisionRange includes from and excludes to.
+// A revisionRange is the half-open range of revisions [from, to).
 type revisionRange struct{ from, to int64 }
 
-// revisionRanges are sorted and disjoint.
+// revisionRanges is a sorted list of disjoint ranges.
 type revisionRanges []revisionRange
 
-// after returns the ranges that have a revision above the given one.
+// after returns the ranges that contain a revision above the given one.
 func (all revisionRanges) after(revision int64) revisionRanges {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].to > revision+1 }):]
 }
 
-// cover reports whether one range has all revisions between two, both excluded.
+// cover reports whether a single range contains all revisions strictly between low and high.
 func (all revisionRanges) cover(low, high int64) bool {
 	rest := all.after(low)
 	return len(rest) > 0 && rest[0].from <= low+1 && rest[0].to >= high
 }
 
-// coverage returns the revisions that watches of a key have passed, with or without the watches that coalesce.
+// coverage returns the revisions that the watches of a key have passed. Watches that coalesce events count only if
+// coalescing is set.
 func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRanges) {
 	var all []revisionRange
 	for _, w := range c.watches {
@@ -82,7 +86,7 @@ func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRan
 	return merged
 }
 
-// indexUnplaced finds the unplaced writes, and the revisions that they can have.
+// indexUnplaced indexes the unplaced writes by key, and finds the gaps in the log's revisions that they could fill.
 func (c *watchChecker) indexUnplaced() {
 	c.unplaced = map[string][]*call{}
 	for _, w := range c.writes {
@@ -103,8 +107,8 @@ func (c *watchChecker) indexUnplaced() {
 	}
 }
 
-// coalesced reports whether a watch may have skipped a change when it advanced to a revision at a time. That needs a
-// later write of the key that may have been applied by then.
+// mayHaveCoalesced reports whether watch w was allowed to skip change ch when it advanced to revision at time at. That
+// requires a coalescing watch, and a later write of the key that may have been applied by then.
 func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) bool {
 	if !w.coalesces {
 		return false
@@ -115,8 +119,8 @@ func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) b
 	if writes := c.unplaced[ch.Key]; len(writes) == 0 || writes[0].start > at {
 		return false
 	}
-	// An unplaced write must itself have escaped the watch. It needs a free revision ahead of the watch, and either
-	// below the key's next change or beyond the watch's last event.
+	// The later write would be an unplaced one, which the watch has not received either. It needs an unused revision
+	// ahead of the watch: below the key's next change or, if there is none, beyond the watch's last event.
 	if ch.successor == math.MaxInt64 {
 		revision = max(revision, w.lastEvent)
 	}
@@ -124,12 +128,13 @@ func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) b
 	return len(holes) > 0 && holes[0].from < ch.successor && c.log[firstAt(c.log, holes[0].from)-1].by.start <= at
 }
 
-// checkHoles reports the revisions that only an unplaced write explains, and that a watch passed without an event.
+// checkRevisionGaps reports the revisions that only an unplaced write explains, and that a watch passed without an
+// event.
 func (c *watchChecker) checkHoles() {
 	if !c.consecutive || len(c.unplaced) == 0 || c.foreignEvents {
 		return
 	}
-	watchesAll := map[string]bool{} // by prefix: it matches every unplaced write
+	watchesAll := map[string]bool{} // by watch prefix: whether it matches the keys of all unplaced writes
 	for _, w := range c.watches {
 		holes := c.holes.after(w.from - 1)
 		if w.coalesces || w.broken || len(holes) == 0 || max(holes[0].from, w.from) >= w.next {
@@ -152,7 +157,7 @@ func (c *watchChecker) checkHoles() {
 	}
 }
 
-// checkSightings reports the unplaced writes whose effect a read returned.
+// checkSightings reports the unplaced writes whose effect a read returned, but that no watch received.
 func (c *watchChecker) checkSightings() {
 	byKey := map[string][]*change{}
 	for i := range c.log {
@@ -162,7 +167,7 @@ func (c *watchChecker) checkSightings() {
 	}
 	judged := map[*call]bool{}
 	for _, s := range c.sightings {
-		changes := byKey[s.Key] // as far as the read can have seen them
+		changes := byKey[s.Key] // cut below to the changes that the read can have observed
 		if at := s.by.revision; at > 0 {
 			changes = changes[:sort.Search(len(changes), func(i int) bool { return changes[i].Revision > at })]
 		}
@@ -172,11 +177,12 @@ func (c *watchChecker) checkSightings() {
 		}
 		judged[w] = true
 		low, high := c.bounds(w, s.by)
-		if s.Deleted { // deletes are interchangeable, so only the put that was removed is a bound
+		if s.Deleted { // any delete of the key would do, so only the deleted put gives a lower bound
 			low = changes[len(changes)-1].Revision
 		}
-		// A watch that coalesces still owes a key's last change. A later unplaced write would be owed in its place,
-		// but a placed one that timed out may have been applied after the read.
+		// A coalescing watch must still deliver a key's last change. If a later unplaced write exists, its event is
+		// missing instead. But a placed write that timed out may have been applied after the read, so it disables this
+		// rule.
 		last := s.by.final && !slices.ContainsFunc(byKey[s.Key], func(ch *change) bool { return ch.Revision > low })
 		if c.coverage(s.Key, last).cover(low, high) {
 			c.found.Add("missing event", func() (string, []checker.Step) {
@@ -187,7 +193,8 @@ func (c *watchChecker) checkSightings() {
 	}
 }
 
-// shownBy returns the earliest unplaced write that explains a sighting, or nil if the key's changes can explain it.
+// unplacedWriteFor returns the earliest unplaced write that explains a sighting, or nil if the key's known changes can
+// explain it.
 func (c *watchChecker) shownBy(s sighting, changes []*change) *call {
 	if s.Deleted {
 		if len(changes) == 0 {
@@ -210,7 +217,7 @@ func (c *watchChecker) shownBy(s sighting, changes []*change) *call {
 	return nil
 }
 
-// bounds returns two revisions between which a write took effect that a read has seen.
+// revisionBounds returns the two revisions between which write w took effect, given that read observed it.
 func (c *watchChecker) bounds(w, read *call) (low, high int64) {
 	high = math.MaxInt64
 	if read.revision > 0 {

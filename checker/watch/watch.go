@@ -1,12 +1,12 @@
 // Package watch checks the history of a store that numbers its writes: its revisions, its range reads and its watches.
 //
-// The checker builds one log of changes, ordered by revision, and follows each watch along it. It keeps these rules:
+// The checker builds one log of changes, ordered by revision, and compares each watch with it. It applies these rules:
 //
 //   - A change enters the log only with proof: an acknowledgement, an event, or a read that shows its revision.
-//   - A write of unknown outcome that nothing shows may or may not have been applied.
-//   - A watch misses a change only if it has advanced beyond it. A watch that is merely behind is judged by whether it
-//     reaches the marker after the load.
-//   - Each watch is followed up to its first anomaly, since its position is unknown after that.
+//   - A write with an unknown outcome and no other evidence may or may not have been applied.
+//   - A watch misses a change only if it has advanced beyond it. A watch that is merely behind must reach the marker, a
+//     write after the load.
+//   - Each watch is checked only up to its first anomaly, since its position is unknown after that.
 package watch
 
 import (
@@ -30,30 +30,30 @@ type watchChecker struct {
 	opt      Options
 	log      []change // set by Findings
 	found    anomaly.Set
-	recent   [1 << 12]Entry // by revision: watches that receive the same event share its texts
-	firsts   []receipt      // the events that were not in recent; the log needs only these
+	recent   [1 << 12]Entry // a cache by revision, so that equal events share their strings
+	firsts   []receipt      // the events that missed eventCache; building the log needs only these
 	writes   []*call
 	watches  []*openWatch
-	current  map[int]*openWatch // by client
-	watchers map[int]*watcher   // by client
+	current  map[int]*openWatch // each client's open watch
+	watchers map[int]*watcher   // by client number
 
 	otherKeys     map[string]bool // the written keys that are not named like those of brownout's load
-	foreignEvents bool            // a watch received another program's write
+	foreignEvents bool            // set if a watch received a write of another program
 
 	sightings []sighting
-	unplaced  map[string][]*call // by key, in the order of their calls
-	holes     revisionRanges     // above the log's first revision, those that it lacks
+	unplaced  map[string][]*call // by key, in call order: the writes that may have taken effect at an unknown revision
+	holes     revisionRanges     // the revisions above the log's first one that the log lacks
 
 	marker  *call    // the first acknowledged write after the load, or nil
 	goal    int64    // the revision that watchers must reach: the first marker's, or else the last write's
-	doubt   string   // why watches without an anomaly prove too little
-	excused []string // the silences that a fault explains
+	doubt   string   // the reason why the check is undecided even without an anomaly, or ""
+	excused []string // descriptions of the silent watches that a fault explains
 
-	compactions    map[int64]int64 // the earliest call of those that were acknowledged, by revision
-	maybeCompacted []int64         // the calls of those with an unknown outcome
+	compactions    map[int64]int64 // by revision: the call time of the earliest acknowledged compaction
+	maybeCompacted []int64         // the call times of the compactions with an unknown outcome
 }
 
-// An openWatch is one watch of one watcher.
+// An openWatch is a watch that a watcher opened successfully, with its responses.
 type openWatch struct {
 	op             int64
 	called, opened int64
@@ -64,17 +64,17 @@ type openWatch struct {
 	from           int64
 	coalesces      bool
 	responses      []response
-	broken         bool  // it has an anomaly; what follows is not checked
-	next           int64 // the first revision that it had not covered at its end
+	broken         bool  // set once the watch has an anomaly; later responses are not checked
+	next           int64 // the first revision that the watch had not passed when it ended
 
-	lastEvent    int64        // the highest revision of its events
-	advanced     int64        // when next last rose; 0 for never
-	longestPause int64        // before such an advance
-	idle         anomaly.Wait // the latest request at which it was open and had no event
-	replaced     bool         // that request opened the next watch
+	lastEvent    int64        // the highest revision among the watch's events
+	advanced     int64        // the time at which next last increased, or 0 if it never did
+	longestPause int64        // the longest wait for such an increase, in ns
+	idle         anomaly.Wait // the latest request during which the watch was open and had no event
+	replaced     bool         // set if the request in idle opened the watcher's next watch
 }
 
-// A receipt is an event in response i of a watch.
+// A receivedEvent is an event with its origin: response number responseIndex of a watch.
 type receipt struct {
 	*Entry
 	w *openWatch
@@ -88,16 +88,16 @@ type response struct {
 	progress, compacted int64
 }
 
-// Options hold what a history does not record. The zero value assumes nothing.
+// Options supply facts about the store and the run that a history does not record. The zero value makes no assumptions.
 type Options struct {
 	Consecutive   bool // each write raises the revision by one, and the history has all writes
 	SoleCompactor bool // the history has all compactions
-	AllCuts       bool // nothing but Cuts can have left a connection dead without an error
+	AllCuts       bool // Cuts lists every fault that can have silently broken a connection
 	Unwatched     bool // the load has no watchers, so only its revisions are checked
 	Cuts          []Cut
 }
 
-// New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
+// New returns an empty checker for watch histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &watchChecker{
 		revisions: newRevisions(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
@@ -195,7 +195,7 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		if e.Deleted {
 			e.Value = ""
 		}
-		nth := 0 // of its revision
+		nth := 0 // the event's position among those of its revision, at most 3
 		for nth < min(len(events), 3) && events[len(events)-1-nth].Revision == e.Revision {
 			nth++
 		}
@@ -211,7 +211,7 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 	w.responses = push(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
 }
 
-// push appends to a long slice. It doubles the capacity, where append would copy each element five times.
+// appendDoubling is like append, but doubles the capacity. For long slices, append would copy each element five times.
 func push[T any](all []T, v T) []T {
 	if len(all) == cap(all) {
 		all = slices.Grow(all, len(all))
@@ -219,14 +219,14 @@ func push[T any](all []T, v T) []T {
 	return append(all, v)
 }
 
-// foreign reports whether a key belongs to another program, whose writes the history lacks.
+// isExternalKey reports whether a key belongs to another program, whose writes are not in the history.
 func (c *watchChecker) foreign(key string) bool {
 	name, _, _ := strings.Cut(key, "/")
 	_, ofLoad := keyNumber(name)
 	return !ofLoad && !c.otherKeys[key]
 }
 
-// countEvents returns how many events could be compared with the history's writes.
+// countEvents returns the number of events that could be compared with the history's writes.
 func (c *watchChecker) countEvents() (n int) {
 	for _, w := range c.watches {
 		for _, r := range w.responses {
@@ -242,7 +242,7 @@ func (c *watchChecker) countEvents() (n int) {
 
 // Findings implements [checker.Checker].
 func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	revisions := c.check() // first: changeLog gives revisions to writes with an unknown outcome
+	revisions := c.check() // must run before changeLog, which assigns revisions to writes with an unknown outcome
 	if c.opt.Unwatched {
 		return []checker.Finding{revisions}, nil
 	}
@@ -260,14 +260,14 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	if c.malformed != nil {
 		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
 	}
-	if revisions.Verdict != checker.Illegal { // these two infer from the order of revisions
+	if revisions.Verdict != checker.Illegal { // these two checks rely on the order of revisions
 		c.checkHoles()
 		c.checkSightings()
 	}
 	c.checkStalls()
 	events := c.countEvents()
 	if events == 0 && len(c.watches) > 0 {
-		c.doubt = "" // the lack of evidence says more
+		c.doubt = "" // report the lack of evidence instead, which is more informative
 	}
 	watch := c.found.Finding(anomaly.Check{
 		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.doubt,
@@ -277,17 +277,17 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	return []checker.Finding{revisions, watch}, ctx.Err()
 }
 
-// firstAt returns the index of the first change from a revision on.
+// firstAt returns the index of the first change whose revision is at least the given one.
 func firstAt(log []change, revision int64) int {
 	return sort.Search(len(log), func(i int) bool { return log[i].Revision >= revision })
 }
 
-// follow checks a watch up to its first anomaly.
+// checkWatch compares a watch's responses with the log, up to its first anomaly.
 func (c *watchChecker) follow(w *openWatch, log []change) {
 	w.next = w.from
-	needed := w.from // by its events alone: a store need not remember its progress notifications
+	needed := w.from // like w.next, but ignores progress notifications, which a store need not remember
 	log = log[firstAt(log, w.from):]
-	// cover advances the watch past a revision. got are the events of that revision in the response.
+	// cover advances the watch past a revision. got holds that revision's events in response i.
 	cover := func(i int, revision int64, got []Entry) bool {
 		at := w.responses[i].at
 		for ; len(log) > 0 && log[0].Revision <= revision; log = log[1:] {
@@ -341,7 +341,8 @@ func (c *watchChecker) report(label string, w *openWatch, text string, steps ...
 	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
 }
 
-// skipped reports a change that response i passed over, with the events got or with a progress notification.
+// reportSkipped reports that response i advanced past change ch without delivering it. got holds the events with which
+// the response advanced, and is nil for a progress notification.
 func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 	r := &w.responses[i]
 	steps := []checker.Step{ch.by.step(), w.before(i), w.step(r)}
@@ -371,7 +372,7 @@ func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 	c.report(label, w, text, steps...)
 }
 
-// repeated reports event n of response i, whose revision the watch had covered.
+// reportOldEvent reports event n of response i, whose revision the watch had already passed.
 func (c *watchChecker) repeated(w *openWatch, i, n int) {
 	r := &w.responses[i]
 	e := r.events[n]
@@ -386,7 +387,7 @@ func (c *watchChecker) repeated(w *openWatch, i, n int) {
 	}
 }
 
-// notCompacted returns why a response that reports a compaction is wrong, or "".
+// falseCompactionReason returns the reason why a response that reports a compaction is wrong, or "".
 func (c *watchChecker) notCompacted(r *response, needed int64) string {
 	at, acknowledged := c.compactions[r.compacted]
 	switch {
@@ -416,7 +417,7 @@ func (w *openWatch) find(i int, match func(Entry) bool) *response {
 	return nil
 }
 
-// before returns the step that precedes response i.
+// stepBefore returns the step that precedes response i: the previous response, or the opening of the watch.
 func (w *openWatch) before(i int) checker.Step {
 	if i == 0 {
 		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)

@@ -18,13 +18,13 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// scripted turns lines into operations, one after the other:
+// parseScript turns lines separated by ";" into sequential operations:
 //
-//	put k1 v1 =2      a write with revision 2; =? is unknown, =! failed
-//	delete k1 =3      txn k1 v4 =4      compact =3
-//	get k1 =3 k1:v1@2 a read at revision 3 and its entries; range likewise
-//	watch 2           client 0 watches from revision 2; watch1 is client 1's, and "coalesces" may follow
-//	poll k1:v1@2 k1@3 a put and a delete; or progress:3, compacted:3
+//	put k1 v1 =2        a write with revision 2; =? is unknown, =! failed
+//	delete k1 =3        other writes likewise: txn k1 v4 =4, compact =3
+//	get k1 =3 k1:v1@2   a read at revision 3 and its entries; range likewise
+//	watch 2             client 0 watches from revision 2; watch1 is client 1's, and "coalesces" may follow
+//	poll k1:v1@2 k1@3   a put and a delete; or progress:3, compacted:3
 //
 // A line that begins with & is called before the previous one returns.
 func scripted(script string) (ops []history.Op) {
@@ -95,7 +95,7 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 
 var workload, _ = catalog.Named("watch")
 
-// informed are the options of a run without faults.
+// faultFreeOptions are the options of a run without faults.
 var informed = Options{Consecutive: true, SoleCompactor: true, AllCuts: true}
 
 func checkWatches(t testing.TB, c checker.Checker, ops []history.Op) (report []checker.Finding, labels []string) {
@@ -122,7 +122,7 @@ func TestWatchAnomalies(t *testing.T) {
 	)
 	for _, tt := range []struct {
 		script, label string
-		ops           []int64 // that explain it
+		ops           []int64 // the IDs of the operations that the conflict must name
 	}{
 		{three + "poll k1:v1@2; poll k2:v2@3 k1@4; poll progress:4", "", nil},
 		{three + "poll k1:v1@2; poll k1@4", "missing event", []int64{2, 5, 6}},
@@ -243,12 +243,13 @@ type modelStore struct {
 	random *rand.Rand
 	ops    []history.Op
 	state  map[string]Entry
-	log    [][]Entry // by revision, from 1
-	times  []int64   // of those
-	floor  int64     // the compacted revision
+	log    [][]Entry // the events of each revision, starting at revision 1
+	times  []int64   // the time of each revision in log
+	floor  int64     // the revision of the last compaction
 }
 
-// correctHistory has n concurrent operations, of which some fail or time out, and watchers that resume often.
+// correctHistory returns a history of n concurrent operations, some of which fail or time out, and of watchers that
+// resume often.
 func correctHistory(seed uint64, n, watchers int) []history.Op {
 	m := &modelStore{random: rand.New(rand.NewPCG(seed, 0)), state: map[string]Entry{}}
 	keys := 1 + m.random.IntN(40)
@@ -266,7 +267,7 @@ func correctHistory(seed uint64, n, watchers int) []history.Op {
 	return m.ops
 }
 
-// operate records an operation that takes effect at the time now, if at all.
+// operate records an operation that takes effect at time now, if it takes effect at all.
 func (m *modelStore) operate(now int64, req history.Request) {
 	op := history.Op{
 		ID: int64(len(m.ops) + 1), Key: req.Key, Kind: req.Kind, Outcome: history.OK,
@@ -281,7 +282,7 @@ func (m *modelStore) operate(now int64, req history.Request) {
 		op.Outcome = history.Fail
 	case 1:
 		op.Outcome = history.Unknown
-	case 2: // it takes effect, possibly after its timeout
+	case 2: // the operation times out, but still takes effect, possibly later
 		m.apply(now, &history.Op{}, req)
 		op.Outcome, op.Return = history.Unknown, op.Call+1
 	default:
@@ -336,7 +337,7 @@ func watchOp(client int, at int64, kind history.Kind, request, reply history.Dat
 	}
 }
 
-// cancelled returns a watch from before the compacted revision.
+// compactedWatch returns the operations of a watch that starts before the compacted revision and is cancelled.
 func (m *modelStore) cancelled(now int64) []history.Op {
 	if m.floor < 2 {
 		return nil
