@@ -16,10 +16,10 @@ import (
 // A tally collects the results of all queues.
 type tally struct {
 	lost, phantom anomaly.Set
-	undecided     string // the first reason
+	undecided     string // the first reason why a loss check is undecided, or ""
 
-	confirmed, byDrain             int // messages
-	delivered, repeated, afterNack int // deliveries
+	confirmed, byDrain             int // the number of confirmed messages, and of those that the drain delivered first
+	delivered, repeated, afterNack int // all deliveries, plain redeliveries, and those after a nack or disconnect
 }
 
 func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
@@ -49,7 +49,7 @@ func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	}, nil
 }
 
-// checkDeliveries compares each message's first delivery with its enqueue, and counts the later ones.
+// checkDeliveries compares each message's first delivery with its enqueue, and counts the redeliveries.
 func (t *tally) checkDeliveries(q *queueLog) {
 	slices.SortStableFunc(q.deliveries, func(a, b *delivery) int { return cmp.Compare(a.Returned, b.Returned) })
 	t.delivered += len(q.deliveries)
@@ -78,7 +78,8 @@ func (t *tally) checkDeliveries(q *queueLog) {
 	}
 }
 
-// checkLoss finds the messages that the queue still owes, and decides whether its drain proves their loss.
+// checkLoss finds the confirmed messages that the queue has yet to deliver, and decides whether the drain proves that
+// they are lost.
 func (t *tally) checkLoss(q *queueLog, withIDs bool) {
 	var lost, open []*message
 	for _, m := range q.messages {
@@ -103,7 +104,7 @@ func (t *tally) checkLoss(q *queueLog, withIDs bool) {
 	if len(open) > 0 {
 		t.doubt(q, open, q.whyIncomplete())
 	}
-	// Without acknowledgements, a correct queue loses the messages of each reply that does not arrive.
+	// Without acknowledgements, even a correct queue loses the messages in each reply that does not arrive.
 	if len(lost) > 0 && !withIDs && int64(len(lost)) <= q.unanswered {
 		t.doubt(q, lost, "dequeues without a reply may have removed them")
 		return

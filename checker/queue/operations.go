@@ -13,7 +13,7 @@ const (
 	Nack    = history.Nack
 )
 
-// Their requests and replies; see [checker.Payload].
+// These are the request and reply payloads of the queue operations; see [checker.Payload].
 type (
 	Pull    = payload.Pull
 	Pulled  = payload.Pulled

@@ -1,14 +1,16 @@
 // Package queue checks the history of work queues with competing consumers, which deliver each message at least once.
 //
-// It keeps these rules:
+// The checker applies these rules:
 //
 //   - Each key is a queue. Each value is enqueued once, so a delivery identifies its enqueue.
-//   - A queue owes a confirmed message until a consumer may have acknowledged it, or the drain has received it.
-//   - An owed message is lost only if the drain is complete: its dequeues found nothing for 1.5 ack timeouts while the
-//     store said that the queue was empty, or for 30 s more than the ack timeout if the store cannot say.
+//   - A confirmed message is outstanding until a consumer may have acknowledged it, or the drain has received it.
+//   - An outstanding message is lost only if the drain is complete. That requires the drain's dequeues to find nothing
+//     for 1.5 ack timeouts while the store reports an empty queue, or for the ack timeout plus 30 s if the store cannot
+//     report that.
 //   - Any order and any number of redeliveries are correct, even after an acknowledgement.
 //
-// The drain consists of the dequeues with [Pull.Drain] or the phase [checker.PhaseFinal].
+// The drain empties the queue at the end of a run. It consists of the dequeues with [Pull.Drain] or the phase
+// [checker.PhaseFinal].
 package queue
 
 import (
@@ -23,17 +25,18 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// New returns a checker without operations. It is a [checker.Deriver] of delivery latencies and redeliveries.
+// New returns an empty checker for queue histories. It is also a [checker.Deriver] of delivery latencies and
+// redeliveries.
 func New() checker.Checker {
 	return &queueChecker{queues: map[string]*queueLog{}, consumers: map[int]*consumer{}}
 }
 
 type queueChecker struct {
 	queues    map[string]*queueLog
-	consumers map[int]*consumer // by client
+	consumers map[int]*consumer // by client number
 	malformed string
 	refusal   string // the error of the last enqueue that did not succeed
-	withIDs   bool   // some delivery needed an acknowledgement
+	withIDs   bool   // set if any delivery had an ID, and so needed an acknowledgement
 }
 
 // A queueLog is the history of one queue.
@@ -44,43 +47,44 @@ type queueLog struct {
 	deliveries []*delivery
 	held       map[receipt]*delivery
 
-	consumed   bool  // it had a consumer before the drain
-	unanswered int64 // how many messages the dequeues with an unknown outcome may have taken
+	consumed   bool  // set if the queue had a consumer before the drain
+	unanswered int64 // the number of messages that dequeues with an unknown outcome may have taken
 	last       anomaly.Wait
 
 	drain    payload.Drain
-	drained  bool        // the drain has begun
-	nothing  anomaly.Ref // the drain's latest dequeue that found nothing
-	notEmpty bool        // the drain's latest reply said that messages are left
+	drained  bool        // set once the drain has begun
+	nothing  anomaly.Ref // the drain's latest dequeue that returned no message
+	notEmpty bool        // set if the drain's latest reply reported that messages are left
 }
 
 // A message is a value that was enqueued or delivered.
 type message struct {
-	anomaly.Ref // of the enqueue
+	anomaly.Ref // the enqueue operation
 	value       string
-	outcome     history.Outcome // of the enqueue; "" if there was none
-	preloaded   bool            // it was enqueued before the load
-	settled     bool            // the queue no longer owes it
-	first, last *delivery       // set by Findings
+	outcome     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
+	preloaded   bool            // set if the message was enqueued before the load
+	settled     bool            // set once the queue need not deliver the message again
+	first, last *delivery       // the first and the last delivery; set by Findings
 }
 
+// A delivery is one message in the reply to a dequeue.
 type delivery struct {
 	anomaly.Ref
 	of       *message
 	client   int
 	to       *consumer
 	drain    bool
-	returned bool // the consumer may have sent a nack
-	repeated bool // it follows a delivery that was neither returned nor abandoned
+	returned bool // set if the consumer may have sent a nack
+	repeated bool // set if the previous delivery was neither nacked nor abandoned
 }
 
 // A consumer is a client that dequeues.
 type consumer struct {
 	lastCall int64
-	drained  bool // it was still there for the drain
+	drained  bool // set if the consumer took part in the drain
 }
 
-// abandonedBefore reports whether the consumer of a delivery had left for good by a time.
+// abandonedBefore reports whether the consumer that received d had sent its last dequeue before time t.
 func (d *delivery) abandonedBefore(t int64) bool { return !d.to.drained && d.to.lastCall < t }
 
 func (c *queueChecker) noteConsumer(op *history.Op, drain bool) {
@@ -92,7 +96,7 @@ func (c *queueChecker) noteConsumer(op *history.Op, drain bool) {
 	consumer.drained = consumer.drained || drain
 }
 
-// A receipt identifies the latest delivery with an id to a client.
+// A deliveryKey identifies the latest delivery of a message ID to a client.
 type receipt struct {
 	client int
 	id     string
@@ -128,7 +132,7 @@ func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) 
 	}
 	m.Ref = anomaly.RefOf(op)
 	m.outcome = history.Outcome(strings.Clone(string(op.Outcome)))
-	if op.Phase == history.Preload { // it does not show that the store served the load
+	if op.Phase == history.Preload { // a preloaded message does not show that the store served the load
 		m.outcome = history.Unknown
 		m.preloaded = true
 	}
@@ -201,7 +205,7 @@ func (q *queueLog) addReceipt(op *history.Op) (problem string) {
 	return ""
 }
 
-// message returns the state of a value, which it creates on first use.
+// message returns the message with the given value, and creates it on first use.
 func (q *queueLog) message(value string) *message {
 	m := q.byValue[value]
 	if m == nil {

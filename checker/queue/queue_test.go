@@ -10,8 +10,8 @@ import (
 	"brownout/internal/history"
 )
 
-// parse returns a history with an operation a second. A step is a verb and values. After the verb, ! makes it fail and
-// ? leaves its outcome unknown. The ack timeout is 500 ms.
+// parseScript returns a history with one operation per second. Each comma-separated step is a verb followed by values.
+// A "!" after the verb makes the operation fail, and a "?" makes its outcome unknown. The ack timeout is 500 ms.
 func parse(script string) (ops []history.Op) {
 	var now int64
 	for step := range strings.SplitSeq(script, ",") {
@@ -28,7 +28,7 @@ func parse(script string) (ops []history.Op) {
 			now += 30_000
 		case "enq":
 			add(Enqueue, nil, nil).Value = &words[1]
-		case "first": // the enqueue before the load
+		case "first": // an enqueue before the load
 			op := add(Enqueue, nil, nil)
 			op.Value = &words[1]
 			op.Phase = history.Preload
@@ -36,7 +36,7 @@ func parse(script string) (ops []history.Op) {
 			add(history.Kind(verb), Receipt{IDs: words[1:]}, nil)
 		case "garbled":
 			add(Dequeue, nil, words)
-		default: // deq; pop, which has no ids; and drain, empty and full, which belong to the drain
+		default: // a dequeue: "deq", "pop" (without message IDs), or the drain's "drain", "empty" and "full"
 			reply := Pulled{Empty: map[string]*bool{"empty": new(true), "full": new(false)}[verb]}
 			for _, value := range words[1:] {
 				item := Item{ID: value, Value: value}
@@ -116,7 +116,7 @@ func TestRedeliveriesAreCountedApartFromNacks(t *testing.T) {
 func TestARedeliveryAfterADisconnectIsExpected(t *testing.T) {
 	for script, want := range map[string]string{
 		"enq a, deq a, deq a, ack a, empty":      "0 redeliveries and 1 more",
-		"enq a, deq a, deq a, ack a, deq, empty": "1 redelivery and 0 more", // the first consumer is still there
+		"enq a, deq a, deq a, ack a, deq, empty": "1 redelivery and 0 more", // the first consumer is still active
 	} {
 		ops := parse(script)
 		for _, i := range []int{2, 3, len(ops) - 1} {
