@@ -6,14 +6,14 @@ import (
 )
 
 // blockRunes holds the characters for a cell that is filled from the bottom by 0 to 8 eighths.
-var blocks = []rune(" ▁▂▃▄▅▆▇█")
+var blockRunes = []rune(" ▁▂▃▄▅▆▇█")
 
 // noValue marks a chart column that has no value.
-var none = math.NaN()
+var noValue = math.NaN()
 
 // barChart draws one column for each value from 0 to 1, and returns the chart's rows lines from top to bottom. Unless
 // level is [noValue], a chart of several rows has a dotted line at that height in the empty cells.
-func chart(values []float64, rows int, level float64) []string {
+func barChart(values []float64, rows int, level float64) []string {
 	const steps = 8
 	mark := -1
 	if rows > 1 && !math.IsNaN(level) {
@@ -27,14 +27,14 @@ func chart(values []float64, rows int, level float64) []string {
 			filled := 0
 			if !math.IsNaN(v) {
 				// at least one step, so that every measured value is visible
-				all := max(1, int(math.Round(v*float64(rows*steps))))
-				filled = min(max(all-floor*steps, 0), steps)
+				totalSteps := max(1, int(math.Round(v*float64(rows*steps))))
+				filled = min(max(totalSteps-floor*steps, 0), steps)
 			}
 			if filled == 0 && floor == mark {
 				b.WriteRune('┈')
 				continue
 			}
-			b.WriteRune(blocks[filled])
+			b.WriteRune(blockRunes[filled])
 		}
 		out[i] = b.String()
 	}
@@ -45,18 +45,18 @@ func chart(values []float64, rows int, level float64) []string {
 type scale func(v float64) float64
 
 // linearScale returns a linear scale from 0 to top.
-func linear(most float64) scale {
-	return func(v float64) float64 { return min(ratio(v, most), 1) }
+func linearScale(top float64) scale {
+	return func(v float64) float64 { return min(ratio(v, top), 1) }
 }
 
 // logScale returns a logarithmic scale from bottom to top. It raises top if necessary, so that the scale spans at least
 // a factor of eight.
-func logarithmic(least, most float64) scale {
-	span := math.Log(max(ratio(most, least), 8))
+func logScale(bottom, top float64) scale {
+	span := math.Log(max(ratio(top, bottom), 8))
 	return func(v float64) float64 {
-		if least <= 0 || v <= least {
+		if bottom <= 0 || v <= bottom {
 			return 0
 		}
-		return min(math.Log(v/least)/span, 1)
+		return min(math.Log(v/bottom)/span, 1)
 	}
 }

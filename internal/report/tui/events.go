@@ -20,7 +20,7 @@ func Line(e run.Event) string {
 	case run.PhaseReleased:
 		return "── " + e.Phase + " resumed: " + e.Text
 	case run.LoadStarted:
-		d := dataOf[run.LoadStartData](e)
+		d := eventData[run.LoadStartData](e)
 		if d.MaxPerS > 0 {
 			return fmt.Sprintf("load       %.0f op/s (maximum %.0f)", d.RatePerS, d.MaxPerS)
 		}
@@ -41,7 +41,7 @@ func Line(e run.Event) string {
 			return fmt.Sprintf("  %s %s  moved with the role to %s", e.Fault, e.Kind, nodes)
 		}
 		// Report only the lowest and highest intensity, because a sine profile has forty levels.
-		if v := dataOf[run.ChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
+		if v := eventData[run.ChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
 			return fmt.Sprintf("  %s %s  at %.0f%% intensity", e.Fault, e.Kind, *v*100)
 		}
 	case run.FaultRemoved:
@@ -59,17 +59,17 @@ func Line(e run.Event) string {
 	case run.FaultFailed, run.RoleMoved, run.TriggerExpired:
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
 	case run.LeaderChanged:
-		d := dataOf[run.LeaderData](e)
-		of := d.Of()
+		d := eventData[run.LeaderData](e)
+		shardSuffix := d.Of()
 		if len(e.Nodes) > 1 {
-			return "leaders    " + nodes + of
+			return "leaders    " + nodes + shardSuffix
 		}
 		if e.Node == "" {
-			return "leader     none" + of
+			return "leader     none" + shardSuffix
 		}
-		return fmt.Sprintf("leader     %s (term %d)%s", e.Node, d.Term, of)
+		return fmt.Sprintf("leader     %s (term %d)%s", e.Node, d.Term, shardSuffix)
 	case run.NodeExited:
-		if dataOf[run.ExitData](e).Expected {
+		if eventData[run.ExitData](e).Expected {
 			return fmt.Sprintf("node %s    stopped: %s", e.Node, firstLine(e.Text))
 		}
 		return fmt.Sprintf("! node %s exited unexpectedly: %s", e.Node, firstLine(e.Text))
@@ -132,7 +132,7 @@ func BriefLine(e run.Event) string {
 
 // eventData decodes the data of an event that this process produced. It ignores errors, which are detected later when
 // the run is judged.
-func dataOf[T any](e run.Event) T {
+func eventData[T any](e run.Event) T {
 	d, _ := run.Unpack[T](e)
 	return d
 }

@@ -24,9 +24,9 @@ var update = flag.Bool("update", false, "write the screens in testdata anew")
 const sec = time.Second
 
 // startTime is the wall-clock time at which the simulated runs begin.
-var zero = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+var startTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func quickstart() *plan.Plan {
+func quickstartPlan() *plan.Plan {
 	slow := plan.Params{"add_ns": int64(20e6), "op": "fsync"}
 	return &plan.Plan{
 		Scenario: "quickstart", Seed: 42, Target: plan.Target{Kind: "kvserver", Nodes: 3},
@@ -46,15 +46,15 @@ func quickstart() *plan.Plan {
 
 // simulateRun returns a model that has received the events, load progress and samples of a run of p up to the time
 // until. p must resemble quickstartPlan: the first fault has no client impact, and the second delays every write.
-func play(p *plan.Plan, until time.Duration) *Model {
+func simulateRun(p *plan.Plan, until time.Duration) *Model {
 	m := New(p, "")
 	event := func(e run.Event) {
 		if at := time.Duration(e.T); at <= until {
-			m.Event(e, zero.Add(at))
+			m.Event(e, startTime.Add(at))
 		}
 	}
-	m.Event(run.Event{Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 2})}, zero.Add(-sec))
-	m.Event(run.Event{Type: run.Note, Text: "cluster    3 nodes up in 393ms, leader n1"}, zero.Add(-sec))
+	m.Event(run.Event{Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 2})}, startTime.Add(-sec))
+	m.Event(run.Event{Type: run.Note, Text: "cluster    3 nodes up in 393ms, leader n1"}, startTime.Add(-sec))
 	event(run.Event{T: -1e8, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{RatePerS: 400})})
 	fsyncs := make([]float64, p.Target.Nodes)
 	for at := time.Duration(0); at <= until; at += sec / 2 {
@@ -85,38 +85,38 @@ func play(p *plan.Plan, until time.Duration) *Model {
 			p99 = 44 * time.Millisecond
 		}
 		n := int64(at/sec) * 400
-		m.Load(workload.Progress{OKPerS: 400, P99: p99 + time.Duration(at%(3*sec))/1000, OK: n, Unknown: n / 4000, Checked: n}, zero.Add(at))
+		m.Load(workload.Progress{OKPerS: 400, P99: p99 + time.Duration(at%(3*sec))/1000, OK: n, Unknown: n / 4000, Checked: n}, startTime.Add(at))
 		for i := range p.Target.Nodes {
 			if fsyncs[i] += 200 * 4e5; slow && i == 0 {
 				fsyncs[i] += 200 * 2e7
 			}
-			sample(m, i, at, fsyncs[i])
+			feedNodeSamples(m, i, at, fsyncs[i])
 		}
 	}
 	return m
 }
 
 // feedNodeSamples sends m the telemetry of node i at time at. fsyncNS is the node's total time in fsync so far.
-func sample(m *Model, i int, at time.Duration, fsyncs float64) {
+func feedNodeSamples(m *Model, i int, at time.Duration, fsyncNS float64) {
 	name, s := fmt.Sprintf("n%d", i+1), at.Seconds()+1
-	tell := func(source string, values map[string]float64) {
+	send := func(source string, values map[string]float64) {
 		m.Sample(run.Sample{T: int64(at) + 1, Node: name, Source: source, Values: values})
 	}
-	tell(run.CgroupSource, map[string]float64{run.CgroupCPU: s * 3e8, run.CgroupMemory: 40 << 20, run.CgroupThrottledTime: 0, run.CgroupFrozen: 0})
-	tell(run.SchedSource, map[string]float64{run.SchedWait: s * 1e7})
-	tell(run.DeviceSource, map[string]float64{run.DeviceSyncs: s * 400, run.DeviceSync: fsyncs})
-	tell(run.RuntimeSource, map[string]float64{"raft_applied_index": float64(int(s*200) - i), run.KVGCPause: s * 1e5})
+	send(run.CgroupSource, map[string]float64{run.CgroupCPU: s * 3e8, run.CgroupMemory: 40 << 20, run.CgroupThrottledTime: 0, run.CgroupFrozen: 0})
+	send(run.SchedSource, map[string]float64{run.SchedWait: s * 1e7})
+	send(run.DeviceSource, map[string]float64{run.DeviceSyncs: s * 400, run.DeviceSync: fsyncNS})
+	send(run.RuntimeSource, map[string]float64{"raft_applied_index": float64(int(s*200) - i), run.KVGCPause: s * 1e5})
 	to := map[string]float64{}
 	for j := range m.nodes {
 		if j != i {
 			to[fmt.Sprintf("to_n%d_ns", j+1)] = 9e4
 		}
 	}
-	tell(run.LinkSource, to)
+	send(run.LinkSource, to)
 }
 
-func TestScreens(t *testing.T) {
-	many := quickstart()
+func TestScreensMatchGoldenFiles(t *testing.T) {
+	many := quickstartPlan()
 	many.Target = plan.Target{Kind: "etcd", Nodes: 9}
 	for i := range 12 {
 		many.Faults = append(many.Faults, plan.Fault{ID: fmt.Sprintf("f%d", i+3), Kind: "net.partition", Split: "n1 | n2,n3", Start: 17 * sec, End: 18 * sec})
@@ -127,52 +127,52 @@ func TestScreens(t *testing.T) {
 		width, height int
 		at            time.Duration
 	}{
-		{"starting", quickstart(), 80, 24, -sec},
-		{"baseline", quickstart(), 80, 24, 5 * sec},
-		{"fault", quickstart(), 80, 24, 19 * sec},
-		{"recovery", quickstart(), 80, 24, 25 * sec},
-		{"large", quickstart(), 200, 60, 19 * sec},
-		{"least", quickstart(), 60, 15, 19 * sec},
-		{"small", quickstart(), 40, 8, 19 * sec},
+		{"starting", quickstartPlan(), 80, 24, -sec},
+		{"baseline", quickstartPlan(), 80, 24, 5 * sec},
+		{"fault", quickstartPlan(), 80, 24, 19 * sec},
+		{"recovery", quickstartPlan(), 80, 24, 25 * sec},
+		{"large", quickstartPlan(), 200, 60, 19 * sec},
+		{"least", quickstartPlan(), 60, 15, 19 * sec},
+		{"small", quickstartPlan(), 40, 8, 19 * sec},
 		{"many", many, 80, 24, 17 * sec},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := play(tt.plan, tt.at).Screen(tt.width, tt.height, zero.Add(tt.at))
-			fits(t, got, tt.width, tt.height)
-			golden(t, tt.name, got)
+			got := simulateRun(tt.plan, tt.at).Screen(tt.width, tt.height, startTime.Add(tt.at))
+			checkFits(t, got, tt.width, tt.height)
+			checkGolden(t, tt.name, got)
 		})
 	}
 }
 
 // TestScreenFitsEveryTerminalSize renders each stage of a run, with double-width text, on terminals of many sizes.
-func TestEverySizeFits(t *testing.T) {
-	p := quickstart()
+func TestScreenFitsEveryTerminalSize(t *testing.T) {
+	p := quickstartPlan()
 	p.Faults[1].On = "n1 名前名前名前名前名前名前名前名前"
 	for _, at := range []time.Duration{-sec, 5 * sec, 13 * sec, 19 * sec, 27 * sec} {
-		m := play(p, at)
+		m := simulateRun(p, at)
 		if at == 27*sec {
-			m.Event(run.Event{T: int64(at), Type: run.FaultRemoved, Fault: "f2"}, zero.Add(at))
-			m.Event(run.Event{T: int64(at), Type: run.LoadEnded}, zero.Add(at))
+			m.Event(run.Event{T: int64(at), Type: run.FaultRemoved, Fault: "f2"}, startTime.Add(at))
+			m.Event(run.Event{T: int64(at), Type: run.LoadEnded}, startTime.Add(at))
 		}
 		for _, width := range []int{1, 2, 13, 59, 60, 61, 80, 333} {
 			for _, height := range []int{1, 2, 7, 14, 15, 16, 19, 24, 31, 70} {
-				fits(t, m.Screen(width, height, zero.Add(at)), width, height)
-				fits(t, Help(width, height), width, height)
+				checkFits(t, m.Screen(width, height, startTime.Add(at)), width, height)
+				checkFits(t, Help(width, height), width, height)
 			}
 		}
 	}
 }
 
-func TestNothingThatATerminalObeysIsShown(t *testing.T) {
-	p := quickstart()
+func TestScreenEscapesControlCharacters(t *testing.T) {
+	p := quickstartPlan()
 	p.Scenario, p.Target.Kind = "a\x1b[2Jb", "c\u009b31md"
 	p.Expect[0].Text = "e\x07\u202ef"
 	m := New(p, "")
-	m.Event(run.Event{Type: run.Note, Text: "g\r\x1b]0;title\x07\nh"}, zero)
-	m.Event(run.Event{Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1\x1b[1m"}, Requested: map[string]any{"op": "\x1b[5m"}}, zero)
-	m.Event(run.Event{Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes, Text: "\x1bc"}, zero)
+	m.Event(run.Event{Type: run.Note, Text: "g\r\x1b]0;title\x07\nh"}, startTime)
+	m.Event(run.Event{Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1\x1b[1m"}, Requested: map[string]any{"op": "\x1b[5m"}}, startTime)
+	m.Event(run.Event{Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes, Text: "\x1bc"}, startTime)
 	for _, size := range [][2]int{{50, 10}, {80, 24}, {200, 60}} {
-		text := ansi.Strip(m.Screen(size[0], size[1], zero))
+		text := ansi.Strip(m.Screen(size[0], size[1], startTime))
 		if i := strings.IndexFunc(text, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }); i >= 0 {
 			t.Errorf("%dx%d shows %q", size[0], size[1], text[i:min(i+20, len(text))])
 		}
@@ -183,7 +183,7 @@ func TestNothingThatATerminalObeysIsShown(t *testing.T) {
 }
 
 // checkFits fails the test if a screen has more than height lines, or a line of more than width columns.
-func fits(t *testing.T, screen string, width, height int) {
+func checkFits(t *testing.T, screen string, width, height int) {
 	t.Helper()
 	lines := strings.Split(screen, "\n")
 	if len(lines) > height {
@@ -197,7 +197,7 @@ func fits(t *testing.T, screen string, width, height int) {
 }
 
 // checkGolden compares the text of a screen, without its styles, with testdata/NAME.txt.
-func golden(t *testing.T, name, screen string) {
+func checkGolden(t *testing.T, name, screen string) {
 	t.Helper()
 	lines := strings.Split(ansi.Strip(screen), "\n")
 	for i := range lines {
@@ -220,11 +220,11 @@ func golden(t *testing.T, name, screen string) {
 
 // BenchmarkScreen measures the rendering of one screen. The live view renders four per second.
 func BenchmarkScreen(b *testing.B) {
-	m := play(quickstart(), 19*sec)
+	m := simulateRun(quickstartPlan(), 19*sec)
 	for _, size := range [][2]int{{80, 24}, {200, 60}} {
 		b.Run(fmt.Sprintf("%dx%d", size[0], size[1]), func(b *testing.B) {
 			for b.Loop() {
-				m.Screen(size[0], size[1], zero.Add(19*sec))
+				m.Screen(size[0], size[1], startTime.Add(19*sec))
 			}
 		})
 	}

@@ -21,66 +21,66 @@ type Model struct {
 	total time.Duration // planned duration of the run
 	plan  *plan.Plan
 
-	zero     time.Time // wall-clock time of the run's time 0; the zero value until the load begins
-	phase    string
-	doing    string // status text shown before the first phase and after the last
-	manual   bool   // whether the user has changed the run by healing a fault or holding a phase
-	held     string // the phase that the user is holding; "" if none is held
-	violated string // description of the consistency violation found; "" if there is none
-	faults   []*fault
-	nodes    []*node
-	leads    map[int]string // leader of each shard
-	load     workload.Progress
-	points   []point
-	baseline *baseline // nil until the baseline is over
-	logged   []logged
-	latest   int64 // time of the latest sample
+	startTime        time.Time // wall-clock time of the run's time 0; the zero value until the load begins
+	phase            string
+	activity         string // status text shown before the first phase and after the last
+	changedManually  bool   // whether the user has changed the run by healing a fault or holding a phase
+	heldPhase        string // the phase that the user is holding; "" if none is held
+	violation        string // description of the consistency violation found; "" if there is none
+	faults           []*fault
+	nodes            []*node
+	leaders          map[int]string // leader of each shard
+	load             workload.Progress
+	points           []loadPoint
+	baseline         *baselineLoad // nil until the baseline is over
+	eventLines       []eventLine
+	latestSampleTime int64 // time of the latest sample
 }
 
 // A fault is a planned fault with its current state.
 type fault struct {
 	plan.Fault
-	state     state
-	from, to  time.Duration // when the fault was actually injected and healed
-	nodes     string
-	requested string
-	bit       run.Bit
-	seen      string // the probe's measurement, or the reason why the fault failed
-	manual    bool
+	state                faultState
+	injectedAt, healedAt time.Duration // when the fault was actually injected and healed
+	nodes                string
+	requested            string
+	verified             run.Bit
+	measurement          string // the probe's measurement, or the reason why the fault failed
+	healedManually       bool
 }
 
-type state int
+type faultState int
 
 const (
-	planned state = iota
-	active
-	healed
-	failed
+	faultPlanned faultState = iota
+	faultActive
+	faultHealed
+	faultFailed
 )
 
 // A loadPoint holds the load's p99 latency and throughput over one second.
-type point struct {
+type loadPoint struct {
 	at     time.Duration
 	p99    float64 // ns
 	okPerS float64
 }
 
 // baselineLoad holds the load's median metrics in the baseline phase.
-type baseline struct{ p99, okPerS float64 }
+type baselineLoad struct{ p99, okPerS float64 }
 
 // An eventLine is one line of the event list.
-type logged struct {
-	at   time.Duration // time since the run's time 0; valid only if hasTime is set
-	live bool          // whether the load had started when the event occurred
-	text string
+type eventLine struct {
+	at      time.Duration // time since the run's time 0; valid only if hasTime is set
+	hasTime bool          // whether the load had started when the event occurred
+	text    string
 }
 
 // maxEventLines is the number of event lines that a Model keeps. It exceeds the height of the tallest screen.
-const maxLogged = 200
+const maxEventLines = 200
 
 // New returns the state of a run before it starts. label identifies one of several runs; it is "" for a single run.
 func New(p *plan.Plan, label string) *Model {
-	m := &Model{plan: p, title: p.Scenario, leads: map[int]string{}, doing: "starting the nodes"}
+	m := &Model{plan: p, title: p.Scenario, leaders: map[int]string{}, activity: "starting the nodes"}
 	if label != "" {
 		m.title = label
 	}
@@ -111,11 +111,11 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e.Type == run.LoadStarted {
-		m.zero = now.Add(-time.Duration(e.T))
+		m.startTime = now.Add(-time.Duration(e.T))
 	}
 	if text := Line(e); text != "" {
-		m.logged = append(m.logged, logged{time.Duration(e.T), !m.zero.IsZero(), text})
-		m.logged = m.logged[max(0, len(m.logged)-maxLogged):]
+		m.eventLines = append(m.eventLines, eventLine{time.Duration(e.T), !m.startTime.IsZero(), text})
+		m.eventLines = m.eventLines[max(0, len(m.eventLines)-maxEventLines):]
 	}
 	switch e.Type {
 	case run.PhaseStarted:
@@ -127,74 +127,74 @@ func (m *Model) Event(e run.Event, now time.Time) {
 		}
 		m.phase = e.Phase
 		if e.Phase != "warmup" && e.Phase != "baseline" && m.baseline == nil {
-			m.baseline = m.settled()
-			m.remember()
+			m.baseline = m.measureBaseline()
+			m.saveNodeBaselines()
 		}
 	case run.PhaseHeld:
-		m.held = e.Phase
-		m.manual = true
+		m.heldPhase = e.Phase
+		m.changedManually = true
 	case run.PhaseReleased:
-		m.lengthen(time.Duration(e.T))
-		m.held = ""
+		m.extendHeldPhase(time.Duration(e.T))
+		m.heldPhase = ""
 	case run.LoadEnded:
 		m.phase = ""
-		m.doing = "running the final reads"
+		m.activity = "running the final reads"
 	case run.RunEnded:
-		m.doing = "stopping the nodes"
+		m.activity = "stopping the nodes"
 	case run.Violated:
-		m.violated = e.Text
+		m.violation = e.Text
 	case run.LeaderChanged:
 		shard := 0
-		if d := dataOf[run.LeaderData](e); d.Shard != nil {
+		if d := eventData[run.LeaderData](e); d.Shard != nil {
 			shard = *d.Shard
 		}
-		m.leads[shard] = e.Node
+		m.leaders[shard] = e.Node
 	case run.NodeExited, run.NodeStarted:
 		if i := slices.IndexFunc(m.nodes, func(n *node) bool { return n.name == e.Node }); i >= 0 {
 			m.nodes[i].down = e.Type == run.NodeExited
 		}
 	}
 	if i := slices.IndexFunc(m.faults, func(f *fault) bool { return f.ID == e.Fault }); i >= 0 {
-		m.faults[i].event(e)
-		m.manual = m.manual || m.faults[i].manual
+		m.faults[i].applyEvent(e)
+		m.changedManually = m.changedManually || m.faults[i].healedManually
 	}
 }
 
 // applyEvent updates the fault's state from an event about this fault.
-func (f *fault) event(e run.Event) {
+func (f *fault) applyEvent(e run.Event) {
 	at := time.Duration(e.T)
 	if len(e.Nodes) > 0 && e.Type != run.FixApplied {
 		f.nodes = strings.Join(e.Nodes, " ")
 	}
 	switch e.Type {
 	case run.FaultFired:
-		f.state = active
-		f.from = at
+		f.state = faultActive
+		f.injectedAt = at
 		f.requested = Dose(e.Requested)
 	case run.FaultMeasured:
-		f.bit = e.Bit
-		f.seen = e.Text
+		f.verified = e.Bit
+		f.measurement = e.Text
 	case run.FaultRemoved:
-		f.manual = true
+		f.healedManually = true
 	case run.FaultHealed:
-		f.state = healed
-		f.to = at
+		f.state = faultHealed
+		f.healedAt = at
 	case run.TriggerFired:
 		f.Start, f.End = at, at+f.End-f.Start
 	case run.FaultFailed, run.TriggerExpired:
-		if f.state == planned {
-			f.state = failed
-			f.from = at
-			f.to = at
+		if f.state == faultPlanned {
+			f.state = faultFailed
+			f.injectedAt = at
+			f.healedAt = at
 		}
-		f.bit = run.BitNo
-		f.seen = e.Text
+		f.verified = run.BitNo
+		f.measurement = e.Text
 	}
 }
 
 // extendHeldPhase extends the held phase until now, and postpones all later phases and faults accordingly.
-func (m *Model) lengthen(now time.Duration) {
-	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.held })
+func (m *Model) extendHeldPhase(now time.Duration) {
+	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.heldPhase })
 	if i < 0 || now <= m.plan.Phases[i].End {
 		return
 	}
@@ -207,7 +207,7 @@ func (m *Model) lengthen(now time.Duration) {
 
 // measureBaseline returns the medians of the per-second load metrics in the baseline phase, or nil if there are none.
 // It skips the phase's first second, whose metrics still include the warm-up.
-func (m *Model) settled() *baseline {
+func (m *Model) measureBaseline() *baselineLoad {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == "baseline" })
 	if i < 0 {
 		return nil
@@ -222,7 +222,7 @@ func (m *Model) settled() *baseline {
 	if p99 == nil {
 		return nil
 	}
-	return &baseline{stats.Median(p99), stats.Median(rate)}
+	return &baselineLoad{stats.Median(p99), stats.Median(rate)}
 }
 
 // Load records the load generator's metrics for the latest second.
@@ -230,20 +230,20 @@ func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.load = p
-	if m.zero.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
+	if m.startTime.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
 		return
 	}
-	m.points = append(m.points, point{now.Sub(m.zero), float64(p.P99), p.OKPerS})
+	m.points = append(m.points, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
 }
 
 // Sample records a node's telemetry sample.
 func (m *Model) Sample(s run.Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.latest = max(m.latest, s.T)
+	m.latestSampleTime = max(m.latestSampleTime, s.T)
 	for _, n := range m.nodes {
 		if n.name == s.Node {
-			n.sample(s)
+			n.addSample(s)
 			return
 		}
 	}

@@ -11,70 +11,70 @@ import (
 
 // A node holds the latest metrics of one node.
 type node struct {
-	name                 string
-	down, frozen         bool
-	cpu, wait, throttled rate
-	pauses, resent       rate
-	fsyncs               mean
-	memory               float64
-	position             map[string]float64 // replication position, keyed by a metric name from positionMetrics
-	to                   map[string]trip
-	baseline             map[string]float64 // values at the end of the baseline phase, keyed by column title
+	name                         string
+	down, frozen                 bool
+	cpu, runQueueWait, throttled counterRate
+	gcPauses, retransmits        counterRate
+	fsyncs                       meanLatency
+	memory                       float64
+	position                     map[string]float64 // replication position, keyed by a metric name from positionMetrics
+	delayTo                      map[string]linkDelay
+	baseline                     map[string]float64 // values at the end of the baseline phase, keyed by column title
 }
 
 func newNode(name string) *node {
-	return &node{name: name, position: map[string]float64{}, to: map[string]trip{}, baseline: map[string]float64{}}
+	return &node{name: name, position: map[string]float64{}, delayTo: map[string]linkDelay{}, baseline: map[string]float64{}}
 }
 
 // A linkDelay is the latest one-way delay measured from one node to another.
-type trip struct {
+type linkDelay struct {
 	at int64 // time of the latest sample in which a packet arrived
 	ns float64
 }
 
 // minRateWindow is the shortest time, in ns, over which a rate or mean is computed from counters.
-const window = int64(time.Second)
+const minRateWindow = int64(time.Second)
 
 // A counterRate tracks a counter's increase per second.
-type rate struct {
-	t     int64
-	v     float64
-	perS  float64
-	known bool
+type counterRate struct {
+	lastTime  int64
+	lastValue float64
+	perS      float64
+	known     bool
 }
 
-func (r *rate) add(t int64, v float64) {
-	switch d := t - r.t; {
-	case r.t == 0 || v < r.v: // first sample, or the counter was reset by a restart of the process
-		r.t = t
-		r.v = v
-	case d >= window:
-		r.perS = (v - r.v) / float64(d) * 1e9
+func (r *counterRate) add(t int64, v float64) {
+	switch d := t - r.lastTime; {
+	case r.lastTime == 0 || v < r.lastValue: // first sample, or the counter was reset by a restart of the process
+		r.lastTime = t
+		r.lastValue = v
+	case d >= minRateWindow:
+		r.perS = (v - r.lastValue) / float64(d) * 1e9
 		r.known = true
-		r.t = t
-		r.v = v
+		r.lastTime = t
+		r.lastValue = v
 	}
 }
 
 // A meanLatency tracks the recent mean duration of a call, from a counter of calls and a counter of their total time.
-type mean struct {
-	t          int64
+type meanLatency struct {
+	lastTime   int64
 	count, sum float64
 	ns         float64
 	known      bool
 }
 
-func (m *mean) add(t int64, count, sum float64) {
+func (m *meanLatency) add(t int64, count, sum float64) {
 	switch {
-	case m.t == 0 || count < m.count:
-		m.t = t
+	case m.lastTime == 0 || count < m.count:
+		m.lastTime = t
 		m.count = count
 		m.sum = sum
-	case t-m.t >= window && sum > m.sum:
+	case t-m.lastTime >= minRateWindow && sum > m.sum:
 		// If a call hangs, the count does not grow, and the result is the time that it has spent in this window.
 		m.ns = (sum - m.sum) / max(count-m.count, 1)
 		m.known = true
-		m.t = t
+		m.lastTime = t
 		m.count = count
 		m.sum = sum
 	}
@@ -82,7 +82,7 @@ func (m *mean) add(t int64, count, sum float64) {
 
 // positionMetrics lists the metrics that give a node's replication position, each with a formatter for the lag. The
 // first metric that the target reports is used.
-var behindBy = []struct {
+var positionMetrics = []struct {
 	name string
 	unit func(float64) string
 }{
@@ -92,8 +92,8 @@ var behindBy = []struct {
 }
 
 // addSample updates the node's metrics from one of its telemetry samples.
-func (n *node) sample(s run.Sample) {
-	count := func(r *rate, name string) {
+func (n *node) addSample(s run.Sample) {
+	count := func(r *counterRate, name string) {
 		if v, ok := s.Values[name]; ok {
 			r.add(s.T, v)
 		}
@@ -107,25 +107,25 @@ func (n *node) sample(s run.Sample) {
 			n.frozen = s.Values[run.CgroupFrozen] > 0
 		}
 	case run.SchedSource:
-		count(&n.wait, run.SchedWait)
+		count(&n.runQueueWait, run.SchedWait)
 	case run.DeviceSource:
 		if v, ok := s.Values[run.DeviceSyncs]; ok {
 			n.fsyncs.add(s.T, v, s.Values[run.DeviceSync])
 		}
 	case run.TCPSource:
-		count(&n.resent, run.MetricName(run.TCPRetrans, "peer"))
+		count(&n.retransmits, run.MetricName(run.TCPRetrans, "peer"))
 	case run.RuntimeSource:
-		count(&n.pauses, run.KVGCPause)
-		for _, by := range behindBy {
-			if v, ok := s.Values[by.name]; ok {
-				n.position[by.name] = v
+		count(&n.gcPauses, run.KVGCPause)
+		for _, metric := range positionMetrics {
+			if v, ok := s.Values[metric.name]; ok {
+				n.position[metric.name] = v
 			}
 		}
 	case run.LinkSource:
 		for name, v := range s.Values {
-			if box, ok := strings.CutPrefix(name, "to_"); ok {
-				if box, ok := strings.CutSuffix(box, "_ns"); ok {
-					n.to[box] = trip{s.T, v}
+			if peer, ok := strings.CutPrefix(name, "to_"); ok {
+				if peer, ok := strings.CutSuffix(peer, "_ns"); ok {
+					n.delayTo[peer] = linkDelay{s.T, v}
 				}
 			}
 		}
@@ -134,33 +134,33 @@ func (n *node) sample(s run.Sample) {
 
 // A column is one metric in the table of nodes.
 type column struct {
-	title string
-	doc   string
-	value func(m *Model, n *node) (v float64, known bool)
-	text  func(v float64) string
-	much  float64 // values up to this are never flagged as anomalous
+	title        string
+	doc          string
+	value        func(m *Model, n *node) (v float64, known bool)
+	format       func(v float64) string
+	anomalyFloor float64 // values up to this are never flagged as anomalous
 }
 
 // columns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
 // screen is wide enough.
 var columns = []column{
-	{"cpu", "CPU usage, in percent of one CPU", of(func(n *node) *rate { return &n.cpu }), share, 0.5},
+	{"cpu", "CPU usage, in percent of one CPU", timeShare(func(n *node) *counterRate { return &n.cpu }), formatPercent, 0.5},
 	{"fsync", "mean fsync latency, as seen by the node", func(_ *Model, n *node) (float64, bool) {
 		return n.fsyncs.ns, n.fsyncs.known
-	}, duration, 5e6},
-	{"rtt", "round-trip time to the leader", (*Model).roundTrip, duration, 2e6},
-	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).behind, nil, 100},
+	}, formatDuration, 5e6},
+	{"rtt", "round-trip time to the leader", (*Model).roundTrip, formatDuration, 2e6},
+	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).replicationLag, nil, 100},
 	{
-		"cpu wait", "run-queue time per second, summed over threads", of(func(n *node) *rate { return &n.wait }),
-		share, 0.5,
+		"cpu wait", "run-queue time per second, summed over threads", timeShare(func(n *node) *counterRate { return &n.runQueueWait }),
+		formatPercent, 0.5,
 	},
 	{
-		"throttled", "share of time throttled by the CPU quota", of(func(n *node) *rate { return &n.throttled }),
-		share, 0.05,
+		"throttled", "share of time throttled by the CPU quota", timeShare(func(n *node) *counterRate { return &n.throttled }),
+		formatPercent, 0.05,
 	},
-	{"gc pause", "share of time in GC pauses", of(func(n *node) *rate { return &n.pauses }), share, 0.02},
+	{"gc pause", "share of time in GC pauses", timeShare(func(n *node) *counterRate { return &n.gcPauses }), formatPercent, 0.02},
 	{"retrans", "TCP retransmissions to other nodes per second", func(_ *Model, n *node) (float64, bool) {
-		return n.resent.perS, n.resent.known
+		return n.retransmits.perS, n.retransmits.known
 	}, func(v float64) string { return fmt.Sprintf("%.0f/s", v) }, 5},
 	{"memory", "memory usage, including page cache", func(_ *Model, n *node) (float64, bool) {
 		return n.memory, n.memory > 0
@@ -168,27 +168,27 @@ var columns = []column{
 }
 
 // timeShare returns a column's value function that converts the rate of a nanosecond counter to a share of wall time.
-func of(counter func(*node) *rate) func(*Model, *node) (float64, bool) {
+func timeShare(counter func(*node) *counterRate) func(*Model, *node) (float64, bool) {
 	return func(_ *Model, n *node) (float64, bool) {
 		r := counter(n)
 		return r.perS / 1e9, r.known
 	}
 }
 
-func share(v float64) string { return fmt.Sprintf("%.0f%%", v*100) }
+func formatPercent(v float64) string { return fmt.Sprintf("%.0f%%", v*100) }
 
 // rttLost is the round-trip time that stands for a link on which no packets arrive.
-const lost = -1
+const rttLost = -1
 
-func duration(ns float64) string {
-	if ns == lost {
+func formatDuration(ns float64) string {
+	if ns == rttLost {
 		return "lost"
 	}
 	return quantity.Time(int64(ns))
 }
 
 // leader returns the node that leads shard 0; "" if none does.
-func (m *Model) leader() string { return m.leads[0] }
+func (m *Model) leader() string { return m.leaders[0] }
 
 // roundTrip returns the round-trip time between a node and the leader, or [rttLost] if no packet has arrived recently
 // in either one of the directions.
@@ -197,13 +197,13 @@ func (m *Model) roundTrip(n *node) (ns float64, known bool) {
 		if l.name != m.leader() || l == n {
 			continue
 		}
-		there := n.to[l.name]
-		back := l.to[n.name]
+		there := n.delayTo[l.name]
+		back := l.delayTo[n.name]
 		if there.at == 0 && back.at == 0 {
 			return 0, false
 		}
-		if m.latest-min(there.at, back.at) > window {
-			return lost, true
+		if m.latestSampleTime-min(there.at, back.at) > minRateWindow {
+			return rttLost, true
 		}
 		return there.ns + back.ns, true
 	}
@@ -211,17 +211,17 @@ func (m *Model) roundTrip(n *node) (ns float64, known bool) {
 }
 
 // replicationLag returns how far a node's replication position is behind that of the most advanced node.
-func (m *Model) behind(n *node) (v float64, known bool) {
-	for _, by := range behindBy {
-		own, ok := n.position[by.name]
+func (m *Model) replicationLag(n *node) (v float64, known bool) {
+	for _, metric := range positionMetrics {
+		own, ok := n.position[metric.name]
 		if !ok {
 			continue
 		}
-		most := own
+		maxPosition := own
 		for _, o := range m.nodes {
-			most = max(most, o.position[by.name])
+			maxPosition = max(maxPosition, o.position[metric.name])
 		}
-		return most - own, true
+		return maxPosition - own, true
 	}
 	return 0, false
 }
@@ -229,7 +229,7 @@ func (m *Model) behind(n *node) (v float64, known bool) {
 // role returns a node's role or state, such as "leader", "follower" or "down".
 func (m *Model) role(n *node) string {
 	led := 0
-	for _, leader := range m.leads {
+	for _, leader := range m.leaders {
 		if leader == n.name {
 			led++
 		}
@@ -243,32 +243,32 @@ func (m *Model) role(n *node) string {
 		return fmt.Sprintf("leads %d", led)
 	case led == 1:
 		return "leader"
-	case len(m.leads) == 0:
+	case len(m.leaders) == 0:
 		return "-"
 	}
 	return "follower"
 }
 
 // formatCell formats a node's value in column c. anomalous reports whether the value is far above the node's baseline.
-func (m *Model) cell(c *column, n *node) (text string, odd bool) {
+func (m *Model) formatCell(c *column, n *node) (text string, anomalous bool) {
 	v, known := c.value(m, n)
 	if !known {
 		return "-", false
 	}
-	baseline, had := n.baseline[c.title]
-	odd = had && (v == lost && baseline != lost || v > c.much && v > 3*baseline)
-	if c.text == nil {
-		for _, by := range behindBy {
-			if _, ok := n.position[by.name]; ok {
-				return by.unit(v), odd
+	baseline, hasBaseline := n.baseline[c.title]
+	anomalous = hasBaseline && (v == rttLost && baseline != rttLost || v > c.anomalyFloor && v > 3*baseline)
+	if c.format == nil {
+		for _, metric := range positionMetrics {
+			if _, ok := n.position[metric.name]; ok {
+				return metric.unit(v), anomalous
 			}
 		}
 	}
-	return c.text(v), odd
+	return c.format(v), anomalous
 }
 
 // saveNodeBaselines saves each node's current metrics as its baseline.
-func (m *Model) remember() {
+func (m *Model) saveNodeBaselines() {
 	for _, n := range m.nodes {
 		for i := range columns {
 			if v, known := columns[i].value(m, n); known {

@@ -26,25 +26,25 @@ const (
 
 // Text styles. A style never conveys information that the text does not.
 var (
-	plain = lipgloss.NewStyle()
-	bold  = plain.Bold(true)
-	faint = plain.Faint(true)
-	good  = plain.Foreground(lipgloss.Green)
-	bad   = plain.Foreground(lipgloss.Red)
-	odd   = plain.Foreground(lipgloss.Yellow)
-	line  = plain.Foreground(lipgloss.Cyan)
+	plain        = lipgloss.NewStyle()
+	bold         = plain.Bold(true)
+	faint        = plain.Faint(true)
+	goodStyle    = plain.Foreground(lipgloss.Green)
+	badStyle     = plain.Foreground(lipgloss.Red)
+	warningStyle = plain.Foreground(lipgloss.Yellow)
+	chartStyle   = plain.Foreground(lipgloss.Cyan)
 )
 
 // A row builds one line of the screen, and tracks how many columns remain.
 type row struct {
-	b    strings.Builder
-	left int
+	b         strings.Builder
+	remaining int
 }
 
 // add escapes text and appends it, truncated to the remaining width.
 func (r *row) add(s lipgloss.Style, text string) *row {
-	text, width := cut(escape.Line(text), r.left)
-	r.left -= width
+	text, width := truncate(escape.Line(text), r.remaining)
+	r.remaining -= width
 	if text != "" {
 		r.b.WriteString(s.Render(text))
 	}
@@ -53,8 +53,8 @@ func (r *row) add(s lipgloss.Style, text string) *row {
 
 // addGlyphs appends text without escaping or truncating it. Each character must be one column wide, and the caller must
 // ensure that text fits.
-func (r *row) draw(s lipgloss.Style, text string) *row {
-	r.left -= utf8.RuneCountInString(text)
+func (r *row) addGlyphs(s lipgloss.Style, text string) *row {
+	r.remaining -= utf8.RuneCountInString(text)
 	if text != "" {
 		r.b.WriteString(s.Render(text))
 	}
@@ -63,19 +63,19 @@ func (r *row) draw(s lipgloss.Style, text string) *row {
 
 // cell appends text, truncated or padded to the given width.
 func (r *row) cell(s lipgloss.Style, text string, width int) *row {
-	left := max(r.left-width, 0)
-	r.left -= left
+	left := max(r.remaining-width, 0)
+	r.remaining -= left
 	r.add(s, text)
-	r.b.WriteString(strings.Repeat(" ", r.left))
-	r.left = left
+	r.b.WriteString(strings.Repeat(" ", r.remaining))
+	r.remaining = left
 	return r
 }
 
 // truncate shortens text to at most width columns, with an ellipsis if it was longer. It returns the text and its
 // width.
-func cut(text string, width int) (string, int) {
-	if has := lipgloss.Width(text); has <= width {
-		return text, has
+func truncate(text string, width int) (string, int) {
+	if textWidth := lipgloss.Width(text); textWidth <= width {
+		return text, textWidth
 	}
 	if width < 1 {
 		return "", 0
@@ -92,110 +92,110 @@ func cut(text string, width int) (string, int) {
 }
 
 // A canvas collects the lines of a screen that is being rendered.
-type sheet struct {
+type canvas struct {
 	width, height int
 	now           time.Duration // current time since the start of the run
 	gutter        int           // width of the label column to the left of the timeline and the charts
 	rows          []string
 }
 
-func (s *sheet) row() *row { return &row{left: s.width} }
+func (s *canvas) newRow() *row { return &row{remaining: s.width} }
 
-func (s *sheet) put(r *row) { s.rows = append(s.rows, r.b.String()) }
+func (s *canvas) addRow(r *row) { s.rows = append(s.rows, r.b.String()) }
 
 // Screen renders the run in at most height lines of at most width columns.
 func (m *Model) Screen(width, height int, now time.Time) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &sheet{width: width, height: height, gutter: min(max(width*3/10, 22), 34)}
-	if !m.zero.IsZero() {
-		m.lengthen(now.Sub(m.zero))
-		s.now = min(max(now.Sub(m.zero), 0), m.total)
+	s := &canvas{width: width, height: height, gutter: min(max(width*3/10, 22), 34)}
+	if !m.startTime.IsZero() {
+		m.extendHeldPhase(now.Sub(m.startTime))
+		s.now = min(max(now.Sub(m.startTime), 0), m.total)
 	}
 	if width < minWidth || height < minHeight {
-		m.small(s)
+		m.drawCompact(s)
 	} else {
-		m.large(s)
+		m.drawFull(s)
 	}
 	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
 }
 
 // drawCompact draws a text-only summary, for a terminal that is too small for the full view.
-func (m *Model) small(s *sheet) {
-	s.put(s.row().add(bold, m.title+"  ").add(plain, m.where()+"  "+s.clock(m.total)))
+func (m *Model) drawCompact(s *canvas) {
+	s.addRow(s.newRow().add(bold, m.title+"  ").add(plain, m.status()+"  "+s.formatElapsed(m.total)))
 	for _, f := range m.faults {
-		if f.state == active {
-			s.put(s.row().add(bad, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
+		if f.state == faultActive {
+			s.addRow(s.newRow().add(badStyle, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
 		}
 	}
-	p99, times, perS, share := m.figures()
-	s.put(s.row().add(plain, "p99 "+p99+" "+times))
-	s.put(s.row().add(plain, perS+" "+share))
-	s.put(m.keys(s))
-	s.put(s.row().add(faint, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
+	p99, p99Ratio, perS, rateRatio := m.loadMetrics()
+	s.addRow(s.newRow().add(plain, "p99 "+p99+" "+p99Ratio))
+	s.addRow(s.newRow().add(plain, perS+" "+rateRatio))
+	s.addRow(m.keyHints(s))
+	s.addRow(s.newRow().add(faint, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
 }
 
 // drawFull draws the full view: the timeline, the charts, the nodes and the latest events.
-func (m *Model) large(s *sheet) {
+func (m *Model) drawFull(s *canvas) {
 	l := m.layout(s.height)
-	m.head(s)
-	first := m.timeline(s, l.bands)
-	for _, f := range m.faults[first : first+l.bands] {
-		m.band(s, f)
+	m.drawHeader(s)
+	first := m.drawTimeline(s, l.faultBands)
+	for _, f := range m.faults[first : first+l.faultBands] {
+		m.drawFaultBand(s, f)
 	}
-	m.charts(s, l.chart)
-	m.operations(s)
-	s.gap(l.airy)
-	m.doses(s, l.doses)
-	s.gap(l.airy)
-	m.table(s, l.nodes)
-	s.gap(l.airy)
-	if l.expect > 0 {
-		s.put(s.row().add(faint, " expectations (checked at the end)"))
+	m.drawCharts(s, l.chart)
+	m.drawOperationCounts(s)
+	s.addBlankRowIf(l.blankLines)
+	m.drawActiveFaults(s, l.activeFaults)
+	s.addBlankRowIf(l.blankLines)
+	m.drawNodeTable(s, l.nodes)
+	s.addBlankRowIf(l.blankLines)
+	if l.expectations > 0 {
+		s.addRow(s.newRow().add(faint, " expectations (checked at the end)"))
 		for _, e := range m.plan.Expect {
-			s.put(s.row().add(plain, "   "+e.Text))
+			s.addRow(s.newRow().add(plain, "   "+e.Text))
 		}
-		s.gap(true)
+		s.addBlankRowIf(true)
 	}
-	for _, t := range m.logged[max(0, len(m.logged)-l.logged):] {
+	for _, t := range m.eventLines[max(0, len(m.eventLines)-l.events):] {
 		at := ""
-		if t.live {
+		if t.hasTime {
 			at = fmt.Sprintf("%.1fs", max(t.at, 0).Seconds())
 		}
-		s.put(s.row().add(faint, fmt.Sprintf("%8s  ", at)).add(plain, t.text))
+		s.addRow(s.newRow().add(faint, fmt.Sprintf("%8s  ", at)).add(plain, t.text))
 	}
 	for len(s.rows) < s.height-1 {
-		s.put(s.row())
+		s.addRow(s.newRow())
 	}
-	s.put(m.keys(s))
+	s.addRow(m.keyHints(s))
 }
 
-func (s *sheet) gap(wanted bool) {
+func (s *canvas) addBlankRowIf(wanted bool) {
 	if wanted {
-		s.put(s.row())
+		s.addRow(s.newRow())
 	}
 }
 
 // A layout holds the number of lines that each part of the screen gets.
 type layout struct {
-	bands, chart, doses, nodes, expect, logged int
-	airy                                       bool // whether blank lines separate the parts
+	faultBands, chart, activeFaults, nodes, expectations, events int
+	blankLines                                                   bool // whether blank lines separate the parts
 }
 
 // layout divides the lines of a screen among its parts, the most important parts first.
 func (m *Model) layout(height int) layout {
-	l := layout{chart: 1, doses: 2}
-	left := height - 7 - l.doses // 7 fixed lines: title, phases, time, two charts, operation counts, keys
+	l := layout{chart: 1, activeFaults: 2}
+	left := height - 7 - l.activeFaults // 7 fixed lines: title, phases, time, two charts, operation counts, keys
 	l.nodes = min(len(m.nodes), left-1)
 	left -= l.nodes + 1
-	l.bands = min(len(m.faults), left)
-	left -= l.bands
+	l.faultBands = min(len(m.faults), left)
+	left -= l.faultBands
 	if left >= 6 {
-		l.airy = true
+		l.blankLines = true
 		left -= 3
 	}
-	if more := min(2*atOnce(m.plan.Faults)-l.doses, left/4); more > 0 {
-		l.doses += more
+	if more := min(2*maxConcurrentFaults(m.plan.Faults)-l.activeFaults, left/4); more > 0 {
+		l.activeFaults += more
 		left -= more
 	}
 	if more := min((left-8)/4, 5); more > 0 {
@@ -203,15 +203,15 @@ func (m *Model) layout(height int) layout {
 		left -= 2 * more
 	}
 	if n := len(m.plan.Expect); n > 0 && left > n+16 {
-		l.expect = n
+		l.expectations = n
 		left -= n + 2
 	}
-	l.logged = left
+	l.events = left
 	return l
 }
 
 // maxConcurrentFaults returns the largest number of faults that are planned to be active at the same time.
-func atOnce(fs []plan.Fault) (most int) {
+func maxConcurrentFaults(fs []plan.Fault) (peak int) {
 	var starts, ends []time.Duration
 	for _, f := range fs {
 		starts = append(starts, f.Start)
@@ -220,36 +220,36 @@ func atOnce(fs []plan.Fault) (most int) {
 	slices.Sort(starts)
 	slices.Sort(ends)
 	for i, start := range starts {
-		over, _ := slices.BinarySearch(ends, start+1)
-		most = max(most, i+1-over)
+		ended, _ := slices.BinarySearch(ends, start+1)
+		peak = max(peak, i+1-ended)
 	}
-	return most
+	return peak
 }
 
-func (m *Model) head(s *sheet) {
-	right := m.where()
-	if m.manual {
+func (m *Model) drawHeader(s *canvas) {
+	right := m.status()
+	if m.changedManually {
 		right = "changed manually  " + right
 	}
 	t := m.plan.Target
-	r := s.row()
+	r := s.newRow()
 	left := max(s.width-lipgloss.Width(right)-1, 0)
 	r.cell(bold, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
 	nodes := text.Cluster(run.Target{Kind: t.Kind, Nodes: t.Nodes})
-	r.cell(plain, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.left-s.width)
-	s.put(r.add(bold, right))
+	r.cell(plain, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.remaining-s.width)
+	s.addRow(r.add(bold, right))
 }
 
 // status returns the current phase or, outside the phases, the current activity.
-func (m *Model) where() string {
-	if m.held != "" {
-		return m.held + ", held"
+func (m *Model) status() string {
+	if m.heldPhase != "" {
+		return m.heldPhase + ", held"
 	}
-	return cmp.Or(m.phase, m.doing)
+	return cmp.Or(m.phase, m.activity)
 }
 
 // formatElapsed formats the elapsed and the total time, as in "0:19 of 0:27".
-func (s *sheet) clock(total time.Duration) string {
+func (s *canvas) formatElapsed(total time.Duration) string {
 	print := func(d time.Duration) string {
 		return fmt.Sprintf("%d:%02d", int(d.Minutes()), int(d.Seconds())%60)
 	}
@@ -257,138 +257,138 @@ func (s *sheet) clock(total time.Duration) string {
 }
 
 // plotWidth returns the number of columns to the right of the gutter that the timeline and the charts use.
-func (s *sheet) plot() int { return s.width - s.gutter - 1 }
+func (s *canvas) plotWidth() int { return s.width - s.gutter - 1 }
 
 // columnAt returns the plot column that corresponds to time t.
-func (m *Model) column(s *sheet, t time.Duration) int {
+func (m *Model) columnAt(s *canvas, t time.Duration) int {
 	if m.total <= 0 {
 		return 0
 	}
-	return min(max(int(float64(t)/float64(m.total)*float64(s.plot())), 0), s.plot()-1)
+	return min(max(int(float64(t)/float64(m.total)*float64(s.plotWidth())), 0), s.plotWidth()-1)
 }
 
 // drawTimeline draws the phases and the progress bar. bands is the number of faults that fit on the screen. It returns
 // the index of the first fault to show.
-func (m *Model) timeline(s *sheet, bands int) (first int) {
+func (m *Model) drawTimeline(s *canvas, bands int) (first int) {
 	title := ""
 	if bands < len(m.faults) {
 		// Start at the fault just before the first one that is still planned or active.
-		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == planned || f.state == active })
+		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == faultPlanned || f.state == faultActive })
 		first = min(max(next-1, 0), len(m.faults)-bands)
 		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
 	}
-	phases := s.row().cell(faint, title, s.gutter)
+	phases := s.newRow().cell(faint, title, s.gutter)
 	for i, p := range m.plan.Phases {
-		end := s.plot()
+		end := s.plotWidth()
 		if i+1 < len(m.plan.Phases) {
-			end = m.column(s, p.End)
+			end = m.columnAt(s, p.End)
 		}
 		style := faint
 		if p.Name == m.phase {
 			style = bold
 		}
-		phases.cell(style, "│"+p.Name, end-m.column(s, p.Start))
+		phases.cell(style, "│"+p.Name, end-m.columnAt(s, p.Start))
 	}
-	s.put(phases)
-	at := m.column(s, s.now)
-	s.put(s.row().cell(plain, " "+s.clock(m.total), s.gutter).draw(line, strings.Repeat("━", at)+"●").draw(faint, strings.Repeat("─", s.plot()-at-1)))
+	s.addRow(phases)
+	at := m.columnAt(s, s.now)
+	s.addRow(s.newRow().cell(plain, " "+s.formatElapsed(m.total), s.gutter).addGlyphs(chartStyle, strings.Repeat("━", at)+"●").addGlyphs(faint, strings.Repeat("─", s.plotWidth()-at-1)))
 	return first
 }
 
 // drawFaultBand draws a line with a bar over the time in which a fault is active.
-func (m *Model) band(s *sheet, f *fault) {
+func (m *Model) drawFaultBand(s *canvas, f *fault) {
 	from := f.Start
 	to := f.End
 	fill := "░"
 	style := faint
 	mark := " "
 	switch f.state {
-	case active:
-		from = f.from
+	case faultActive:
+		from = f.injectedAt
 		fill = "█"
-		style = bad
+		style = badStyle
 		mark = "▼"
 		to = max(f.End, s.now)
-	case healed:
-		from = f.from
-		to = f.to
+	case faultHealed:
+		from = f.injectedAt
+		to = f.healedAt
 		fill = "▓"
 		style = plain
-	case failed:
+	case faultFailed:
 		fill = "×"
 		mark = "!"
 	}
-	a, b := m.column(s, from), m.column(s, to)
-	s.put(s.row().cell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutter-1).add(plain, " ").
-		draw(plain, strings.Repeat(" ", a)).draw(style, strings.Repeat(fill, max(b-a, 1))))
+	a, b := m.columnAt(s, from), m.columnAt(s, to)
+	s.addRow(s.newRow().cell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutter-1).add(plain, " ").
+		addGlyphs(plain, strings.Repeat(" ", a)).addGlyphs(style, strings.Repeat(fill, max(b-a, 1))))
 }
 
 // loadMetrics formats the latest p99 latency and throughput, each followed by its ratio to the baseline. The ratios are
 // "" until the baseline is known.
-func (m *Model) figures() (p99, times, perS, share string) {
+func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
 	if len(m.points) == 0 {
 		return "-", "", "-", ""
 	}
-	now := m.points[len(m.points)-1]
-	p99 = quantity.Time(int64(now.p99))
-	perS = fmt.Sprintf("%.0f op/s", now.okPerS)
-	if now.p99 == 0 && now.okPerS > 0 { // a load tool that prints only means
+	latest := m.points[len(m.points)-1]
+	p99 = quantity.Time(int64(latest.p99))
+	perS = fmt.Sprintf("%.0f op/s", latest.okPerS)
+	if latest.p99 == 0 && latest.okPerS > 0 { // a load tool that prints only means
 		p99 = "-"
 	}
 	if m.baseline != nil {
-		times = quantity.Digits(ratio(now.p99, m.baseline.p99)) + "x"
-		share = fmt.Sprintf("%.0f%%", 100*ratio(now.okPerS, m.baseline.okPerS))
+		p99Ratio = quantity.Digits(ratio(latest.p99, m.baseline.p99)) + "x"
+		rateRatio = fmt.Sprintf("%.0f%%", 100*ratio(latest.okPerS, m.baseline.okPerS))
 	}
-	return p99, times, perS, share
+	return p99, p99Ratio, perS, rateRatio
 }
 
 // drawCharts draws the p99 latency chart and the throughput chart, each with the given number of lines.
-func (m *Model) charts(s *sheet, lines int) {
-	p99, rate := make([]float64, s.plot()), make([]float64, s.plot())
+func (m *Model) drawCharts(s *canvas, lines int) {
+	p99, rate := make([]float64, s.plotWidth()), make([]float64, s.plotWidth())
 	for i := range p99 {
-		p99[i] = none
-		rate[i] = none
+		p99[i] = noValue
+		rate[i] = noValue
 	}
-	least := math.Inf(1)
-	most := 0.0
-	mostRate := 0.0
+	minP99 := math.Inf(1)
+	maxP99 := 0.0
+	maxRate := 0.0
 	from := 0
 	for _, p := range m.points {
-		to := m.column(s, p.at)
+		to := m.columnAt(s, p.at)
 		for i := min(from, to); i <= to; i++ { // keep the worst value in each column
-			p99[i] = max(p.p99, zeroIfNone(p99[i]))
+			p99[i] = max(p.p99, zeroIfNaN(p99[i]))
 			rate[i] = min(p.okPerS, rate[i])
 			if math.IsNaN(rate[i]) {
 				rate[i] = p.okPerS
 			}
 		}
 		from = to + 1
-		most = max(most, p.p99)
-		mostRate = max(mostRate, p.okPerS)
+		maxP99 = max(maxP99, p.p99)
+		maxRate = max(maxRate, p.okPerS)
 		if p.p99 > 0 {
-			least = min(least, p.p99)
+			minP99 = min(minP99, p.p99)
 		}
 	}
-	p99Scale := logarithmic(least, most)
-	rateScale := linear(mostRate)
-	usualP99 := none
-	usualRate := none
+	p99Scale := logScale(minP99, maxP99)
+	rateScale := linearScale(maxRate)
+	baselineP99 := noValue
+	baselineRate := noValue
 	if m.baseline != nil {
-		usualP99, usualRate = p99Scale(m.baseline.p99), rateScale(m.baseline.okPerS)
+		baselineP99, baselineRate = p99Scale(m.baseline.p99), rateScale(m.baseline.okPerS)
 	}
-	time, times, perS, share := m.figures()
-	m.chart(s, chart(scaled(p99, p99Scale), lines, usualP99), "p99", time, times)
-	m.chart(s, chart(scaled(rate, rateScale), lines, usualRate), "rate", perS, share)
+	p99Text, p99Ratio, perS, rateRatio := m.loadMetrics()
+	m.drawLabelledChart(s, barChart(applyScale(p99, p99Scale), lines, baselineP99), "p99", p99Text, p99Ratio)
+	m.drawLabelledChart(s, barChart(applyScale(rate, rateScale), lines, baselineRate), "rate", perS, rateRatio)
 }
 
-func zeroIfNone(v float64) float64 {
+func zeroIfNaN(v float64) float64 {
 	if math.IsNaN(v) {
 		return 0
 	}
 	return v
 }
 
-func scaled(values []float64, by scale) []float64 {
+func applyScale(values []float64, by scale) []float64 {
 	for i, v := range values {
 		if !math.IsNaN(v) {
 			values[i] = by(v)
@@ -399,90 +399,90 @@ func scaled(values []float64, by scale) []float64 {
 
 // drawLabelledChart draws a chart's lines, with its name, its latest value and that value's ratio to the baseline in
 // the gutter.
-func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
+func (m *Model) drawLabelledChart(s *canvas, lines []string, name, value, baselineRatio string) {
 	for i, l := range lines {
-		r := s.row()
+		r := s.newRow()
 		switch {
 		case i == 0:
-			r.cell(faint, " "+name, 6).cell(bold, value, 10).cell(plain, beside, s.gutter-17).add(plain, " ")
-		case i == 1 && beside != "":
+			r.cell(faint, " "+name, 6).cell(bold, value, 10).cell(plain, baselineRatio, s.gutter-17).add(plain, " ")
+		case i == 1 && baselineRatio != "":
 			r.cell(faint, "      of baseline", s.gutter)
 		default:
 			r.cell(plain, "", s.gutter)
 		}
-		s.put(r.draw(line, strings.TrimRight(l, " ")))
+		s.addRow(r.addGlyphs(chartStyle, strings.TrimRight(l, " ")))
 	}
 }
 
 // drawOperationCounts draws the number of operations by outcome, and the state of the live consistency check.
-func (m *Model) operations(s *sheet) {
+func (m *Model) drawOperationCounts(s *canvas) {
 	p := m.load
-	r := s.row().add(faint, " ops  ").add(plain, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
+	r := s.newRow().add(faint, " ops  ").add(plain, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
 	style := plain
 	if p.Unknown > 0 {
-		style = odd
+		style = warningStyle
 	}
 	r.add(style, fmt.Sprintf("%d unknown", p.Unknown))
 	switch {
-	case m.violated != "":
-		r.add(bad, "  ✗ "+m.violated)
+	case m.violation != "":
+		r.add(badStyle, "  ✗ "+m.violation)
 	case p.Checked > 0:
-		r.add(good, "  ✓").add(plain, fmt.Sprintf(" %d checked, no violation", p.Checked))
+		r.add(goodStyle, "  ✓").add(plain, fmt.Sprintf(" %d checked, no violation", p.Checked))
 	}
-	s.put(r)
+	s.addRow(r)
 }
 
 // drawActiveFaults draws the active faults with their requested and measured intensity, in exactly the given number of
 // lines.
-func (m *Model) doses(s *sheet, lines int) {
+func (m *Model) drawActiveFaults(s *canvas, lines int) {
 	end := len(s.rows) + lines
-	var now []*fault
+	var activeFaults []*fault
 	for _, f := range m.faults {
-		if f.state == active {
-			now = append(now, f)
+		if f.state == faultActive {
+			activeFaults = append(activeFaults, f)
 		}
 	}
-	for _, f := range now {
+	for _, f := range activeFaults {
 		if len(s.rows) == end {
 			break
 		}
-		r := s.row().add(bad, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.requested)
-		if 2*len(now) <= lines {
-			s.put(r)
-			r = s.row().add(plain, "  ")
+		r := s.newRow().add(badStyle, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.requested)
+		if 2*len(activeFaults) <= lines {
+			s.addRow(r)
+			r = s.newRow().add(plain, "  ")
 		}
 		mark := "…"
 		style := faint
-		seen := "not measured yet"
-		switch f.bit {
+		measurement := "not measured yet"
+		switch f.verified {
 		case run.BitYes:
 			mark = "✓"
-			style = good
-			seen = f.seen
+			style = goodStyle
+			measurement = f.measurement
 		case run.BitNo:
 			mark = "✗"
-			style = bad
-			seen = f.seen
+			style = badStyle
+			measurement = f.measurement
 		case run.BitUnmeasured:
 			mark = "?"
-			style = odd
-			seen = f.seen
+			style = warningStyle
+			measurement = f.measurement
 		}
-		s.put(r.add(style, " "+mark).add(plain, " "+seen))
+		s.addRow(r.add(style, " "+mark).add(plain, " "+measurement))
 	}
-	if now == nil {
-		s.put(s.row().add(faint, " no active fault"+m.next(s)))
+	if activeFaults == nil {
+		s.addRow(s.newRow().add(faint, " no active fault"+m.describeNextFault(s)))
 	}
 	for len(s.rows) < end {
-		s.put(s.row())
+		s.addRow(s.newRow())
 	}
 }
 
 // describeNextFault returns a clause that announces the next planned fault, or "" if there is none.
-func (m *Model) next(s *sheet) string {
+func (m *Model) describeNextFault(s *canvas) string {
 	var next *fault
 	for _, f := range m.faults {
-		if f.state == planned && (next == nil || f.Start < next.Start) {
+		if f.state == faultPlanned && (next == nil || f.Start < next.Start) {
 			next = f
 		}
 	}
@@ -494,87 +494,87 @@ func (m *Model) next(s *sheet) string {
 }
 
 // drawNodeTable draws a header and a row for each node, up to the given number of lines.
-func (m *Model) table(s *sheet, lines int) {
-	const name, role, wide, marks = 6, 10, 11, 16
+func (m *Model) drawNodeTable(s *canvas, lines int) {
+	const nameWidth, roleWidth, metricWidth, marksWidth = 6, 10, 11, 16
 	var shown []*column
 	for i := range columns {
 		has := slices.ContainsFunc(m.nodes, func(n *node) bool { _, known := columns[i].value(m, n); return known })
-		if has && name+role+wide*(len(shown)+1)+marks <= s.width {
+		if has && nameWidth+roleWidth+metricWidth*(len(shown)+1)+marksWidth <= s.width {
 			shown = append(shown, &columns[i])
 		}
 	}
-	head := s.row().cell(faint, " node", name).cell(faint, "role", role)
+	head := s.newRow().cell(faint, " node", nameWidth).cell(faint, "role", roleWidth)
 	for _, c := range shown {
-		head.cell(faint, c.title, wide)
+		head.cell(faint, c.title, metricWidth)
 	}
-	s.put(head)
+	s.addRow(head)
 	for _, n := range m.nodes[:lines] {
 		style := plain
-		is := m.role(n)
-		switch is {
+		nodeRole := m.role(n)
+		switch nodeRole {
 		case "leader":
 			style = bold
 		case "down", "frozen":
-			style = bad
+			style = badStyle
 		}
-		r := s.row().cell(plain, " "+n.name, name).cell(style, is, role)
+		r := s.newRow().cell(plain, " "+n.name, nameWidth).cell(style, nodeRole, roleWidth)
 		for _, c := range shown {
-			text, strange := m.cell(c, n)
-			if strange {
-				r.cell(odd, text+" ▲", wide)
+			text, anomalous := m.formatCell(c, n)
+			if anomalous {
+				r.cell(warningStyle, text+" ▲", metricWidth)
 			} else {
-				r.cell(plain, text, wide)
+				r.cell(plain, text, metricWidth)
 			}
 		}
 		for _, f := range m.faults {
-			if f.state == active && f.hits(n.name) {
-				r.add(bad, "◄ "+f.ID+" ")
+			if f.state == faultActive && f.affects(n.name) {
+				r.add(badStyle, "◄ "+f.ID+" ")
 			}
 		}
-		s.put(r)
+		s.addRow(r)
 	}
 }
 
 // affects reports whether the fault is on the given node or on one of its links.
-func (f *fault) hits(node string) bool {
+func (f *fault) affects(node string) bool {
 	return slices.Contains(strings.FieldsFunc(f.nodes, func(r rune) bool { return r == ' ' || r == '>' }), node)
 }
 
 // keyHints returns the row that lists the keyboard commands.
-func (m *Model) keys(s *sheet) *row {
+func (m *Model) keyHints(s *canvas) *row {
 	heal := faint
-	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == active }) {
+	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == faultActive }) {
 		heal = plain
 	}
 	hold := faint
-	words := " hold  "
+	holdLabel := " hold  "
 	if m.phase != "" {
 		hold = plain
 	}
-	if m.held != "" {
-		words = " resume  "
+	if m.heldPhase != "" {
+		holdLabel = " resume  "
 	}
-	return s.row().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold, "space").add(hold, words).add(bold, "?").add(plain, " help")
+	return s.newRow().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold, "space").add(hold, holdLabel).add(bold, "?").add(plain, " help")
 }
 
 // Help renders the help screen in at most height lines of at most width columns.
 func Help(width, height int) string {
-	s := &sheet{width: width, height: height}
-	say := func(word, text string) { s.put(s.row().cell(bold, " "+word, 12).add(plain, text)) }
-	say("q, Ctrl-C", "stop the run: heal, save and check the results; exit code 130")
-	say("h", "heal the active faults now; later faults are still injected.")
-	say("", "The run deviates from its scenario and ends inconclusive")
-	say("space", "hold this phase and its faults until you press it again. The run")
-	say("", "ends inconclusive; its metrics cover the extended phase")
-	say("?", "back to the run")
-	s.put(s.row())
-	say("░ █ ▓", "fault: planned, active, healed")
-	say("p99", "latency in the last second, from due time to response; log scale")
-	say("rate", "throughput: successful operations in the last second")
-	say("✓ ✗ ?", "fault verified by its probe, not verified, not measured")
-	say("▲", "more than three times the baseline value")
+	s := &canvas{width: width, height: height}
+	addEntry := func(key, text string) { s.addRow(s.newRow().cell(bold, " "+key, 12).add(plain, text)) }
+	addEntry("q, Ctrl-C", "stop the run: heal, save and check the results; exit code 130")
+	addEntry("h", "heal the active faults now; later faults are still injected.")
+	addEntry("", "The run deviates from its scenario and ends inconclusive")
+	addEntry("space", "hold this phase and its faults until you press it again. The run")
+	addEntry("", "ends inconclusive; its metrics cover the extended phase")
+	addEntry("?", "back to the run")
+	s.addRow(s.newRow())
+	addEntry("░ █ ▓", "fault: planned, active, healed")
+	addEntry("p99", "latency in the last second, from due time to response; log scale")
+	addEntry("rate", "throughput: successful operations in the last second")
+	addEntry("✓ ✗ ?", "fault verified by its probe, not verified, not measured")
+	addEntry("▲", "more than three times the baseline value")
 	for _, c := range columns {
-		say(c.title, c.doc)
+		addEntry(c.title, c.doc)
 	}
 	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
 }
