@@ -1,4 +1,4 @@
-// Package anomaly collects and explains the violations that the watch, lease and stream checkers find.
+// Package anomaly collects and explains the violations that the workload checkers find.
 package anomaly
 
 import (
@@ -8,13 +8,14 @@ import (
 	"brownout/checker"
 )
 
-// shown is how many anomalies a finding explains.
+// maxShown is the maximum number of anomalies that a finding explains.
 const shown = 3
 
-// A Set collects the violations of one check. It keeps the first of each label, and counts all.
+// A Set collects the violations of one check. It keeps the first violation with each label, and counts the rest.
 type Set struct{ first []checker.Conflict }
 
-// Add counts an anomaly. explain is called only for the first of its label, and returns its text and steps.
+// Add records an anomaly. explain returns the anomaly's text and steps, and is called only for the first anomaly with
+// each label.
 func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
 	for i := range a.first {
 		if a.first[i].Label == label {
@@ -34,18 +35,19 @@ func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
 	a.first = append(a.first, c)
 }
 
-// A Check describes a guarantee and what a history showed of it.
+// A Check describes a guarantee, and the evidence that a history provided for it.
 type Check struct {
 	Name      string
-	Main      bool   // see [checker.Finding]
-	N         int    // observations that could have shown a violation
-	Unit      string // of N
-	Passed    string // the reason of a pass
-	Undecided string // if set, why the absence of anomalies is no pass
-	Missing   string // why N may be 0; optional
+	Main      bool   // set if the history proves nothing unless this guarantee was checked
+	N         int    // the number of observations that could have shown a violation
+	Unit      string // what N counts, as a plural such as "reads"
+	Passed    string // the reason to report if the check passes
+	Undecided string // if set, the reason why the check is undecided even without anomalies
+	Missing   string // the reason to report if N is 0; optional
 }
 
-// Finding returns the first that applies: a violation, undecided, not checked, a pass.
+// Finding returns the result of check c. Its verdict is the first that applies: violated, undecided, not checked for
+// lack of evidence, or passed.
 func (a *Set) Finding(c Check) checker.Finding {
 	f := checker.Finding{
 		Name: c.Name, Main: c.Main, Verdict: checker.OK, Why: c.Passed,
@@ -63,7 +65,7 @@ func (a *Set) Finding(c Check) checker.Finding {
 	return f.RequireEvidence(c.Missing)
 }
 
-// Malformed returns the finding of a history whose payloads cannot be trusted.
+// Malformed returns an undecided finding for a history whose payloads are malformed.
 func Malformed(name, why string) checker.Finding {
 	return checker.Finding{Name: name, Main: true, Verdict: checker.Unknown, Why: why}
 }

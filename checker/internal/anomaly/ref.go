@@ -11,27 +11,28 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ref is what a checker keeps of an operation.
+// A Ref identifies an operation. It holds the few fields that a checker keeps in order to mention the operation later.
 type Ref struct {
 	ID, Sent, Returned int64
 	Node               unique.Handle[string]
 }
 
-// RefOf returns the reference to an operation.
+// RefOf returns the Ref of an operation.
 func RefOf(op *history.Op) Ref { return Ref{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
 
-// Step returns the operation's part in an anomaly.
+// Step returns a conflict step for the operation at the given time. The step's text starts with the node's name.
 func (c Ref) Step(at int64, format string, a ...any) checker.Step {
 	return checker.Step{Op: c.ID, At: at, Text: cmp.Or(c.Node.Value(), "the store") + ": " + fmt.Sprintf(format, a...)}
 }
 
-// BadReply describes a reply that does not follow the client protocol.
+// BadReply returns a message about a reply that violates the client protocol. want describes the missing data.
 func BadReply(op *history.Op, want string) string {
 	return fmt.Sprintf("the reply to %s (op %d) needs %s in its data, but has %.100s", op.Kind, op.ID, want,
 		cmp.Or(payload.Raw(op.Data).Field("reply"), "no data"))
 }
 
-// LastError returns the suffix that explains why nothing was observed.
+// LastError formats an operation's error text as a suffix for a message about missing evidence. It returns "" if the
+// text is empty.
 func LastError(text string) string {
 	if text == "" {
 		return ""
@@ -40,7 +41,7 @@ func LastError(text string) string {
 	return fmt.Sprintf("; the last one failed with: %.200s", line)
 }
 
-// Entry returns the state of a key, which it creates on first use.
+// Entry returns all[key], and first creates the entry if it does not exist.
 func Entry[T any](all map[string]*T, key string) *T {
 	if all[key] == nil {
 		all[strings.Clone(key)] = new(T)

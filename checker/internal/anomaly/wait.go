@@ -8,17 +8,18 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Wait is the latest request of a watcher or consumer.
+// A Wait records the latest request of a watcher or consumer, in order to detect stalls.
 type Wait struct {
 	Ref
-	Error string // "" if it succeeded
+	Error string // the request's error, or "" if it succeeded
 }
 
-// WaitOf returns what a checker keeps of such a request.
+// WaitOf returns the Wait for a request.
 func WaitOf(op *history.Op) Wait { return Wait{RefOf(op), strings.Clone(op.Error)} }
 
-// Stalled reports whether the request, which made no progress, proves a stall of the store that began at a time. It
-// compares the request's call, so a client that did not ask proves nothing. Neither does a client that failed.
+// Stalled reports whether this request, which made no progress, proves that the store has stalled since the given time.
+// It uses the request's call time, so a client that stopped sending requests proves no stall. Neither does a failure of
+// the client itself.
 func (w Wait) Stalled(since int64) bool {
 	return w.Sent-since >= int64(payload.StallAfter) && history.ClientFailureOf(w.Error) == history.NoClientFailure
 }
