@@ -1,4 +1,4 @@
-// Package checktest builds and judges the histories of checker tests.
+// Package checktest builds and checks the histories of checker tests.
 package checktest
 
 import (
@@ -28,7 +28,8 @@ func Add[S ~[]history.Op](
 	return &(*s)[len(*s)-1]
 }
 
-// Judge returns the checks of a history, and a summary: the label of each violation, or "undecided".
+// Judge runs checker c on a history. It returns the findings and a summary, which lists the label of each violation and
+// "undecided" for each inconclusive check.
 func Judge(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Finding, summary string) {
 	t.Helper()
 	defer c.Close()
@@ -60,7 +61,8 @@ func Judge(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Fi
 	return report, strings.Join(found, ", ")
 }
 
-// Benchmark checks a correct history with a number of events.
+// Benchmark measures how long a checker takes per million events. s must be a correct history with the given number of
+// events.
 func Benchmark(b *testing.B, s []history.Op, open func() checker.Checker, events int) {
 	for b.Loop() {
 		if report, got := Judge(b, s, open()); got != "" {
