@@ -9,7 +9,7 @@ import (
 )
 
 // maxShown is the maximum number of anomalies that a finding explains.
-const shown = 3
+const maxShown = 3
 
 // A Set collects the violations of one check. It keeps the first violation with each label, and counts the rest.
 type Set struct{ first []checker.Conflict }
@@ -57,7 +57,7 @@ func (a *Set) Finding(c Check) checker.Finding {
 	case len(a.first) > 0:
 		f.Verdict = checker.Illegal
 		f.Why = a.first[0].Label + ": " + a.first[0].Summary()
-		f.Conflicts = a.first[:min(len(a.first), shown)]
+		f.Conflicts = a.first[:min(len(a.first), maxShown)]
 	case c.Undecided != "":
 		f.Verdict = checker.Unknown
 		f.Why = c.Undecided
