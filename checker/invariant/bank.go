@@ -34,7 +34,7 @@ type BankOptions struct {
 // Bank checks that each read has the same total, and no negative or missing balance.
 func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	var reads []BankOp
-	var end tail
+	var end unreadTail
 	firstTransfer := Op{Call: math.MaxInt64}
 	firstCommit := int64(math.MaxInt64) // the call time of the first acknowledged transfer
 	for _, op := range ops {
@@ -90,7 +90,7 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 // initialTotal returns the most common total among the reads. It prefers the reads before the first transfer, because
 // after an early lost update most reads are wrong.
 func initialTotal(reads []BankOp, firstTransfer Op) (total int64) {
-	early := func(r BankOp) bool { return r.before(firstTransfer) && len(r.Accounts) > 0 }
+	early := func(r BankOp) bool { return r.acknowledgedBefore(firstTransfer) && len(r.Accounts) > 0 }
 	anyEarly := slices.ContainsFunc(reads, early)
 	votes := map[int64]int{}
 	for _, r := range reads {

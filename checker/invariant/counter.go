@@ -25,8 +25,8 @@ func Counter(ops []CounterOp) checker.Finding {
 	reads := 0
 	undecided := ""
 	for _, ops := range byKey(ops, func(op CounterOp) string { return op.Key }) {
-		var sent, acknowledged sums
-		var end tail
+		var sent, acknowledged runningSums
+		var end unreadTail
 		for _, op := range ops {
 			end.add(op.Op, op.Read)
 			if !op.Read && op.Outcome != checker.OutcomeFail {
@@ -43,16 +43,16 @@ func Counter(ops []CounterOp) checker.Finding {
 			if !op.Read || !op.ok() {
 				continue
 			}
-			certain := acknowledged.until(op.Call - 1)
-			possible := sent.until(op.Return)
-			if certain.up != 0 || certain.down != 0 {
+			certain := acknowledged.upTo(op.Call - 1)
+			possible := sent.upTo(op.Return)
+			if certain.positive != 0 || certain.negative != 0 {
 				reads++
 			}
-			if least := certain.up + possible.down; op.Value < least {
-				found.Add("counter too low", op.explain(op.Key, "a read found %d instead of at least %d", op.Value, least))
+			if lowerBound := certain.positive + possible.negative; op.Value < lowerBound {
+				found.Add("counter too low", op.explain(op.Key, "a read found %d instead of at least %d", op.Value, lowerBound))
 			}
-			if most := possible.up + certain.down; op.Value > most {
-				found.Add("counter too high", op.explain(op.Key, "a read found %d instead of at most %d", op.Value, most))
+			if upperBound := possible.positive + certain.negative; op.Value > upperBound {
+				found.Add("counter too high", op.explain(op.Key, "a read found %d instead of at most %d", op.Value, upperBound))
 			}
 		}
 	}
@@ -69,24 +69,26 @@ func Counter(ops []CounterOp) checker.Finding {
 // runningSums holds the positive and the negative adds separately, by time. After accumulate, each entry is the sum of
 // all adds up to its time.
 type (
-	sums []sum
-	sum  struct{ at, up, down int64 }
+	runningSums []runningSum
+	runningSum  struct{ at, positive, negative int64 }
 )
 
-func (s *sums) add(at, value int64) { *s = append(*s, sum{at, max(value, 0), min(value, 0)}) }
+func (s *runningSums) add(at, value int64) {
+	*s = append(*s, runningSum{at, max(value, 0), min(value, 0)})
+}
 
-func (s sums) accumulate() {
-	slices.SortFunc(s, func(a, b sum) int { return cmp.Compare(a.at, b.at) })
+func (s runningSums) accumulate() {
+	slices.SortFunc(s, func(a, b runningSum) int { return cmp.Compare(a.at, b.at) })
 	for i := 1; i < len(s); i++ {
-		s[i].up += s[i-1].up
-		s[i].down += s[i-1].down
+		s[i].positive += s[i-1].positive
+		s[i].negative += s[i-1].negative
 	}
 }
 
 // upTo returns the sums of the adds at or before the given time. Call accumulate first.
-func (s sums) until(at int64) sum {
+func (s runningSums) upTo(at int64) runningSum {
 	if n := sort.Search(len(s), func(i int) bool { return s[i].at > at }); n > 0 {
 		return s[n-1]
 	}
-	return sum{}
+	return runningSum{}
 }

@@ -17,8 +17,8 @@ type Op struct {
 
 func (o Op) ok() bool { return o.Outcome == checker.OutcomeOK }
 
-// before reports whether o was acknowledged before next began.
-func (o Op) before(next Op) bool { return o.ok() && o.Return < next.Call }
+// acknowledgedBefore reports whether o was acknowledged before next began.
+func (o Op) acknowledgedBefore(next Op) bool { return o.ok() && o.Return < next.Call }
 
 // explain returns a function that describes an anomaly in read o, for [anomaly.Set.Add].
 func (o Op) explain(key, format string, args ...any) func() (string, []checker.Step) {
@@ -49,21 +49,21 @@ func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 const unreadTolerance = 0.05
 
 // An unreadTail finds the acknowledged writes at the end of a key's history that no read could have checked.
-type tail struct {
-	lastRead   *Op   // the successful read that ended last
-	lastFailed int64 // the call time of the last read that did not succeed
-	failed     bool
-	writes     []Op // the acknowledged writes
+type unreadTail struct {
+	lastRead       *Op   // the successful read that ended last
+	lastFailedCall int64 // the call time of the last read that did not succeed
+	anyReadFailed  bool
+	writes         []Op // the acknowledged writes
 }
 
-func (t *tail) add(op Op, read bool) {
+func (t *unreadTail) add(op Op, read bool) {
 	switch {
 	case !read && op.ok():
 		t.writes = append(t.writes, op)
 	case !read:
 	case !op.ok():
-		t.failed = true
-		t.lastFailed = max(t.lastFailed, op.Call)
+		t.anyReadFailed = true
+		t.lastFailedCall = max(t.lastFailedCall, op.Call)
 	case t.lastRead == nil || op.Return > t.lastRead.Return:
 		t.lastRead = &op
 	}
@@ -71,17 +71,17 @@ func (t *tail) add(op Op, read bool) {
 
 // undecided returns a reason if more than the tolerated share of the writes follow the last read, or if any do and the
 // store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
-func (t *tail) undecided(what string, tolerated float64) string {
+func (t *unreadTail) undecided(noun string, tolerated float64) string {
 	unread := 0
 	for _, w := range t.writes {
-		if t.lastRead == nil || t.lastRead.before(w) {
+		if t.lastRead == nil || t.lastRead.acknowledgedBefore(w) {
 			unread++
 		}
 	}
-	dead := t.failed && (t.lastRead == nil || t.lastFailed > t.lastRead.Return)
-	if unread == 0 || (!dead && float64(unread) <= tolerated*float64(len(t.writes))) {
+	stoppedReplying := t.anyReadFailed && (t.lastRead == nil || t.lastFailedCall > t.lastRead.Return)
+	if unread == 0 || (!stoppedReplying && float64(unread) <= tolerated*float64(len(t.writes))) {
 		return ""
 	}
 	return fmt.Sprintf("the history has no final read: %d of %d acknowledged %s were not read back",
-		unread, len(t.writes), what)
+		unread, len(t.writes), noun)
 }

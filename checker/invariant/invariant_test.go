@@ -10,7 +10,7 @@ import (
 
 // checkScript parses a script of operations such as "ok add 1", and checks it with the given model. Operations
 // separated by "|" are concurrent, and ";" waits for all earlier operations.
-func check(model, script string) checker.Finding {
+func checkScript(model, script string) checker.Finding {
 	var bank []BankOp
 	var set []SetOp
 	var counter []CounterOp
@@ -34,7 +34,7 @@ func check(model, script string) checker.Finding {
 	}[model]
 }
 
-func TestInvariants(t *testing.T) {
+func TestBankSetAndCounterVerdicts(t *testing.T) {
 	for _, tt := range []struct{ model, script, want string }{
 		{"bank", "ok read 5 5; ok transfer; ok read 1 9; unknown read", "ok"},
 		{"bank", "ok read 5 4; ok read 1 9; ok read 2 8", "illegal: wrong total: a read found a total of 9"},
@@ -69,7 +69,7 @@ func TestInvariants(t *testing.T) {
 		{"bank", "fail transfer; ok read 5 5; fail transfer; ok read 5 5", "not_checked"},
 		{"bank", "ok read 5 5; ok transfer; ok read 1 9; ok transfer; unknown read", "unknown"},
 	} {
-		f := check(tt.model, tt.script)
+		f := checkScript(tt.model, tt.script)
 		if got := string(f.Verdict) + ": " + f.Why; !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s %q: %s; want %s", tt.model, tt.script, got, tt.want)
 		}

@@ -24,7 +24,7 @@ func Set(ops []SetOp) checker.Finding {
 	for _, ops := range byKey(ops, func(op SetOp) string { return op.Key }) {
 		c.findLost(ops)
 		c.findUnexpected(ops)
-		var end tail
+		var end unreadTail
 		for _, op := range ops {
 			end.add(op.Op, op.Read)
 		}
@@ -61,21 +61,21 @@ func (c *setCheck) findLost(ops []SetOp) {
 		settled[e] = true
 	}
 	for _, op := range ops {
-		if !last.Read || !op.before(last.Op) {
+		if !last.Read || !op.acknowledgedBefore(last.Op) {
 			if !op.Read && op.ok() {
 				c.uncovered++
 			}
 			continue
 		}
-		did := "read"
+		verb := "read"
 		if !op.Read {
-			did = "added"
+			verb = "added"
 			c.covered++
 		}
 		for _, e := range op.Elements {
 			if !settled[e] {
 				settled[e] = true
-				c.found.Add("lost element", last.explain(op.Key, "the last read lacks %s, which op %d %s", e, op.ID, did))
+				c.found.Add("lost element", last.explain(op.Key, "the last read lacks %s, which op %d %s", e, op.ID, verb))
 			}
 		}
 	}
