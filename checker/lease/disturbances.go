@@ -22,7 +22,7 @@ type Options struct {
 
 // mayHaveDeposedLeader reports whether any reply may have come from a deposed leader, because the store declares a
 // slack and the times of its elections are unknown.
-func (c *leaseChecker) mayBeDeposed() bool { return !c.opt.Monitored && c.slack > 0 }
+func (c *leaseChecker) mayHaveDeposedLeader() bool { return !c.opt.Monitored && c.maxSlack > 0 }
 
 // findDisturbances collects the periods in which a correct store's timers may be inaccurate. An election, a restart or
 // the loss of a quorum restarts or delays expiries. Not all of these are recorded as events, so periods without any
@@ -30,22 +30,22 @@ func (c *leaseChecker) mayBeDeposed() bool { return !c.opt.Monitored && c.slack 
 func (c *leaseChecker) findDisturbances() {
 	for _, s := range c.opt.Disturbed {
 		c.disturbed = append(c.disturbed, span{s.Start, s.End})
-		if c.slack > 0 && s.End < math.MaxInt64-2*c.slack {
-			c.handovers = append(c.handovers, span{s.End, s.End + 2*c.slack})
+		if c.maxSlack > 0 && s.End < math.MaxInt64-2*c.maxSlack {
+			c.handovers = append(c.handovers, span{s.End, s.End + 2*c.maxSlack})
 		}
 	}
 	for _, s := range c.opt.ClockFaults {
-		c.clocks = append(c.clocks, span{s.Start, s.End})
+		c.clockFaults = append(c.clockFaults, span{s.Start, s.End})
 	}
-	slices.Sort(c.replies)
-	for i := 1; i < len(c.replies); i++ {
-		if c.replies[i]-c.replies[i-1] > stallAfter {
-			c.disturbed = append(c.disturbed, span{c.replies[i-1], c.replies[i]})
+	slices.Sort(c.replyTimes)
+	for i := 1; i < len(c.replyTimes); i++ {
+		if c.replyTimes[i]-c.replyTimes[i-1] > stallThreshold {
+			c.disturbed = append(c.disturbed, span{c.replyTimes[i-1], c.replyTimes[i]})
 		}
 	}
 	c.disturbed = c.disturbed.merged()
 	c.handovers = c.handovers.merged()
-	c.clocks = c.clocks.merged()
+	c.clockFaults = c.clockFaults.merged()
 }
 
 // A span is a time interval that includes both ends.
@@ -68,18 +68,18 @@ func (all spans) merged() (out spans) {
 }
 
 // endingFrom returns the spans that end at time t or later.
-func (all spans) from(t int64) spans {
+func (all spans) endingFrom(t int64) spans {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].end >= t }):]
 }
 
 func (all spans) overlap(start, end int64) bool {
-	rest := all.from(start)
+	rest := all.endingFrom(start)
 	return len(rest) > 0 && rest[0].start <= end
 }
 
 // longestGap returns the length of the longest part of [start, end] that no span covers.
 func (all spans) longestGap(start, end int64) (longest int64) {
-	for _, s := range all.from(start) {
+	for _, s := range all.endingFrom(start) {
 		if s.start > end {
 			break
 		}

@@ -9,46 +9,46 @@ import (
 )
 
 // countEvidence adds lease l to the evidence counts of the guarantees that it exercised.
-func (c *leaseChecker) count(k *lockLog, l *lease) {
-	if l.expired() && l.gone.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
-		!c.clocks.overlap(l.acquire.Sent, l.gone.Returned) {
+func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
+	if l.expired() && l.endSighting.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
+		!c.clockFaults.overlap(l.acquire.Sent, l.endSighting.Returned) {
 		c.expires.evidence++
 	}
 	if !l.acquired {
 		return
 	}
 	c.renewed += len(l.renewals)
-	if at, ok := k.challenged(l); ok && !c.clocks.overlap(l.acquire.Sent, at) {
+	if at, ok := k.firstChallenge(l); ok && !c.clockFaults.overlap(l.acquire.Sent, at) {
 		c.exclusive.evidence++
 	}
 	if !l.expired() {
 		return
 	}
-	for _, sent := range l.denied {
-		if sent >= l.gone.Returned {
+	for _, sent := range l.deniedCalls {
+		if sent >= l.endSighting.Returned {
 			c.lateRenewals++
 		}
 	}
-	if l.released != nil {
+	if l.ackedRelease != nil {
 		c.lateReleases++
 	}
 }
 
 // firstChallenge returns the time of a reply that could have shown that lease l ended early. That is the reply to a
 // renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
-func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
+func (k *lockLog) firstChallenge(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
 	}
 	until := l.acquire.Sent + l.ttl
-	if l.release != nil {
-		until = min(until, l.release.Sent)
+	if l.firstRelease != nil {
+		until = min(until, l.firstRelease.Sent)
 	}
-	if l.denial != nil && l.denial.Returned <= until {
-		return l.denial.Returned, true
+	if l.firstDenial != nil && l.firstDenial.Returned <= until {
+		return l.firstDenial.Returned, true
 	}
 	for _, s := range k.sightings[k.sightingFrom(l.acquire.Returned):] {
-		if s.after > until {
+		if s.notBefore > until {
 			break
 		}
 		if s.Ref != l.acquire && s.Returned <= until {
@@ -60,7 +60,7 @@ func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
 		if a.Sent > until {
 			break
 		}
-		if a.lease != l && a.answered && a.Returned <= until {
+		if a.lease != l && a.replied && a.Returned <= until {
 			return a.Returned, true
 		}
 	}
@@ -69,24 +69,24 @@ func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
 
 // sightingFrom returns the index of the first sighting whose notBefore is t or later.
 func (k *lockLog) sightingFrom(t int64) int {
-	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].after >= t })
+	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].notBefore >= t })
 }
 
 func (c *leaseChecker) findings() []checker.Finding {
 	missing := "no lease was inspected, renewed or contested while it had to hold"
 	if c.granted == 0 {
-		missing = "no acquire succeeded" + anomaly.LastError(c.refusal)
+		missing = "no acquire succeeded" + anomaly.LastError(c.lastAcquireError)
 	}
 	all := []checker.Finding{
 		c.exclusive.finding(anomaly.Check{
 			Name: "exclusive", Main: true, Unit: "leases", Missing: missing,
 			Passed: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusive.evidence, c.renewed,
-				tried(c.races, "races"), tried(c.lateReleases, "late releases")),
+				formatAttempts(c.races, "races"), formatAttempts(c.lateReleases, "late releases")),
 		}),
 		c.expires.finding(anomaly.Check{
 			Name: "expires", Unit: "expired leases", Missing: "no lease was seen to expire",
 			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expires.evidence,
-				tried(c.lateRenewals, "late renewals")),
+				formatAttempts(c.lateRenewals, "late renewals")),
 		}),
 	}
 	if c.hasTokens {
@@ -101,9 +101,9 @@ func (c *leaseChecker) findings() []checker.Finding {
 	}))
 }
 
-func tried(n int, what string) string {
+func formatAttempts(n int, noun string) string {
 	if n == 0 {
-		return what + " not tried"
+		return noun + " not tried"
 	}
-	return fmt.Sprint(n, " ", what)
+	return fmt.Sprint(n, " ", noun)
 }

@@ -29,7 +29,7 @@ const (
 	expiryGrace = int64(time.Second)
 	// stallThreshold is the time without any reply after which the store, the host or the load generator counts as
 	// stalled.
-	stallAfter = expiryGrace / 2
+	stallThreshold = expiryGrace / 2
 )
 
 // clockError returns the tolerance for a TTL, in ns. It allows for the resolution and the drift of the store's clock.
@@ -37,16 +37,16 @@ func clockError(ttl int64) int64 { return ttl/100 + int64(2*time.Millisecond) }
 
 // A leaseChecker is the [checker.Checker] for lease histories.
 type leaseChecker struct {
-	opt        Options
-	locks      map[string]*lockLog
-	ttl, slack int64 // the largest TTL and slack of any acquire, in ns
-	malformed  string
-	refusal    string // the error of the last acquire that failed
+	opt              Options
+	locks            map[string]*lockLog
+	maxTTL, maxSlack int64 // the largest TTL and slack of any acquire, in ns
+	malformed        string
+	lastAcquireError string // the error of the last acquire that failed
 
-	replies   []int64 // the return times of the successful operations
-	disturbed spans   // periods in which the store may have delayed an expiry
-	handovers spans   // periods in which a deposed leader may have acknowledged a renewal
-	clocks    spans   // periods in which a clock of the store was wrong
+	replyTimes  []int64 // the return times of the successful operations
+	disturbed   spans   // periods in which the store may have delayed an expiry
+	handovers   spans   // periods in which a deposed leader may have acknowledged a renewal
+	clockFaults spans   // periods in which a clock of the store was wrong
 
 	exclusive, expires, fenced, available guarantee
 
@@ -57,26 +57,26 @@ type leaseChecker struct {
 // A guarantee collects the violations and the evidence for one finding.
 type guarantee struct {
 	anomaly.Set
-	evidence int
-	doubt    string // describes an anomaly that a disturbance may explain; "" if there is none
-	code     string // the [checker.Finding] code that goes with undecided
+	evidence  int
+	undecided string // describes an anomaly that a disturbance may explain; "" if there is none
+	code      string // the [checker.Finding] code that goes with undecided
 }
 
 // markUnmonitored records an anomaly that is undecided because [Options.Monitored] is not set.
-func (g *guarantee) doubtUnmonitored(anomaly string) {
-	g.doubt = anomaly + ", which a fault or an election would explain"
+func (g *guarantee) markUnmonitored(anomaly string) {
+	g.undecided = anomaly + ", which a fault or an election would explain"
 	g.code = checker.NeedsMonitoring
 }
 
 // markUndecided records an anomaly that is undecided for any other reason.
-func (g *guarantee) doubtOtherwise(why string) {
-	g.doubt = why
+func (g *guarantee) markUndecided(why string) {
+	g.undecided = why
 	g.code = ""
 }
 
 func (g *guarantee) finding(c anomaly.Check) checker.Finding {
 	c.N = g.evidence
-	c.Undecided = g.doubt
+	c.Undecided = g.undecided
 	f := g.Finding(c)
 	if f.Verdict == checker.Unknown {
 		f.Code = g.code
@@ -90,7 +90,7 @@ type lockLog struct {
 	byName    map[string]*lease
 	leases    []*lease
 	sightings []sighting
-	attempts  []attempt // all acquires, sorted by call time in Findings
+	attempts  []acquireAttempt // all acquires, sorted by call time in Findings
 }
 
 // A lease is the history of one holder name: its acquire, and the renewals and releases that followed.
@@ -102,24 +102,24 @@ type lease struct {
 	ttl      int64
 	token    int64 // the fencing token, or -1 if there is none
 
-	renewals []anomaly.Ref // the successful renewals
-	unsure   int64         // the number of renewals with an unknown outcome
-	lastSent int64         // the time at which the last acquire or renewal returned
-	denial   *anomaly.Ref  // the first renewal that found the lease gone, or nil
-	release  *anomaly.Ref  // the first release of any outcome, or nil
-	released *anomaly.Ref  // the first release that succeeded, or nil
-	denied   []int64       // the call time of each denied renewal
+	renewals        []anomaly.Ref // the successful renewals
+	unknownRenewals int64         // the number of renewals with an unknown outcome
+	lastRequestEnd  int64         // the time at which the last acquire or renewal returned
+	firstDenial     *anomaly.Ref  // the first renewal that found the lease gone, or nil
+	firstRelease    *anomaly.Ref  // the first release of any outcome, or nil
+	ackedRelease    *anomaly.Ref  // the first release that succeeded, or nil
+	deniedCalls     []int64       // the call time of each denied renewal
 
-	gone                *sighting // the earliest proof that the lease had lost the lock, or nil
+	endSighting         *sighting // the earliest proof that the lease had lost the lock, or nil
 	firstSeen, lastSeen *sighting
 }
 
 // A sighting is an operation that observed the state of a lock: an inspect, or a successful acquire.
 type sighting struct {
 	anomaly.Ref
-	after   int64  // the lock had this state at some time between notBefore and the operation's return
-	holder  *lease // nil if the lock was free
-	acquire bool
+	notBefore int64  // the lock had this state at some time between notBefore and the operation's return
+	holder    *lease // nil if the lock was free
+	isAcquire bool
 }
 
 func (*leaseChecker) Close() {}
@@ -147,7 +147,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 	reply := payload.Raw(op.Data).Field("reply")
 	ok := op.Outcome == history.OK
 	if ok {
-		c.replies = append(c.replies, op.Return)
+		c.replyTimes = append(c.replyTimes, op.Return)
 	}
 	isTrue := func(name string) bool {
 		value := reply.Field(name)
@@ -169,37 +169,37 @@ func (c *leaseChecker) Add(op *history.Op) {
 		if l.ttl > 0 && !l.refused {
 			c.reject(op, "reuses the holder "+l.name+"; give each lease a name of its own")
 		}
-		l.acquire, l.acquired, l.lastSent = anomaly.RefOf(op), isTrue("acquired"), max(l.lastSent, op.Return)
+		l.acquire, l.acquired, l.lastRequestEnd = anomaly.RefOf(op), isTrue("acquired"), max(l.lastRequestEnd, op.Return)
 		l.refused = !l.acquired && op.Outcome != history.Unknown
 		l.ttl = int64(payload.GrantedTTL(payload.Raw(op.Data)))
 		l.token = reply.Field("token").Number(-1)
-		c.ttl = max(c.ttl, l.ttl)
-		c.slack = max(c.slack, reply.Field("slack_ms").Number(0)*int64(time.Millisecond))
+		c.maxTTL = max(c.maxTTL, l.ttl)
+		c.maxSlack = max(c.maxSlack, reply.Field("slack_ms").Number(0)*int64(time.Millisecond))
 		if l.ttl <= 0 && l.acquired {
 			c.reject(op, `needs a positive "ttl_ms" in its request or reply`)
 		}
-		k.attempts = append(k.attempts, attempt{Ref: l.acquire, lease: l, answered: ok, granted: l.acquired})
+		k.attempts = append(k.attempts, acquireAttempt{Ref: l.acquire, lease: l, replied: ok, granted: l.acquired})
 		if !ok {
-			c.refusal = strings.Clone(op.Error)
+			c.lastAcquireError = strings.Clone(op.Error)
 		}
 		if l.acquired {
-			k.sightings = append(k.sightings, sighting{Ref: l.acquire, after: op.Call, holder: l, acquire: true})
+			k.sightings = append(k.sightings, sighting{Ref: l.acquire, notBefore: op.Call, holder: l, isAcquire: true})
 		}
 	case Renew:
-		l.lastSent = max(l.lastSent, op.Return)
+		l.lastRequestEnd = max(l.lastRequestEnd, op.Return)
 		switch {
 		case isTrue("held"):
 			l.renewals = append(l.renewals, anomaly.RefOf(op))
 		case ok:
-			l.denial = earlier(l.denial, op)
-			l.denied = append(l.denied, op.Call)
+			l.firstDenial = firstSent(l.firstDenial, op)
+			l.deniedCalls = append(l.deniedCalls, op.Call)
 		case op.Outcome == history.Unknown:
-			l.unsure++
+			l.unknownRenewals++
 		}
 	case Release:
-		l.release = earlier(l.release, op)
+		l.firstRelease = firstSent(l.firstRelease, op)
 		if ok {
-			l.released = earlier(l.released, op)
+			l.ackedRelease = firstSent(l.ackedRelease, op)
 		}
 	}
 }
@@ -212,7 +212,7 @@ func (c *leaseChecker) reject(op *history.Op, why string) {
 }
 
 // firstSent returns known or a reference to op, whichever was sent first. known may be nil.
-func earlier(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
+func firstSent(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
 	if known != nil && known.Sent <= op.Call {
 		return known
 	}
@@ -227,7 +227,7 @@ func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw)
 	if reply.Field("holder") == "" && c.malformed == "" {
 		c.malformed = anomaly.BadReply(op, `"holder", a string or null`)
 	}
-	s := sighting{Ref: anomaly.RefOf(op), after: op.Call}
+	s := sighting{Ref: anomaly.RefOf(op), notBefore: op.Call}
 	if name := payload.HolderOf(reply); name != "" {
 		s.holder = k.lease(name)
 	}
@@ -247,11 +247,11 @@ func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		k.key = key
 		k.sort()
 		for _, l := range k.leases {
-			l.gone = k.firstWithout(l)
-			c.checkEarly(k, l, l.gone)
-			c.checkLate(k, l, l.gone)
+			l.endSighting = k.firstSightingWithout(l)
+			c.checkEarlyEnd(k, l, l.endSighting)
+			c.checkLateEnd(k, l, l.endSighting)
 			c.checkRenewals(k, l)
-			c.count(k, l)
+			c.countEvidence(k, l)
 		}
 		c.checkTokens(k)
 		c.checkRefusals(k)
@@ -264,19 +264,19 @@ func (k *lockLog) sort() {
 	slices.SortStableFunc(k.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.Sent, b.acquire.Sent) })
 	for i := range k.sightings {
 		s := &k.sightings[i]
-		if l := s.holder; s.acquire && s.Returned < s.Sent+l.ttl-clockError(l.ttl) &&
-			(l.release == nil || l.release.Sent > s.Returned) {
-			s.after = s.Returned // the lease still has to hold the lock when the reply arrives
+		if l := s.holder; s.isAcquire && s.Returned < s.Sent+l.ttl-clockError(l.ttl) &&
+			(l.firstRelease == nil || l.firstRelease.Sent > s.Returned) {
+			s.notBefore = s.Returned // the lease still has to hold the lock when the reply arrives
 		}
 	}
-	slices.SortFunc(k.sightings, func(a, b sighting) int { return cmp.Compare(a.after, b.after) })
+	slices.SortFunc(k.sightings, func(a, b sighting) int { return cmp.Compare(a.notBefore, b.notBefore) })
 	for i := range k.sightings {
 		s := &k.sightings[i]
 		if l := s.holder; l != nil {
 			if l.firstSeen == nil || s.Returned < l.firstSeen.Returned {
 				l.firstSeen = s
 			}
-			if !s.acquire {
+			if !s.isAcquire {
 				l.lastSeen = s
 			}
 		}
@@ -284,14 +284,14 @@ func (k *lockLog) sort() {
 }
 
 // firstSightingWithout returns the earliest sighting that proves that lease l had lost its lock, or nil.
-func (k *lockLog) firstWithout(l *lease) (gone *sighting) {
+func (k *lockLog) firstSightingWithout(l *lease) (gone *sighting) {
 	if l.firstSeen == nil {
 		return nil
 	}
-	next := sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].after > l.firstSeen.Returned })
+	next := sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].notBefore > l.firstSeen.Returned })
 	for i := next; i < len(k.sightings); i++ {
 		s := &k.sightings[i]
-		if gone != nil && s.after > gone.Returned {
+		if gone != nil && s.notBefore > gone.Returned {
 			break
 		}
 		if s.holder != l && (gone == nil || s.Returned < gone.Returned) {
@@ -302,11 +302,11 @@ func (k *lockLog) firstWithout(l *lease) (gone *sighting) {
 }
 
 // checkEarlyEnd checks that a lease did not end before the time until which the store had guaranteed it.
-func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
+func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 	if l.refused && l.firstSeen != nil {
 		c.exclusive.Add("phantom holder", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s although its acquire was refused", l.name, k.key),
-				[]checker.Step{l.acquire.Step(l.acquire.Returned, "acquire of %s refused", l.name), l.firstSeen.describe()}
+				[]checker.Step{l.acquire.Step(l.acquire.Returned, "acquire of %s refused", l.name), l.firstSeen.step()}
 		})
 	}
 	if !l.acquired {
@@ -316,9 +316,9 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	if gone != nil {
 		ended = gone.Returned
 	}
-	if l.denial != nil && l.denial.Returned < ended {
+	if l.firstDenial != nil && l.firstDenial.Returned < ended {
 		gone = nil
-		ended = l.denial.Returned
+		ended = l.firstDenial.Returned
 	}
 	// A renewal counts only if it was acknowledged before the previous one ran out.
 	basis := l.acquire
@@ -334,30 +334,30 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 			basis = r
 		}
 	}
-	if ended >= basis.Sent+ttl || l.release != nil && l.release.Sent <= ended ||
-		c.clocks.overlap(l.acquire.Sent, max(ended, basis.Returned)) {
+	if ended >= basis.Sent+ttl || l.firstRelease != nil && l.firstRelease.Sent <= ended ||
+		c.clockFaults.overlap(l.acquire.Sent, max(ended, basis.Returned)) {
 		return
 	}
-	if c.mayBeDeposed() && ended >= l.acquire.Sent+ttl {
-		c.exclusive.doubtUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal", l.name,
+	if c.mayHaveDeposedLeader() && ended >= l.acquire.Sent+ttl {
+		c.exclusive.markUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal", l.name,
 			k.key, quantity.At(ended)))
 		return
 	}
 	label := "lease ended early"
-	steps := []checker.Step{l.granted()}
+	steps := []checker.Step{l.grantStep()}
 	if basis != l.acquire {
 		steps = append(steps, basis.Step(basis.Sent, "renew of %s sent and acknowledged", l.name))
 	}
 	how := "was gone"
 	switch {
 	case gone == nil:
-		steps = append(steps, l.denial.Step(ended, "renew of %s found the lease gone", l.name))
-	case gone.acquire:
+		steps = append(steps, l.firstDenial.Step(ended, "renew of %s found the lease gone", l.name))
+	case gone.isAcquire:
 		label = "two holders"
 		how = gone.holder.name + " acquired it"
 		fallthrough
 	default:
-		steps = append(steps, gone.describe())
+		steps = append(steps, gone.step())
 	}
 	c.exclusive.Add(label, func() (string, []checker.Step) {
 		return fmt.Sprintf("%s was to hold %s until %s, but %s at %s", l.name, k.key,
@@ -367,42 +367,42 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 
 // checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had an
 // undisturbed TTL in which to expire it.
-func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
+func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *sighting) {
 	seen := l.lastSeen
 	if seen == nil {
 		return
 	}
-	revived := func(end checker.Step) {
+	reportRevival := func(end checker.Step) {
 		c.expires.Add("lease came back", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key, quantity.At(seen.Sent),
-				quantity.At(end.At)), []checker.Step{l.firstSeen.describe(), end, seen.describe()}
+				quantity.At(end.At)), []checker.Step{l.firstSeen.step(), end, seen.step()}
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
-	idle := max(l.lastSent, l.firstSeen.Returned)
-	need := (1 + l.unsure) * (c.ttl + clockError(c.ttl) + c.slack + expiryGrace)
+	idle := max(l.lastRequestEnd, l.firstSeen.Returned)
+	maxLifetime := (1 + l.unknownRenewals) * (c.maxTTL + clockError(c.maxTTL) + c.maxSlack + expiryGrace)
 	switch {
-	case c.clocks.overlap(l.acquire.Sent, seen.Returned):
-	case l.released != nil && l.released.Returned < seen.Sent:
-		revived(l.released.Step(l.released.Returned, "release of %s acknowledged", l.name))
+	case c.clockFaults.overlap(l.acquire.Sent, seen.Returned):
+	case l.ackedRelease != nil && l.ackedRelease.Returned < seen.Sent:
+		reportRevival(l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name))
 	case gone != nil && gone.Returned < seen.Sent:
-		revived(gone.describe())
-	case c.opt.Monitored && c.disturbed.longestGap(idle, seen.Sent) > need:
+		reportRevival(gone.step())
+	case c.opt.Monitored && c.disturbed.longestGap(idle, seen.Sent) > maxLifetime:
 		c.expires.Add("lease did not expire", func() (string, []checker.Step) {
-			steps := []checker.Step{l.firstSeen.describe(), seen.describe()}
+			steps := []checker.Step{l.firstSeen.step(), seen.step()}
 			if n := len(l.renewals); n > 0 {
 				last := l.renewals[n-1]
 				steps = append(steps, last.Step(last.Returned, "last renew of %s acknowledged", l.name))
 			}
 			return fmt.Sprintf("%s still held %s %s after its last renewal, with a TTL of %s", l.name, k.key,
-				quantity.Time(seen.Sent-idle), quantity.Duration(time.Duration(c.ttl))), steps
+				quantity.Time(seen.Sent-idle), quantity.Duration(time.Duration(c.maxTTL))), steps
 		})
-	case seen.Sent-idle <= need:
+	case seen.Sent-idle <= maxLifetime:
 	case !c.opt.Monitored:
-		c.expires.doubtUnmonitored(fmt.Sprintf("expiry undecided: %s still held %s at %s", l.name, k.key,
+		c.expires.markUnmonitored(fmt.Sprintf("expiry undecided: %s still held %s at %s", l.name, k.key,
 			quantity.At(seen.Sent)))
-	case gone == nil && l.released == nil:
-		c.expires.doubtOtherwise(fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
+	case gone == nil && l.ackedRelease == nil:
+		c.expires.markUndecided(fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
 			"TTL in which to expire it", l.name, k.key, quantity.At(seen.Sent)))
 	}
 }
@@ -413,20 +413,20 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 		var end checker.Step
 		switch {
 		// A leader that serves renewals without a quorum may learn of a release later than the client does.
-		case l.released != nil && l.released.Returned+c.slack < r.Sent:
-			end = l.released.Step(l.released.Returned, "release of %s acknowledged", l.name)
-		case l.expired() && l.gone.Returned < r.Sent:
-			end = l.gone.describe()
+		case l.ackedRelease != nil && l.ackedRelease.Returned+c.maxSlack < r.Sent:
+			end = l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name)
+		case l.expired() && l.endSighting.Returned < r.Sent:
+			end = l.endSighting.step()
 		default:
 			continue
 		}
 		text := fmt.Sprintf("%s renewed %s at %s, after it had ended at %s", l.name, k.key, quantity.At(r.Sent),
 			quantity.At(end.At))
 		switch {
-		case c.clocks.overlap(l.acquire.Sent, r.Returned):
-		case c.slack > 0 && c.disturbed.overlap(r.Sent-2*c.slack, r.Returned): // a deposed leader may have replied
-		case c.mayBeDeposed():
-			c.expires.doubtUnmonitored("expiry undecided: " + text)
+		case c.clockFaults.overlap(l.acquire.Sent, r.Returned):
+		case c.maxSlack > 0 && c.disturbed.overlap(r.Sent-2*c.maxSlack, r.Returned): // a deposed leader may have replied
+		case c.mayHaveDeposedLeader():
+			c.expires.markUnmonitored("expiry undecided: " + text)
 		default:
 			c.expires.Add("lease came back", func() (string, []checker.Step) {
 				return text, []checker.Step{end, r.Step(r.Returned, "renew of %s acknowledged", l.name)}
@@ -437,7 +437,7 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 
 // expired reports whether the lease was seen to end before any release.
 func (l *lease) expired() bool {
-	return l.gone != nil && (l.release == nil || l.release.Sent >= l.gone.Returned)
+	return l.endSighting != nil && (l.firstRelease == nil || l.firstRelease.Sent >= l.endSighting.Returned)
 }
 
 // checkTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was sent.
@@ -466,13 +466,13 @@ func (c *leaseChecker) checkTokens(k *lockLog) {
 		if other != nil {
 			c.fenced.Add(label, func() (string, []checker.Step) {
 				return fmt.Sprintf("%s acquired %s with token %d, after %s had token %d", l.name, k.key, l.token,
-					other.name, other.token), []checker.Step{other.granted(), l.granted()}
+					other.name, other.token), []checker.Step{other.grantStep(), l.grantStep()}
 			})
 		}
 	}
 }
 
-func (l *lease) granted() checker.Step {
+func (l *lease) grantStep() checker.Step {
 	text := fmt.Sprintf("acquire of %s granted for %s", l.name, quantity.Duration(time.Duration(l.ttl)))
 	if l.token >= 0 {
 		text += fmt.Sprintf(" with token %d", l.token)
@@ -480,10 +480,10 @@ func (l *lease) granted() checker.Step {
 	return l.acquire.Step(l.acquire.Returned, "%s", text)
 }
 
-func (s *sighting) describe() checker.Step {
+func (s *sighting) step() checker.Step {
 	switch {
-	case s.acquire:
-		return s.holder.granted()
+	case s.isAcquire:
+		return s.holder.grantStep()
 	case s.holder == nil:
 		return s.Step(s.Returned, "inspect found the lock free")
 	}

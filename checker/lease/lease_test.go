@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-func open() checker.Checker { return New(Options{Monitored: true}) }
+func newMonitoredChecker() checker.Checker { return New(Options{Monitored: true}) }
 
 type script []history.Op
 
@@ -213,14 +213,14 @@ func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
 	return s
 }
 
-func TestGeneratedLeases(t *testing.T) {
+func TestGeneratedLeaseHistoriesGetTheRightVerdict(t *testing.T) {
 	for n := range uint64(40) {
 		for ttl, correct := range map[int64]bool{2000: true, 3000: true, 1000: false, 20_000: false} {
 			if !correct && n >= 5 {
 				continue
 			}
 			s := lockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)
-			if report, got := checktest.Judge(t, s, open()); (got == "") != correct || got == "undecided" {
+			if report, got := checktest.Judge(t, s, newMonitoredChecker()); (got == "") != correct || got == "undecided" {
 				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report)
 			}
 		}
@@ -228,5 +228,5 @@ func TestGeneratedLeases(t *testing.T) {
 }
 
 func BenchmarkLeaseCheck(b *testing.B) {
-	checktest.Benchmark(b, lockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), open, 1_000_000)
+	checktest.Benchmark(b, lockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), newMonitoredChecker, 1_000_000)
 }

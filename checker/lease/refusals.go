@@ -11,16 +11,16 @@ import (
 	"brownout/internal/quantity"
 )
 
-// An attempt is an acquire of any outcome.
-type attempt struct {
+// An acquireAttempt is an acquire of any outcome.
+type acquireAttempt struct {
 	anomaly.Ref
-	lease             *lease
-	answered, granted bool
-	raced             bool // set if another acquire of the lock was in flight at the same time
+	lease            *lease
+	replied, granted bool
+	raced            bool // set if another acquire of the lock was in flight at the same time
 }
 
 func (k *lockLog) sortAttempts() {
-	slices.SortStableFunc(k.attempts, func(a, b attempt) int { return cmp.Compare(a.Sent, b.Sent) })
+	slices.SortStableFunc(k.attempts, func(a, b acquireAttempt) int { return cmp.Compare(a.Sent, b.Sent) })
 	busyUntil := int64(math.MinInt64)
 	for i := range k.attempts {
 		a := &k.attempts[i]
@@ -33,8 +33,8 @@ func (k *lockLog) sortAttempts() {
 // the lock, and when acquires race. It may also refuse for one TTL after a disturbance, while it waits for leases that
 // it may not know about to expire.
 func (c *leaseChecker) checkRefusals(k *lockLog) {
-	held, lostAt := c.mayBeHeld(k)
-	var starved []attempt // the unsuccessful acquires of the free lock since the last grant
+	held, unknownFrom := c.mayBeHeld(k)
+	var unsuccessful []acquireAttempt // the unsuccessful acquires of the free lock since the last grant
 	for _, a := range k.attempts {
 		if a.granted {
 			c.granted++
@@ -42,21 +42,21 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 			if a.raced {
 				c.races++
 			}
-			starved = starved[:0]
+			unsuccessful = unsuccessful[:0]
 			continue
 		}
 		if held.overlap(a.Sent, a.Returned) {
 			continue
 		}
-		starved = append(starved, a)
-		if !a.answered || a.raced || c.disturbed.overlap(a.Sent-c.ttl-c.slack-expiryGrace, a.Returned) ||
-			lostAt <= a.Returned && !k.watched(a.Ref, c.ttl/2) {
+		unsuccessful = append(unsuccessful, a)
+		if !a.replied || a.raced || c.disturbed.overlap(a.Sent-c.maxTTL-c.maxSlack-expiryGrace, a.Returned) ||
+			unknownFrom <= a.Returned && !k.closelyObserved(a.Ref, c.maxTTL/2) {
 			continue
 		}
 		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,
 			quantity.At(a.Sent))
-		if c.mayBeDeposed() {
-			c.available.doubtUnmonitored("availability undecided: " + text)
+		if c.mayHaveDeposedLeader() {
+			c.available.markUnmonitored("availability undecided: " + text)
 			continue
 		}
 		c.available.evidence++
@@ -65,21 +65,21 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 		})
 	}
 	// Each single failure may be justified, but a lock that is never granted again must not pass.
-	if n := len(starved); n > 0 && starved[n-1].Sent-starved[0].Sent > expiryGrace {
-		c.available.doubtOtherwise(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
-			"failed or were refused", k.key, n, quantity.At(starved[0].Sent)))
-		if !starved[n-1].answered {
-			c.available.doubt += anomaly.LastError(c.refusal)
+	if n := len(unsuccessful); n > 0 && unsuccessful[n-1].Sent-unsuccessful[0].Sent > expiryGrace {
+		c.available.markUndecided(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
+			"failed or were refused", k.key, n, quantity.At(unsuccessful[0].Sent)))
+		if !unsuccessful[n-1].replied {
+			c.available.undecided += anomaly.LastError(c.lastAcquireError)
 		}
 	}
 }
 
 // mayBeHeld returns the periods in which a lease may have held the lock. The periods do not cover acquires that have an
 // unknown outcome and were never observed. Those may take effect at any time from unknownFrom on.
-func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
-	lostAt = math.MaxInt64
+func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, unknownFrom int64) {
+	unknownFrom = math.MaxInt64
 	if len(k.sightings) == 0 {
-		return spans{{math.MinInt64, math.MaxInt64}}, lostAt
+		return spans{{math.MinInt64, math.MaxInt64}}, unknownFrom
 	}
 	held = spans{{math.MinInt64, k.sightings[0].Returned}} // a lease from before the history may hold the lock
 	for _, l := range k.leases {
@@ -87,26 +87,26 @@ func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
 		switch {
 		case l.firstSeen == nil && l.refused:
 			continue
-		case l.firstSeen == nil && l.release == nil:
-			lostAt = min(lostAt, l.acquire.Sent)
+		case l.firstSeen == nil && l.firstRelease == nil:
+			unknownFrom = min(unknownFrom, l.acquire.Sent)
 			continue
-		case l.gone != nil:
-			s.end = l.gone.Returned + c.slack + clockError(c.ttl)
+		case l.endSighting != nil:
+			s.end = l.endSighting.Returned + c.maxSlack + clockError(c.maxTTL)
 		}
-		if l.acquired && l.released != nil {
-			s.end = min(s.end, l.released.Returned+c.slack)
+		if l.acquired && l.ackedRelease != nil {
+			s.end = min(s.end, l.ackedRelease.Returned+c.maxSlack)
 		}
 		if l.lastSeen != nil { // a lease that came back is reported by checkLateEnd
 			s.end = max(s.end, l.lastSeen.Returned)
 		}
 		held = append(held, s)
 	}
-	return held.merged(), lostAt
+	return held.merged(), unknownFrom
 }
 
 // closelyObserved reports whether the sightings before and after op are so close together that no lease of the given
 // length fits between them.
-func (k *lockLog) watched(op anomaly.Ref, length int64) bool {
+func (k *lockLog) closelyObserved(op anomaly.Ref, length int64) bool {
 	before := k.sightingBefore(op.Sent)
 	next := k.sightingFrom(op.Returned)
 	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
@@ -125,8 +125,8 @@ func (k *lockLog) sightingBefore(t int64) *sighting {
 // freeBefore returns the step that shows that the lock was free at time t, which must be after the first sighting.
 func (k *lockLog) freeBefore(t int64) checker.Step {
 	s := k.sightingBefore(t)
-	if l := s.holder; l != nil && l.released != nil {
-		return l.released.Step(l.released.Returned, "release of %s acknowledged", l.name)
+	if l := s.holder; l != nil && l.ackedRelease != nil {
+		return l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name)
 	}
-	return s.describe()
+	return s.step()
 }
