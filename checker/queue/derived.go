@@ -10,7 +10,7 @@ import (
 // Derived implements [checker.Deriver].
 func (c *queueChecker) Derived(yield func(*history.Op) bool) {
 	for _, key := range slices.Sorted(maps.Keys(c.queues)) {
-		if c.malformed != "" || !c.queues[key].derive(yield) {
+		if c.malformed != "" || !c.queues[key].yieldLatencies(yield) {
 			return
 		}
 	}
@@ -19,11 +19,11 @@ func (c *queueChecker) Derived(yield func(*history.Op) bool) {
 // yieldLatencies yields the time from each enqueue to its first delivery, unless the queue had no consumer before the
 // drain. For a confirmed message that never arrived, it yields the age at the last dequeue, with an unknown outcome.
 // After these, it yields the redeliveries.
-func (q *queueLog) derive(yield func(*history.Op) bool) bool {
+func (q *queueLog) yieldLatencies(yield func(*history.Op) bool) bool {
 	var op history.Op
 	emit := func(kind history.Kind, from int64, d *delivery, outcome history.Outcome) bool {
 		op = history.Op{
-			ID: d.of.ID, Client: d.client, Key: q.key, Kind: kind, Phase: history.Background, Node: d.Node.Value(),
+			ID: d.message.ID, Client: d.client, Key: q.key, Kind: kind, Phase: history.Background, Node: d.Node.Value(),
 			Outcome: outcome, Due: from, Call: from, Return: d.Returned,
 		}
 		return from > d.Returned || yield(&op)
@@ -31,18 +31,18 @@ func (q *queueLog) derive(yield func(*history.Op) bool) bool {
 	for _, m := range q.messages {
 		more := true
 		switch {
-		case !q.consumed, m.preloaded:
-		case m.first != nil:
-			more = emit(history.Delivery, m.Sent, m.first, history.OK)
+		case !q.hadConsumer, m.preloaded:
+		case m.firstDelivery != nil:
+			more = emit(history.Delivery, m.Sent, m.firstDelivery, history.OK)
 		case m.outcome == history.OK:
-			more = emit(history.Delivery, m.Sent, &delivery{Ref: q.last.Ref, of: m}, history.Unknown)
+			more = emit(history.Delivery, m.Sent, &delivery{Ref: q.lastDequeue.Ref, message: m}, history.Unknown)
 		}
 		if !more {
 			return false
 		}
 	}
 	for _, d := range q.deliveries {
-		if d.repeated && !emit(history.Redelivery, d.Returned, d, history.OK) {
+		if d.isRedelivery && !emit(history.Redelivery, d.Returned, d, history.OK) {
 			return false
 		}
 	}

@@ -32,72 +32,74 @@ func New() checker.Checker {
 }
 
 type queueChecker struct {
-	queues    map[string]*queueLog
-	consumers map[int]*consumer // by client number
-	malformed string
-	refusal   string // the error of the last enqueue that did not succeed
-	withIDs   bool   // set if any delivery had an ID, and so needed an acknowledgement
+	queues           map[string]*queueLog
+	consumers        map[int]*consumer // by client number
+	malformed        string
+	lastEnqueueError string // the error of the last enqueue that did not succeed
+	usesAcks         bool   // set if any delivery had an ID, and so needed an acknowledgement
 }
 
 // A queueLog is the history of one queue.
 type queueLog struct {
-	key        string
-	messages   []*message // in the order of their enqueues
-	byValue    map[string]*message
-	deliveries []*delivery
-	held       map[receipt]*delivery
+	key            string
+	messages       []*message // in the order of their enqueues
+	byValue        map[string]*message
+	deliveries     []*delivery
+	deliveriesByID map[deliveryKey]*delivery
 
-	consumed   bool  // set if the queue had a consumer before the drain
-	unanswered int64 // the number of messages that dequeues with an unknown outcome may have taken
-	last       anomaly.Wait
+	hadConsumer bool  // set if the queue had a consumer before the drain
+	maybeTaken  int64 // the number of messages that dequeues with an unknown outcome may have taken
+	lastDequeue anomaly.Wait
 
-	drain    payload.Drain
-	drained  bool        // set once the drain has begun
-	nothing  anomaly.Ref // the drain's latest dequeue that returned no message
-	notEmpty bool        // set if the drain's latest reply reported that messages are left
+	drain            payload.Drain
+	drainStarted     bool        // set once the drain has begun
+	lastEmptyDequeue anomaly.Ref // the drain's latest dequeue that returned no message
+	notEmpty         bool        // set if the drain's latest reply reported that messages are left
 }
 
 // A message is a value that was enqueued or delivered.
 type message struct {
-	anomaly.Ref // the enqueue operation
-	value       string
-	outcome     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
-	preloaded   bool            // set if the message was enqueued before the load
-	settled     bool            // set once the queue need not deliver the message again
-	first, last *delivery       // the first and the last delivery; set by Findings
+	anomaly.Ref                 // the enqueue operation
+	value                       string
+	outcome                     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
+	preloaded                   bool            // set if the message was enqueued before the load
+	settled                     bool            // set once the queue need not deliver the message again
+	firstDelivery, lastDelivery *delivery       // the first and the last delivery; set by Findings
 }
 
 // A delivery is one message in the reply to a dequeue.
 type delivery struct {
 	anomaly.Ref
-	of       *message
-	client   int
-	to       *consumer
-	drain    bool
-	returned bool // set if the consumer may have sent a nack
-	repeated bool // set if the previous delivery was neither nacked nor abandoned
+	message      *message
+	client       int
+	consumer     *consumer
+	inDrain      bool
+	nacked       bool // set if the consumer may have sent a nack
+	isRedelivery bool // set if the previous delivery was neither nacked nor abandoned
 }
 
 // A consumer is a client that dequeues.
 type consumer struct {
-	lastCall int64
-	drained  bool // set if the consumer took part in the drain
+	lastCall    int64
+	joinedDrain bool // set if the consumer took part in the drain
 }
 
 // abandonedBefore reports whether the consumer that received d had sent its last dequeue before time t.
-func (d *delivery) abandonedBefore(t int64) bool { return !d.to.drained && d.to.lastCall < t }
+func (d *delivery) abandonedBefore(t int64) bool {
+	return !d.consumer.joinedDrain && d.consumer.lastCall < t
+}
 
-func (c *queueChecker) noteConsumer(op *history.Op, drain bool) {
+func (c *queueChecker) recordConsumer(op *history.Op, drain bool) {
 	if c.consumers[op.Client] == nil {
 		c.consumers[op.Client] = new(consumer)
 	}
 	consumer := c.consumers[op.Client]
 	consumer.lastCall = max(consumer.lastCall, op.Call)
-	consumer.drained = consumer.drained || drain
+	consumer.joinedDrain = consumer.joinedDrain || drain
 }
 
 // A deliveryKey identifies the latest delivery of a message ID to a client.
-type receipt struct {
+type deliveryKey struct {
 	client int
 	id     string
 }
@@ -107,7 +109,7 @@ func (*queueChecker) Close() {}
 func (c *queueChecker) Add(op *history.Op) {
 	q := c.queues[op.Key]
 	if q == nil {
-		q = &queueLog{key: strings.Clone(op.Key), byValue: map[string]*message{}, held: map[receipt]*delivery{}}
+		q = &queueLog{key: strings.Clone(op.Key), byValue: map[string]*message{}, deliveriesByID: map[deliveryKey]*delivery{}}
 		c.queues[q.key] = q
 	}
 	var problem string
@@ -117,7 +119,7 @@ func (c *queueChecker) Add(op *history.Op) {
 	case Dequeue:
 		problem = c.addDequeue(q, op)
 	case Ack, Nack:
-		problem = q.addReceipt(op)
+		problem = q.addAckOrNack(op)
 	}
 	c.malformed = cmp.Or(c.malformed, problem)
 }
@@ -136,8 +138,8 @@ func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) 
 		m.outcome = history.Unknown
 		m.preloaded = true
 	}
-	if op.Outcome != history.OK && op.Error != c.refusal {
-		c.refusal = strings.Clone(op.Error)
+	if op.Outcome != history.OK && op.Error != c.lastEnqueueError {
+		c.lastEnqueueError = strings.Clone(op.Error)
 	}
 	q.messages = append(q.messages, m)
 	return ""
@@ -148,15 +150,15 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 	request := payload.Raw(op.Data).Field("request")
 	reply := payload.Raw(op.Data).Field("reply")
 	drain := op.Phase == history.Final || request.Field("drain") == "true"
-	c.noteConsumer(op, drain)
-	q.last = anomaly.WaitOf(op)
-	q.consumed = q.consumed || !drain
-	q.drained = q.drained || drain
+	c.recordConsumer(op, drain)
+	q.lastDequeue = anomaly.WaitOf(op)
+	q.hadConsumer = q.hadConsumer || !drain
+	q.drainStarted = q.drainStarted || drain
 	if drain && q.drain.Add(op) {
-		q.nothing = q.last.Ref
+		q.lastEmptyDequeue = q.lastDequeue.Ref
 	}
 	if op.Outcome == history.Unknown {
-		q.unanswered += request.Field("max").Number(1)
+		q.maybeTaken += request.Field("max").Number(1)
 	}
 	if op.Outcome != history.OK {
 		return ""
@@ -170,36 +172,36 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 		if item.Field("value") == "" {
 			return anomaly.BadReply(op, want)
 		}
-		d := &delivery{Ref: q.last.Ref, of: q.message(unquote(item.Field("value"))), client: op.Client, drain: drain}
-		d.to = c.consumers[op.Client]
+		d := &delivery{Ref: q.lastDequeue.Ref, message: q.message(unquote(item.Field("value"))), client: op.Client, inDrain: drain}
+		d.consumer = c.consumers[op.Client]
 		q.deliveries = append(q.deliveries, d)
 		id := item.Field("id")
 		needsAck := id != "null" && id.Text() != ""
 		if needsAck {
-			c.withIDs = true
-			q.held[receipt{op.Client, strings.Clone(unquote(id))}] = d
+			c.usesAcks = true
+			q.deliveriesByID[deliveryKey{op.Client, strings.Clone(unquote(id))}] = d
 		}
-		d.of.settled = d.of.settled || drain || !needsAck
+		d.message.settled = d.message.settled || drain || !needsAck
 	}
 	return ""
 }
 
-func (q *queueLog) addReceipt(op *history.Op) (problem string) {
+func (q *queueLog) addAckOrNack(op *history.Op) (problem string) {
 	ids := payload.Raw(op.Data).Field("request").Field("ids")
 	if ids == "" {
 		return fmt.Sprintf(`the request of %s (op %d) needs "ids" in its data`, op.Kind, op.ID)
 	}
 	for id := range ids.Items() {
-		d := q.held[receipt{op.Client, unquote(id)}]
+		d := q.deliveriesByID[deliveryKey{op.Client, unquote(id)}]
 		switch {
 		case d == nil:
 			return fmt.Sprintf("the %s (op %d) names the id %.40s, which client %d had not received from %s",
 				op.Kind, op.ID, id, op.Client, q)
 		case op.Outcome == history.Fail:
 		case op.Kind == Ack:
-			d.of.settled = true
+			d.message.settled = true
 		default:
-			d.returned = true
+			d.nacked = true
 		}
 	}
 	return ""

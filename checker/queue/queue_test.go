@@ -12,7 +12,7 @@ import (
 
 // parseScript returns a history with one operation per second. Each comma-separated step is a verb followed by values.
 // A "!" after the verb makes the operation fail, and a "?" makes its outcome unknown. The ack timeout is 500 ms.
-func parse(script string) (ops []history.Op) {
+func parseScript(script string) (ops []history.Op) {
 	var now int64
 	for step := range strings.SplitSeq(script, ",") {
 		words := strings.Fields(step)
@@ -51,7 +51,7 @@ func parse(script string) (ops []history.Op) {
 	return ops
 }
 
-func TestVerdicts(t *testing.T) {
+func TestQueueVerdicts(t *testing.T) {
 	for _, tt := range []struct{ name, script, want string }{
 		{"any order", "enq a, enq b, deq b a, ack a b, empty, empty", ""},
 		{"redelivery after an ack", "enq a, deq a, ack a, deq a, drain a", ""},
@@ -89,16 +89,16 @@ func TestVerdicts(t *testing.T) {
 		{"a garbled reply", "enq a, garbled a, empty, empty", "undecided"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if report, got := checktest.Judge(t, parse(tt.script), New()); got != tt.want {
+			if report, got := checktest.Judge(t, parseScript(tt.script), New()); got != tt.want {
 				t.Errorf("%s: got %q, want %q: %+v", tt.script, got, tt.want, report)
 			}
 		})
 	}
 }
 
-func TestRedeliveriesAreCountedApartFromNacks(t *testing.T) {
+func TestRedeliveriesAfterANackAreCountedSeparately(t *testing.T) {
 	c := New()
-	report, _ := checktest.Judge(t, parse("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
+	report, _ := checktest.Judge(t, parseScript("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
 	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; " +
 		"1 message waited for the drain"
 	if report[0].Why != want || report[0].Evidence.N != 2 || report[1].Evidence.N != 4 {
@@ -118,7 +118,7 @@ func TestARedeliveryAfterADisconnectIsExpected(t *testing.T) {
 		"enq a, deq a, deq a, ack a, empty":      "0 redeliveries and 1 more",
 		"enq a, deq a, deq a, ack a, deq, empty": "1 redelivery and 0 more", // the first consumer is still active
 	} {
-		ops := parse(script)
+		ops := parseScript(script)
 		for _, i := range []int{2, 3, len(ops) - 1} {
 			ops[i].Client = ops[1].Client + 100
 		}
