@@ -16,8 +16,8 @@ type cursor struct {
 	client      int
 	final       bool
 	first, next int64       // the offset at which the client began, and the offset that it needs next
-	advanced    anomaly.Ref // the latest consume that raised next, or else the client's first consume
-	last        anomaly.Wait
+	lastAdvance anomaly.Ref // the latest consume that raised next, or else the client's first consume
+	lastRequest anomaly.Wait
 	batches     []int // indexes into streamLog.batches
 }
 
@@ -31,84 +31,84 @@ func (s *streamLog) cursor(client int, final bool) *cursor {
 }
 
 // addBatch advances the client's cursor, and keeps the batch if it has messages or belongs to a final read.
-func (s *streamLog) addBatch(op *history.Op, b fetched) {
-	at := s.cursor(b.client, b.final)
-	if at == nil {
-		at = &cursor{client: b.client, final: b.final, first: b.from, next: b.from, advanced: b.Ref}
-		s.cursors = append(s.cursors, at)
+func (s *streamLog) addBatch(op *history.Op, b fetchedBatch) {
+	cur := s.cursor(b.client, b.final)
+	if cur == nil {
+		cur = &cursor{client: b.client, final: b.final, first: b.from, next: b.from, lastAdvance: b.Ref}
+		s.cursors = append(s.cursors, cur)
 	}
-	at.last = anomaly.WaitOf(op)
-	if next := s.lastOffset(&b) + 1; next > at.next {
-		at.next = next
-		at.advanced = b.Ref
+	cur.lastRequest = anomaly.WaitOf(op)
+	if next := s.lastOffset(&b) + 1; next > cur.next {
+		cur.next = next
+		cur.lastAdvance = b.Ref
 	}
 	if b.final || b.end > b.start {
-		at.batches = append(at.batches, len(s.batches))
+		cur.batches = append(cur.batches, len(s.batches))
 		s.batches = append(s.batches, b)
 	}
 }
 
 // markReceived sets lastBatch to a new sentinel in every message that the cursor received, and returns the sentinel.
-func (s *streamLog) markReceived(at *cursor, byNumber map[int64]*published) *fetched {
-	id := new(fetched)
-	for _, i := range at.batches {
-		s.mark(&s.batches[i], byNumber, id)
+func (s *streamLog) markReceived(cur *cursor, byValueID map[int64]*publishedMessage) *fetchedBatch {
+	sentinel := new(fetchedBatch)
+	for _, i := range cur.batches {
+		s.markBatch(&s.batches[i], byValueID, sentinel)
 	}
-	return id
+	return sentinel
 }
 
 // expectedFrom reports whether a consumer that starts at offset must receive m. That is the case if m is a message of
 // the load that took effect, and its offset is unknown or not lower.
-func (m *published) owedFrom(offset int64) bool {
-	applied := m.outcome == history.OK || m.first != nil
-	return applied && !m.marker && (m.position() < 0 || m.position() >= offset)
+func (m *publishedMessage) expectedFrom(offset int64) bool {
+	applied := m.outcome == history.OK || m.firstBatch != nil
+	return applied && !m.isMarker && (m.position() < 0 || m.position() >= offset)
 }
 
 // checkStalls requires each consumer to reach its marker from its own offset, and each final read to reach it from the
 // start of the stream.
-func (c *streamChecker) checkStalls(s *streamLog, byNumber map[int64]*published) {
-	for _, at := range s.cursors {
-		who := "a consumer"
-		if at.final {
-			who = "a final read"
+func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*publishedMessage) {
+	for _, cur := range s.cursors {
+		reader := "a consumer"
+		if cur.final {
+			reader = "a final read"
 		}
-		since := at.advanced.Returned
+		since := cur.lastAdvance.Returned
 		text := fmt.Sprintf("%s of %s (client %d) stopped at offset %d, and its requests made no progress for %v "+
-			"from %s on%s", who, s.key, at.client, at.next, at.last.Length(since), quantity.At(since),
-			anomaly.LastError(at.last.Error))
-		number, marked := s.markers[at.client]
-		marker := byNumber[number]
+			"from %s on%s", reader, s.key, cur.client, cur.next, cur.lastRequest.Length(since), quantity.At(since),
+			anomaly.LastError(cur.lastRequest.Error))
+		number, marked := s.markers[cur.client]
+		marker := byValueID[number]
 		switch {
 		case !marked:
-			behind := slices.ContainsFunc(s.messages, func(m published) bool { return !m.lost && m.owedFrom(at.next) })
-			if behind && !at.final && s.cursor(at.client, true) != nil {
-				c.behind = cmp.Or(c.behind, text)
+			behind := slices.ContainsFunc(s.messages, func(m publishedMessage) bool { return !m.lost && m.expectedFrom(cur.next) })
+			if behind && !cur.final && s.cursor(cur.client, true) != nil {
+				c.behindReason = cmp.Or(c.behindReason, text)
 			}
-		case at.last.Sent < marker.Returned && s.cursor(at.client, true) != nil:
+		case cur.lastRequest.Sent < marker.Returned && s.cursor(cur.client, true) != nil:
 			// The consumer was not asked to reach the marker.
-		case marker.position() >= 0 && marker.position() < at.next:
-			if !at.final {
-				c.followed++
+		case marker.position() >= 0 && marker.position() < cur.next:
+			if !cur.final {
+				c.decidedCursors++
 			}
-		case at.last.Stalled(max(since, marker.Returned)):
-			c.followed++
+		case cur.lastRequest.Stalled(max(since, marker.Returned)):
+			c.decidedCursors++
 			c.stalled.Add("stalled consumer", func() (string, []checker.Step) {
-				return text, marker.steps(at.advanced.Step(since, "client %d reached offset %d", at.client, at.next),
-					at.last.Step(at.last.Returned, "client %d still received nothing new", at.client))
+				return text, marker.steps(cur.lastAdvance.Step(since, "client %d reached offset %d", cur.client, cur.next),
+					cur.lastRequest.Step(cur.lastRequest.Returned, "client %d still received nothing new", cur.client))
 			})
-		case !at.final: // for an unfinished final read, the loss check is undecided instead
-			c.behind = cmp.Or(c.behind, text)
+		case !cur.final: // for an unfinished final read, the loss check is undecided instead
+			c.behindReason = cmp.Or(c.behindReason, text)
 		}
 	}
 }
 
 // yieldLags yields the time from each publish of the load to its delivery at each consumer. For a message that a
 // consumer never received, it yields the age at the consumer's last request, with an unknown outcome.
-func (s *streamLog) lags(yield func(*history.Op) bool) bool {
-	byNumber := s.index()
+func (s *streamLog) yieldLags(yield func(*history.Op) bool) bool {
+	byValueID := s.messagesByValueID()
 	var op history.Op
-	emit := func(m *published, client int, end anomaly.Ref, outcome history.Outcome) bool {
-		if m.marker || m.Sent > end.Returned {
+	emit := func(m *publishedMessage, client int, end anomaly.Ref, outcome history.Outcome) bool {
+		if m.isMarker || m.Sent > end.Returned {
 			return true
 		}
 		op = history.Op{
@@ -119,19 +119,19 @@ func (s *streamLog) lags(yield func(*history.Op) bool) bool {
 	}
 	for _, b := range s.batches {
 		for _, d := range s.deliveries[b.start:b.end] {
-			if m := byNumber[d.number]; !b.final && m != nil && !emit(m, b.client, b.Ref, history.OK) {
+			if m := byValueID[d.valueID]; !b.final && m != nil && !emit(m, b.client, b.Ref, history.OK) {
 				return false
 			}
 		}
 	}
-	for _, at := range s.cursors {
-		if at.final {
+	for _, cur := range s.cursors {
+		if cur.final {
 			continue
 		}
-		received := s.markReceived(at, byNumber)
+		received := s.markReceived(cur, byValueID)
 		for i := range s.messages {
 			m := &s.messages[i]
-			if m.latest != received && m.owedFrom(at.first) && !emit(m, at.client, at.last.Ref, history.Unknown) {
+			if m.lastBatch != received && m.expectedFrom(cur.first) && !emit(m, cur.client, cur.lastRequest.Ref, history.Unknown) {
 				return false
 			}
 		}

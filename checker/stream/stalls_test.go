@@ -33,7 +33,7 @@ func TestConsumersMustReachTheMarker(t *testing.T) {
 		s.publish(90, 99, history.OK, 3).Phase = history.Final
 		tt.rest(&s)
 		s.consume(50_000, 0, 1, 1, 2, 2, 3, 99).Phase = history.Final
-		c := open()
+		c := newChecker()
 		report, got := checktest.Judge(t, s, c)
 		var lag int64
 		for op := range c.(checker.Deriver).Derived {
@@ -45,7 +45,7 @@ func TestConsumersMustReachTheMarker(t *testing.T) {
 	}
 }
 
-func TestAHistoryWithItsOwnValuesAndNoFinalRead(t *testing.T) {
+func TestArbitraryValuesWithoutAFinalRead(t *testing.T) {
 	all := []Message{{Offset: 0, Value: `<"a">`}, {Offset: 1, Value: "v1"}, {Offset: 2, Value: "v01"}}
 	for want, received := range map[string][]Message{"": all, "skipped message": all[1:], "undecided": all[:2]} {
 		var s script
@@ -53,7 +53,7 @@ func TestAHistoryWithItsOwnValuesAndNoFinalRead(t *testing.T) {
 			s.publish(10*m.Offset, 0, history.OK, m.Offset).Value = &m.Value
 		}
 		checktest.Add(&s, Consume, 50, 51, history.OK, Fetch{}, Batch{Messages: received})
-		if report, got := checktest.Judge(t, s, open()); got != want {
+		if report, got := checktest.Judge(t, s, newChecker()); got != want {
 			t.Errorf("found %q, want %q: %+v", got, want, report)
 		}
 	}

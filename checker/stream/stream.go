@@ -35,33 +35,33 @@ type Options struct {
 
 // New returns an empty checker for stream histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
-	return &streamChecker{opt: opt, streams: map[string]*streamLog{}, numbers: map[string]int64{}}
+	return &streamChecker{opt: opt, streams: map[string]*streamLog{}, idsByText: map[string]int64{}}
 }
 
 // A streamChecker is the [checker.Checker] for stream histories. It keeps about 100 bytes for each message and 16 for
 // each delivery.
 type streamChecker struct {
-	streams  map[string]*streamLog
-	opt      Options
-	texts    []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
-	numbers  map[string]int64 // the ID of each value in texts
-	badReply string
-	refusal  string // the error of the last publish that failed
+	streams          map[string]*streamLog
+	opt              Options
+	texts            []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
+	idsByText        map[string]int64 // the ID of each value in texts
+	badReply         string
+	lastPublishError string // the error of the last publish that failed
 
-	lost, duplicate, disorder, phantom anomaly.Set
-	acknowledged, delivered            int
-	unread                             string // describes the first stream that was not read to its end, or ""
+	lost, duplicate, misordered, phantom anomaly.Set
+	acknowledged, delivered              int
+	unreadReason                         string // describes the first stream that was not read to its end, or ""
 
-	stalled  anomaly.Set
-	followed int    // the number of cursors that either reached their marker or provably stalled
-	behind   string // describes the first consumer that is behind without a proven stall, or ""
+	stalled        anomaly.Set
+	decidedCursors int    // the number of cursors that either reached their marker or provably stalled
+	behindReason   string // describes the first consumer that is behind without a proven stall, or ""
 }
 
 // A streamLog is the history of one stream.
 type streamLog struct {
 	key          string
-	messages     []published
-	batches      []fetched
+	messages     []publishedMessage
+	batches      []fetchedBatch
 	deliveries   []delivery
 	cursors      []*cursor
 	acknowledged int
@@ -69,31 +69,31 @@ type streamLog struct {
 }
 
 // A publishedMessage is a publish operation, and what consumers observed of its message.
-type published struct {
+type publishedMessage struct {
 	anomaly.Ref
-	number   int64   // identifies the message's value; see [streamChecker.valueID]
-	text     *string // the message's value, if valueID is negative
-	offset   int64   // the offset in the acknowledgement, or -1
-	outcome  history.Outcome
-	first    *fetched // the first batch that contained the message, or nil
-	seenAt   int64    // the message's offset in firstBatch
-	latest   *fetched // scratch space that marks the message as part of the batch or read being checked
-	final    bool     // set if a final read contained the message
-	marker   bool     // set if the message was published before or after the load
-	lost     bool     // set if a final read lacked the message
-	repeated bool     // set if the message was delivered at two offsets
+	valueID         int64   // identifies the message's value; see [streamChecker.valueID]
+	text            *string // the message's value, if valueID is negative
+	offset          int64   // the offset in the acknowledgement, or -1
+	outcome         history.Outcome
+	firstBatch      *fetchedBatch // the first batch that contained the message, or nil
+	deliveredOffset int64         // the message's offset in firstBatch
+	lastBatch       *fetchedBatch // scratch space that marks the message as part of the batch or read being checked
+	inFinalRead     bool          // set if a final read contained the message
+	isMarker        bool          // set if the message was published before or after the load
+	lost            bool          // set if a final read lacked the message
+	duplicated      bool          // set if the message was delivered at two offsets
 }
 
 // position returns the message's offset, or -1 if that is unknown.
-func (m *published) position() int64 {
-	if m.offset < 0 && m.first != nil {
-		return m.seenAt
+func (m *publishedMessage) position() int64 {
+	if m.offset < 0 && m.firstBatch != nil {
+		return m.deliveredOffset
 	}
 	return m.offset
 }
 
 // A fetchedBatch is a consume that returned messages, or any consume of a final read.
-type fetched struct {
+type fetchedBatch struct {
 	anomaly.Ref
 	from       int64
 	start, end int // the batch's messages are streamLog.deliveries[start:end]
@@ -102,7 +102,7 @@ type fetched struct {
 }
 
 // A delivery is a message in a batch.
-type delivery struct{ offset, number int64 }
+type delivery struct{ offset, valueID int64 }
 
 func (*streamChecker) Close() {}
 
@@ -113,10 +113,10 @@ func (c *streamChecker) Add(op *history.Op) {
 	final := op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
-		m := published{Ref: anomaly.RefOf(op), number: c.number(*op.Value), offset: -1, outcome: history.Unknown}
-		m.marker = final || op.Phase == history.Preload
-		if m.number < 0 {
-			m.text = new(c.texts[^m.number])
+		m := publishedMessage{Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), offset: -1, outcome: history.Unknown}
+		m.isMarker = final || op.Phase == history.Preload
+		if m.valueID < 0 {
+			m.text = new(c.texts[^m.valueID])
 		}
 		switch op.Outcome { // assign constants, so that op's strings are not retained
 		case history.OK:
@@ -132,20 +132,20 @@ func (c *streamChecker) Add(op *history.Op) {
 			if s.markers == nil {
 				s.markers = map[int]int64{}
 			}
-			s.markers[op.Client] = m.number
+			s.markers[op.Client] = m.valueID
 		case ok:
 			s.acknowledged++
-		case op.Error != c.refusal:
-			c.refusal = strings.Clone(op.Error)
+		case op.Error != c.lastPublishError:
+			c.lastPublishError = strings.Clone(op.Error)
 		}
 		s.messages = append(s.messages, m)
 	case op.Kind == Consume:
-		b := fetched{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final}
+		b := fetchedBatch{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final}
 		b.from = payload.Raw(op.Data).Field("request").Field("from").Number(0)
 		list := reply.Field("messages")
 		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
 		for m := range list.Items() {
-			d := delivery{m.Field("offset").Number(-1), c.number(unquote(m.Field("value")))}
+			d := delivery{m.Field("offset").Number(-1), c.valueID(unquote(m.Field("value")))}
 			valid = valid && d.offset >= 0
 			s.deliveries = append(s.deliveries, d)
 		}
@@ -169,17 +169,17 @@ func unquote(value payload.Raw) string {
 
 // valueID returns a number that identifies a value. It is 17 for "v17". For any other form, it is the bitwise
 // complement of the value's index in texts, and so is negative.
-func (c *streamChecker) number(value string) int64 {
+func (c *streamChecker) valueID(value string) int64 {
 	digits, ok := strings.CutPrefix(value, "v")
 	if n, err := strconv.ParseUint(digits, 10, 63); ok && err == nil && (digits[0] != '0' || digits == "0") {
 		return int64(n)
 	}
-	if _, known := c.numbers[value]; !known {
+	if _, known := c.idsByText[value]; !known {
 		value = strings.Clone(value)
-		c.numbers[value] = ^int64(len(c.texts))
+		c.idsByText[value] = ^int64(len(c.texts))
 		c.texts = append(c.texts, value)
 	}
-	return c.numbers[value]
+	return c.idsByText[value]
 }
 
 func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
@@ -193,21 +193,21 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		}
 		s := c.streams[key]
 		s.key = key
-		byNumber := s.index()
-		if len(byNumber) < len(s.messages) {
+		byValueID := s.messagesByValueID()
+		if len(byValueID) < len(s.messages) {
 			why := fmt.Sprintf("a value was published to %s more than once; give each publish a unique value", key)
 			return []checker.Finding{anomaly.Malformed("stream", why)}, nil
 		}
-		c.checkDeliveries(s, byNumber)
+		c.checkDeliveries(s, byValueID)
 		placed := c.checkOffsets(s)
-		c.checkLoss(s, byNumber)
-		c.checkGaps(s, byNumber, placed)
-		c.checkStalls(s, byNumber)
+		c.checkLoss(s, byValueID)
+		c.checkGaps(s, byValueID, placed)
+		c.checkStalls(s, byValueID)
 	}
 	complete := anomaly.Check{
 		Name: "complete", Main: true, N: c.acknowledged, Unit: "acknowledged messages",
 		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.acknowledged),
-		Missing: "no publish was acknowledged" + anomaly.LastError(c.refusal),
+		Missing: "no publish was acknowledged" + anomaly.LastError(c.lastPublishError),
 	}
 	var lag int64
 	for op := range c.Derived {
@@ -216,8 +216,8 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 	if lag := time.Duration(lag); lag >= time.Second {
 		complete.Passed += fmt.Sprintf("; consumers lagged by up to %v", lag.Round(100*time.Millisecond))
 	}
-	if c.unread != "" {
-		complete.Undecided = "message loss undecided: " + c.unread
+	if c.unreadReason != "" {
+		complete.Undecided = "message loss undecided: " + c.unreadReason
 	}
 	ofDeliveries := func(name, passed string) anomaly.Check {
 		return anomaly.Check{Name: name, N: c.delivered, Unit: "deliveries", Passed: passed}
@@ -225,11 +225,11 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 	return []checker.Finding{
 		c.lost.Finding(complete),
 		c.duplicate.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered))),
-		c.disorder.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
+		c.misordered.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
 		c.phantom.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
 		c.stalled.Finding(anomaly.Check{
-			Name: "delivered", N: c.followed, Unit: "consumers", Undecided: c.behind,
-			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.followed),
+			Name: "delivered", N: c.decidedCursors, Unit: "consumers", Undecided: c.behindReason,
+			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.decidedCursors),
 			Missing: "no consumer followed its stream to a marker after the load",
 		}),
 	}, nil
@@ -238,106 +238,106 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 // Derived implements [checker.Deriver].
 func (c *streamChecker) Derived(yield func(*history.Op) bool) {
 	for _, key := range slices.Sorted(maps.Keys(c.streams)) {
-		if !c.streams[key].lags(yield) {
+		if !c.streams[key].yieldLags(yield) {
 			return
 		}
 	}
 }
 
-func (s *streamLog) index() map[int64]*published {
-	byNumber := make(map[int64]*published, len(s.messages))
+func (s *streamLog) messagesByValueID() map[int64]*publishedMessage {
+	byValueID := make(map[int64]*publishedMessage, len(s.messages))
 	for i := range s.messages {
-		byNumber[s.messages[i].number] = &s.messages[i]
+		byValueID[s.messages[i].valueID] = &s.messages[i]
 	}
-	return byNumber
+	return byValueID
 }
 
 // checkDeliveries compares each delivery with its publish and with earlier deliveries.
-func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*published) {
+func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publishedMessage) {
 	c.delivered += len(s.deliveries)
 	for i := range s.batches {
 		b := &s.batches[i]
-		before := delivery{offset: -1}
+		previous := delivery{offset: -1}
 		for _, d := range s.deliveries[b.start:b.end] {
-			m := byNumber[d.number]
+			m := byValueID[d.valueID]
 			switch {
 			case m == nil:
 				c.phantom.Add("phantom message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.value(d),
-						d.offset), []checker.Step{b.delivered(c.value(d), d.offset)}
+					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.formatValue(d),
+						d.offset), []checker.Step{b.deliveryStep(c.formatValue(d), d.offset)}
 				})
 				continue
-			case m.outcome == history.Fail && m.first == nil:
+			case m.outcome == history.Fail && m.firstBatch == nil:
 				c.phantom.Add("refused message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m),
-						m.steps(b.delivered(m, d.offset))
+						m.steps(b.deliveryStep(m, d.offset))
 				})
 			case b.Returned < m.Sent:
 				c.phantom.Add("phantom message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s had %s before it was published", s.key, m), m.steps(b.delivered(m, d.offset))
+					return fmt.Sprintf("%s had %s before it was published", s.key, m), m.steps(b.deliveryStep(m, d.offset))
 				})
 			}
 			switch {
-			case m.first == nil:
-				m.first = b
-				m.seenAt = d.offset
-			case m.seenAt != d.offset && !m.repeated:
-				m.repeated = true
+			case m.firstBatch == nil:
+				m.firstBatch = b
+				m.deliveredOffset = d.offset
+			case m.deliveredOffset != d.offset && !m.duplicated:
+				m.duplicated = true
 				c.duplicate.Add("duplicate message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m, m.seenAt,
-						d.offset), m.steps(m.first.delivered(m, m.seenAt), b.delivered(m, d.offset))
+					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m, m.deliveredOffset,
+						d.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset), b.deliveryStep(m, d.offset))
 				})
-			case m.seenAt == d.offset && (m.latest == b || d.offset < b.from):
+			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.from):
 				c.duplicate.Add("duplicate delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received %s again after it had passed offset %d", s.key, m,
-						d.offset), []checker.Step{m.latest.delivered(m, d.offset), b.delivered(m, d.offset)}
+						d.offset), []checker.Step{m.lastBatch.deliveryStep(m, d.offset), b.deliveryStep(m, d.offset)}
 				})
 				continue
 			}
-			if d.offset < b.from || d.offset < before.offset {
-				c.disorder.Add("reordered delivery", func() (string, []checker.Step) {
+			if d.offset < b.from || d.offset < previous.offset {
+				c.misordered.Add("reordered delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received offset %d after it had passed offset %d", s.key,
-						d.offset, max(b.from-1, before.offset)), []checker.Step{b.delivered(m, d.offset)}
+						d.offset, max(b.from-1, previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
 				})
 			}
-			m.latest = b
-			m.final = m.final || b.final
-			before = d
+			m.lastBatch = b
+			m.inFinalRead = m.inFinalRead || b.final
+			previous = d
 		}
 	}
 }
 
 // checkOffsets checks that each offset has one message, and that offsets follow real-time order. It returns the
 // messages whose offset is known, sorted by offset.
-func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
+func (c *streamChecker) checkOffsets(s *streamLog) (placed []*publishedMessage) {
 	for i := range s.messages {
 		m := &s.messages[i]
 		if m.position() >= 0 {
 			placed = append(placed, m)
 		}
-		if m.first != nil && !m.repeated && m.seenAt != m.position() {
-			c.disorder.Add("changed offset", func() (string, []checker.Step) {
-				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m, m.seenAt,
-					m.offset), m.steps(m.first.delivered(m, m.seenAt))
+		if m.firstBatch != nil && !m.duplicated && m.deliveredOffset != m.position() {
+			c.misordered.Add("changed offset", func() (string, []checker.Step) {
+				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m, m.deliveredOffset,
+					m.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
 			})
 		}
 	}
-	slices.SortFunc(placed, func(a, b *published) int {
+	slices.SortFunc(placed, func(a, b *publishedMessage) int {
 		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.Sent, a.Sent))
 	})
-	var earliest *published // the acknowledged message at a higher offset that returned first
+	var earliest *publishedMessage // the acknowledged message at a higher offset that returned first
 	for i, m := range slices.Backward(placed) {
 		switch {
 		case i+1 < len(placed) && placed[i+1].position() == m.position():
-			c.disorder.Add("reused offset", func() (string, []checker.Step) {
+			c.misordered.Add("reused offset", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s gave offset %d to both %s and %s", s.key, m.position(), placed[i+1], m),
-					append(placed[i+1].placement(), m.placement()...)
+					append(placed[i+1].offsetSteps(), m.offsetSteps()...)
 			})
 		case earliest != nil && earliest.Returned < m.Sent:
-			c.disorder.Add("reordered message", func() (string, []checker.Step) {
+			c.misordered.Add("reordered message", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d",
 						s.key, m, m.position(), earliest, earliest.position()),
-					append(earliest.placement(), m.placement()...)
+					append(earliest.offsetSteps(), m.offsetSteps()...)
 			})
 		}
 		if m.outcome == history.OK && (earliest == nil || m.Returned < earliest.Returned) {
@@ -349,8 +349,8 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 
 // checkLoss checks each client's final read for lost messages. One read that reaches the end of the stream is enough
 // for a verdict.
-func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
-	reads := map[int][]*fetched{}
+func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMessage) {
+	reads := map[int][]*fetchedBatch{}
 	for i := range s.batches {
 		if b := &s.batches[i]; b.final {
 			reads[b.client] = append(reads[b.client], b)
@@ -359,63 +359,63 @@ func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 	c.acknowledged += s.acknowledged
 	decided := s.acknowledged == 0
 	for _, client := range slices.Sorted(maps.Keys(reads)) {
-		decided = c.checkRead(s, byNumber, reads[client]) || decided
+		decided = c.checkFinalRead(s, byValueID, reads[client]) || decided
 	}
 	if len(reads) == 0 && !c.opt.FinalReads {
-		i := slices.IndexFunc(s.messages, func(m published) bool { return m.outcome == history.OK && m.first == nil })
+		i := slices.IndexFunc(s.messages, func(m publishedMessage) bool { return m.outcome == history.OK && m.firstBatch == nil })
 		if i >= 0 {
-			c.unread = cmp.Or(c.unread, fmt.Sprintf("no consumer of %s read as far as %s", s.key, &s.messages[i]))
+			c.unreadReason = cmp.Or(c.unreadReason, fmt.Sprintf("no consumer of %s read as far as %s", s.key, &s.messages[i]))
 		}
 		return
 	}
 	switch {
-	case decided || c.unread != "":
+	case decided || c.unreadReason != "":
 	case len(s.markers) == 0:
-		c.unread = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
+		c.unreadReason = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
 	default:
-		c.unread = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
+		c.unreadReason = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
 	}
 }
 
 // checkFinalRead finds the messages that a final read skipped: the read went beyond their offset, or reached a marker
 // that was published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read
 // shows for every message whether it was kept or lost.
-func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, read []*fetched) (decided bool) {
-	id := read[0]
+func (c *streamChecker) checkFinalRead(s *streamLog, byValueID map[int64]*publishedMessage, read []*fetchedBatch) (decided bool) {
+	firstBatch := read[0]
 	reached := int64(-1)
 	for _, b := range read {
 		reached = max(reached, s.lastOffset(b))
-		s.mark(b, byNumber, id)
+		s.markBatch(b, byValueID, firstBatch)
 	}
-	began := id.Sent
+	began := firstBatch.Sent
 	ended := false
-	if number, ok := s.markers[id.client]; ok {
-		began = byNumber[number].Sent
-		ended = byNumber[number].latest == id
+	if number, ok := s.markers[firstBatch.client]; ok {
+		began = byValueID[number].Sent
+		ended = byValueID[number].lastBatch == firstBatch
 	}
 	decided = true
 	for i := range s.messages {
 		m := &s.messages[i]
-		how := "delivered"
+		verb := "delivered"
 		if m.outcome == history.OK {
-			how = "acknowledged"
+			verb = "acknowledged"
 		}
-		earlier := m.outcome == history.OK && m.Returned <= began || m.first != nil && m.first.Returned <= began
+		earlier := m.outcome == history.OK && m.Returned <= began || m.firstBatch != nil && m.firstBatch.Returned <= began
 		passed := m.position() >= 0 && m.position() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
-		case m.latest == id || m.lost || !earlier && !passed:
+		case m.lastBatch == firstBatch || m.lost || !earlier && !passed:
 		case ended || passed:
 			m.lost = true
 			c.lost.Add("lost message", func() (string, []checker.Step) {
-				at := slices.IndexFunc(read, func(b *fetched) bool { return s.lastOffset(b) >= m.position() })
+				at := slices.IndexFunc(read, func(b *fetchedBatch) bool { return s.lastOffset(b) >= m.position() })
 				if at < 0 || m.position() < 0 {
 					at = len(read) - 1
 				}
-				text := fmt.Sprintf("%s was %s, but a final read of %s does not have it", m, how, s.key)
-				if m.final {
+				text := fmt.Sprintf("%s was %s, but a final read of %s does not have it", m, verb, s.key)
+				if m.inFinalRead {
 					text += ", while another one does"
 				}
-				return text, append(m.placement(), s.without(read[at], m))
+				return text, append(m.offsetSteps(), s.stepWithout(read[at], m))
 			})
 		default:
 			decided = false
@@ -425,34 +425,34 @@ func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, r
 }
 
 // markBatch sets lastBatch to latest in every message of batch b.
-func (s *streamLog) mark(b *fetched, byNumber map[int64]*published, latest *fetched) {
+func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMessage, latest *fetchedBatch) {
 	for _, d := range s.deliveries[b.start:b.end] {
-		if m := byNumber[d.number]; m != nil {
-			m.latest = latest
+		if m := byValueID[d.valueID]; m != nil {
+			m.lastBatch = latest
 		}
 	}
 }
 
 // checkGaps finds the messages that a consumer skipped, except those already reported as lost.
-func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, placed []*published) {
+func (c *streamChecker) checkGaps(s *streamLog, byValueID map[int64]*publishedMessage, placed []*publishedMessage) {
 	for i := range s.batches {
 		b := &s.batches[i]
 		if b.final {
 			continue
 		}
-		s.mark(b, byNumber, b)
+		s.markBatch(b, byValueID, b)
 		last := s.lastOffset(b)
 		at := sort.Search(len(placed), func(i int) bool { return placed[i].position() >= b.from })
 		for ; at < len(placed) && placed[at].position() <= last; at++ {
 			// If two messages have this offset, the offset was reused, and the consumer skipped nothing.
 			m := placed[at]
-			moved := m.first != nil && m.seenAt != m.position()
+			moved := m.firstBatch != nil && m.deliveredOffset != m.position()
 			reused := at > 0 && placed[at-1].position() == m.position() ||
 				at+1 < len(placed) && placed[at+1].position() == m.position()
-			if !m.lost && m.latest != b && !moved && m.Sent < b.Returned && !reused {
+			if !m.lost && m.lastBatch != b && !moved && m.Sent < b.Returned && !reused {
 				c.lost.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
-						m.position(), m), append(m.placement(), s.without(b, m))
+						m.position(), m), append(m.offsetSteps(), s.stepWithout(b, m))
 				})
 			}
 		}
@@ -460,7 +460,7 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 }
 
 // lastOffset returns the highest offset in a batch, or -1.
-func (s *streamLog) lastOffset(b *fetched) int64 {
+func (s *streamLog) lastOffset(b *fetchedBatch) int64 {
 	last := int64(-1)
 	for _, d := range s.deliveries[b.start:b.end] {
 		last = max(last, d.offset)
@@ -468,22 +468,22 @@ func (s *streamLog) lastOffset(b *fetched) int64 {
 	return last
 }
 
-func (c *streamChecker) value(d delivery) string {
-	if d.number < 0 {
-		return fmt.Sprintf("%.40q", c.texts[^d.number])
+func (c *streamChecker) formatValue(d delivery) string {
+	if d.valueID < 0 {
+		return fmt.Sprintf("%.40q", c.texts[^d.valueID])
 	}
-	return fmt.Sprint("v", d.number)
+	return fmt.Sprint("v", d.valueID)
 }
 
-func (m *published) String() string {
+func (m *publishedMessage) String() string {
 	if m.text != nil {
 		return fmt.Sprintf("%.40q", *m.text)
 	}
-	return fmt.Sprint("v", m.number)
+	return fmt.Sprint("v", m.valueID)
 }
 
 // steps returns the message's publish, followed by more steps.
-func (m *published) steps(more ...checker.Step) []checker.Step {
+func (m *publishedMessage) steps(more ...checker.Step) []checker.Step {
 	step := m.Step(m.Sent, "publish of %s sent; outcome %s", m, m.outcome)
 	if m.offset >= 0 {
 		step = m.Step(m.Returned, "publish of %s acknowledged at offset %d", m, m.offset)
@@ -492,26 +492,26 @@ func (m *published) steps(more ...checker.Step) []checker.Step {
 }
 
 // offsetSteps returns the steps that prove the message's offset.
-func (m *published) placement() []checker.Step {
-	if m.offset < 0 && m.first != nil {
-		return m.steps(m.first.delivered(m, m.seenAt))
+func (m *publishedMessage) offsetSteps() []checker.Step {
+	if m.offset < 0 && m.firstBatch != nil {
+		return m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
 	}
 	return m.steps()
 }
 
-func (b *fetched) String() string {
+func (b *fetchedBatch) String() string {
 	if b.final {
 		return fmt.Sprintf("final read by client %d from offset %d", b.client, b.from)
 	}
 	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.from)
 }
 
-func (b *fetched) delivered(value any, offset int64) checker.Step {
+func (b *fetchedBatch) deliveryStep(value any, offset int64) checker.Step {
 	return b.Step(b.Returned, "%s returned %s at offset %d", b, value, offset)
 }
 
 // stepWithout returns a step that describes batch b as lacking message m.
-func (s *streamLog) without(b *fetched, m *published) checker.Step {
+func (s *streamLog) stepWithout(b *fetchedBatch, m *publishedMessage) checker.Step {
 	if b.end == b.start {
 		return b.Step(b.Returned, "%s returned nothing", b)
 	}

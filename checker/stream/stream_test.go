@@ -12,7 +12,7 @@ import (
 	"brownout/internal/history"
 )
 
-func open() checker.Checker { return New(Options{}) }
+func newChecker() checker.Checker { return New(Options{}) }
 
 type script []history.Op
 
@@ -131,7 +131,7 @@ func TestStreamAnomalies(t *testing.T) {
 			s.publish(10, 1, history.OK, 1)
 			s.publish(20, 2, history.OK, 2)
 			tt.rest(&s)
-			if report, got := checktest.Judge(t, s, open()); got != tt.want {
+			if report, got := checktest.Judge(t, s, newChecker()); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
@@ -162,13 +162,13 @@ func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 	return s, log
 }
 
-func TestGeneratedStreams(t *testing.T) {
+func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 	for n := range uint64(100) {
 		random := rand.New(rand.NewPCG(n, 0))
 		s, log := correctStream(random, 100)
 		whole, lossy := slices.Clone(s), slices.Clone(s)
 		whole.finalRead(9000, 9000, slices.Clone(log)...)
-		c := open()
+		c := newChecker()
 		report, got := checktest.Judge(t, whole, c)
 		if got != "" {
 			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report)
@@ -184,7 +184,7 @@ func TestGeneratedStreams(t *testing.T) {
 			continue
 		}
 		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
-		report, got = checktest.Judge(t, lossy, open())
+		report, got = checktest.Judge(t, lossy, newChecker())
 		if got != "lost message" || !strings.Contains(report[0].Why, victim+" ") {
 			t.Fatalf("seed %d: without %s: %+v", n, victim, report)
 		}
@@ -195,5 +195,5 @@ func TestGeneratedStreams(t *testing.T) {
 func BenchmarkStreamCheck(b *testing.B) {
 	s, log := correctStream(rand.New(rand.NewPCG(1, 0)), 250_000)
 	s.finalRead(1e8, 1e8, log...)
-	checktest.Benchmark(b, s, open, 250_000+3*len(log)/2)
+	checktest.Benchmark(b, s, newChecker, 250_000+3*len(log)/2)
 }
