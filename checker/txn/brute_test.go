@@ -14,7 +14,7 @@ type database map[string][]int64
 
 // executionExists reports whether the transactions in rest can run at the given level. It tries every commit order and
 // every snapshot, and does not use dependency graphs. states holds the database after each commit so far.
-func possible(level Level, rest []Transaction, states []database) bool {
+func executionExists(level Level, rest []Transaction, states []database) bool {
 	if !slices.ContainsFunc(rest, func(t Transaction) bool { return t.Outcome == checker.OutcomeOK }) {
 		return true
 	}
@@ -31,7 +31,7 @@ func possible(level Level, rest []Transaction, states []database) bool {
 		for j := 0; j < len(snapshots) && next == nil; j++ {
 			next = execute(t, snapshots[j], states[len(states)-1])
 		}
-		if next != nil && possible(level, slices.Concat(rest[:i], rest[i+1:]), append(states, next)) {
+		if next != nil && executionExists(level, slices.Concat(rest[:i], rest[i+1:]), append(states, next)) {
 			return true
 		}
 	}
@@ -58,7 +58,7 @@ func execute(t Transaction, snapshot, latest database) database {
 }
 
 // corrupt randomly changes one transaction's outcome or one read's result.
-func damage(r *rand.Rand, all []Transaction) {
+func corrupt(r *rand.Rand, all []Transaction) {
 	t := &all[r.IntN(len(all))]
 	s := &t.Steps[r.IntN(len(t.Steps))]
 	s.List = slices.Clone(s.List)
@@ -103,12 +103,12 @@ func orderKnown(all []Transaction) bool {
 
 // compareWithBruteForce compares the checker with brute force on one random history, and returns the history's
 // strongest level.
-func agree(t *testing.T, seed uint64) string {
+func compareWithBruteForce(t *testing.T, seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 2))
 	n := 2 + r.IntN(4)
 	all := simulate(history.Isolations[r.IntN(4)], seed, n, 1+r.IntN(3), 2)
 	for range r.IntN(3) {
-		damage(r, all)
+		corrupt(r, all)
 	}
 	if r.IntN(2) == 0 {
 		all = all[:n]
@@ -116,7 +116,7 @@ func agree(t *testing.T, seed uint64) string {
 	var f checker.Finding
 	for _, level := range []Level{SnapshotIsolation, Serializable, StrictSerializable} {
 		f = findingOf(t, all, level)
-		legal := possible(level, all, []database{{}})
+		legal := executionExists(level, all, []database{{}})
 		exact := level != SnapshotIsolation || orderKnown(all)
 		if accused := f.Verdict == checker.Illegal; accused && legal || !accused && !legal && exact {
 			t.Fatalf("seed %d, %s: brute force says %t, the checker %s\n%+v", seed, level, legal, f.Why, all)
@@ -128,7 +128,7 @@ func agree(t *testing.T, seed uint64) string {
 func TestAgreesWithBruteForce(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(4000) {
-		seen[agree(t, seed)]++
+		seen[compareWithBruteForce(t, seed)]++
 	}
 	for _, level := range history.Isolations {
 		if seen[string(level)] < 10 {
@@ -139,5 +139,5 @@ func TestAgreesWithBruteForce(t *testing.T) {
 
 func FuzzAgreesWithBruteForce(f *testing.F) {
 	f.Add(uint64(0))
-	f.Fuzz(func(t *testing.T, seed uint64) { agree(t, seed) })
+	f.Fuzz(func(t *testing.T, seed uint64) { compareWithBruteForce(t, seed) })
 }

@@ -13,33 +13,33 @@ import (
 // It searches over states rather than nodes. A state is 2*node, plus 1 if the next edge must not be an rw edge.
 // Snapshot isolation allows exactly the cycles with two consecutive rw edges, so at that level an rw edge leads to an
 // odd state. The other levels use only the even states.
-type search struct {
+type cycleSearch struct {
 	*analysis
-	last      kind // the search follows edges of this kind and of all lower kinds
-	alternate bool // set if an rw edge must not follow another rw edge
+	maxKind      edgeKind // the search follows edges of this kind and of all lower kinds
+	noAdjacentRW bool     // set if an rw edge must not follow another rw edge
 
-	suspect []bool // marks the nodes in a cycle at the previous, stronger level; nil at first
+	candidates []bool // marks the nodes in a cycle at the previous, stronger level; nil at first
 	// component holds each state's strongly connected component: a negative ID if the component has a cycle, acyclic if
 	// it has none, or 0 if the state was not visited.
 	component []int32
 
-	visited []int32 // by state: the round of the last breadth-first search that reached it
-	round   int32
-	queue   []reached
-	work    int // the number of edges that the breadth-first searches have examined
+	visited       []int32 // by state: the round of the last breadth-first search that reached it
+	round         int32
+	queue         []queueEntry
+	edgesExamined int // the number of edges that the breadth-first searches have examined
 }
 
 const acyclic = math.MinInt32
 
 // findCycles searches each level for cycles, from the strongest down, and stops at the first level that has none.
 func (a *analysis) findCycles(ctx context.Context) error {
-	s := search{analysis: a, component: make([]int32, 2*len(a.graph.first))}
-	follows := map[Level]kind{
+	s := cycleSearch{analysis: a, component: make([]int32, 2*len(a.graph.head))}
+	follows := map[Level]edgeKind{
 		ReadUncommitted: ww, ReadCommitted: wr, SnapshotIsolation: rw, Serializable: rw, StrictSerializable: realtime,
 	}
 	for _, level := range slices.Backward(history.Isolations) {
-		s.last = follows[level]
-		s.alternate = level == SnapshotIsolation
+		s.maxKind = follows[level]
+		s.noAdjacentRW = level == SnapshotIsolation
 		if ctx.Err() != nil || !s.findComponents() {
 			break
 		}
@@ -49,18 +49,18 @@ func (a *analysis) findCycles(ctx context.Context) error {
 }
 
 // follow returns the state that edge e leads to from state, or none if the search must not follow the edge.
-func (s *search) follow(state int32, e edge) int32 {
+func (s *cycleSearch) follow(state int32, e edge) int32 {
 	switch {
-	case s.suspect != nil && !s.suspect[e.to]:
+	case s.candidates != nil && !s.candidates[e.to]:
 		return none
-	case e.kind == onward:
+	case e.kind == fromJunction:
 		return 2*e.to + state&1
-	case e.kind > s.last, e.kind == rw && state&1 == 1:
+	case e.kind > s.maxKind, e.kind == rw && state&1 == 1:
 		return none
-	case s.last == ww && !s.txns[e.to].ok:
+	case s.maxKind == ww && !s.txns[e.to].ok:
 		// if dirty reads are allowed, a read does not prove that its writer committed
 		return none
-	case e.kind == rw && s.alternate:
+	case e.kind == rw && s.noAdjacentRW:
 		return 2*e.to + 1
 	}
 	return 2 * e.to
@@ -68,26 +68,26 @@ func (s *search) follow(state int32, e edge) int32 {
 
 // findComponents runs Tarjan's algorithm without recursion, and reports whether there is a cycle. While a state is on
 // the stack, its entry in component is its stack position, counted from 1.
-func (s *search) findComponents() (cyclic bool) {
+func (s *cycleSearch) findComponents() (cyclic bool) {
 	type frame struct{ state, next, low int32 }
 	var path []frame
 	var stack []int32
 	push := func(state int32) {
-		stack = add(stack, state)
+		stack = appendGrow(stack, state)
 		s.component[state] = int32(len(stack))
-		path = add(path, frame{state, s.graph.first[state/2], int32(len(stack))})
+		path = appendGrow(path, frame{state, s.graph.head[state/2], int32(len(stack))})
 	}
 	clear(s.component)
-	inCycle := make([]bool, len(s.graph.first))
+	inCycle := make([]bool, len(s.graph.head))
 	// Most edges point forward in time, so starting from the end keeps the path short.
 	for root := int32(len(s.txns)) - 1; root >= 0; root-- {
-		if s.component[2*root] == 0 && (s.suspect == nil || s.suspect[root]) {
+		if s.component[2*root] == 0 && (s.candidates == nil || s.candidates[root]) {
 			push(2 * root)
 		}
 		for len(path) > 0 {
 			top := &path[len(path)-1]
 			if top.next != 0 {
-				l := s.graph.link(top.next)
+				l := s.graph.record(top.next)
 				top.next = l.next
 				to := s.follow(top.state, edge{to: l.to, kind: l.kind})
 				if to != none && s.component[to] == 0 {
@@ -116,94 +116,94 @@ func (s *search) findComponents() (cyclic bool) {
 			}
 		}
 	}
-	s.suspect = inCycle
+	s.candidates = inCycle
 	return cyclic
 }
 
 // findShortCycles records the shortest cycle through each transaction of a cyclic component. The first search has no
 // length limit, so the verdict is certain. The later searches only look for clearer examples, and their total work is
 // linear in the size of the graph.
-func (s *search) findShortCycles() {
+func (s *cycleSearch) findShortCycles() {
 	const (
-		short    = 4       // a cycle length in transactions; every named anomaly has an example this short
-		freeWork = 1 << 19 // after examining this many edges, look only for short cycles
+		shortLength = 4       // a cycle length in transactions; every named anomaly has an example this short
+		workLimit   = 1 << 19 // after examining this many edges, look only for short cycles
 	)
 	if s.visited == nil {
 		s.visited = make([]int32, len(s.component))
 	}
-	s.work = 0
+	s.edgesExamined = 0
 	best := math.MaxInt
 	for t := range int32(len(s.txns)) {
 		if c := s.component[2*t]; c == 0 || c == acyclic {
 			continue
 		}
-		limit := max(best, short)
-		if s.work > freeWork {
-			if best <= short || s.work > freeWork+8*int(s.graph.edges) {
+		limit := max(best, shortLength)
+		if s.edgesExamined > workLimit {
+			if best <= shortLength || s.edgesExamined > workLimit+8*int(s.graph.numEdges) {
 				return
 			}
-			limit = short
+			limit = shortLength
 		}
-		if cycle := s.shortest(t, limit); cycle != nil {
+		if cycle := s.shortestCycle(t, limit); cycle != nil {
 			best = min(best, len(cycle))
-			s.noteCycle(s.classify(cycle), cycle)
+			s.recordCycle(s.classify(cycle), cycle)
 		}
 	}
 }
 
 // A queueEntry is a state that the breadth-first search has reached.
-type reached struct {
+type queueEntry struct {
 	state, parent int32 // parent is the index in the queue of the entry that this one was reached from
 	length        int32 // the number of transactions on the path, including both ends
-	by            edge
+	via           edge
 }
 
 // shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins at start's
 // even state.
-func (s *search) shortest(start int32, limit int) []edge {
+func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 	s.round++
-	s.queue = append(s.queue[:0], reached{state: 2 * start, length: 1})
+	s.queue = append(s.queue[:0], queueEntry{state: 2 * start, length: 1})
 	for i := int32(0); int(i) < len(s.queue); i++ {
 		at := s.queue[i]
 		node := at.state / 2
-		if s.last == realtime && s.endedBefore(node, start) {
-			return s.trace(i, edge{node, start, none, realtime})
+		if s.maxKind == realtime && s.endedBefore(node, start) {
+			return s.traceCycle(i, edge{node, start, none, realtime})
 		}
-		for e := range s.graph.from(node) {
-			s.work++
+		for e := range s.graph.edgesFrom(node) {
+			s.edgesExamined++
 			to := s.follow(at.state, e)
 			if to == 2*start {
-				return s.trace(i, e)
+				return s.traceCycle(i, e)
 			}
 			// A shortest cycle has at most one real-time edge. The endedBefore test above finds that edge when the
 			// search starts at its target.
 			if to == none || e.kind == realtime && limit != math.MaxInt {
 				continue
 			}
-			next := reached{to, i, at.length, e}
+			next := queueEntry{to, i, at.length, e}
 			if int(e.to) < len(s.txns) {
 				next.length++
 			}
 			if s.visited[to] != s.round && s.component[to] == s.component[2*start] && int(next.length) <= limit {
 				s.visited[to] = s.round
-				s.queue = add(s.queue, next)
+				s.queue = appendGrow(s.queue, next)
 			}
 		}
 	}
 	return nil
 }
 
-func (s *search) endedBefore(node, txn int32) bool {
+func (s *cycleSearch) endedBefore(node, txn int32) bool {
 	return !s.opt.NoRealTime && int(node) < len(s.txns) && s.txns[node].ok && s.txns[node].ret < s.txns[txn].call
 }
 
 // traceCycle returns the cycle that consists of the path to queue entry i and the closing edge. Paths through junctions
 // are collapsed into single edges.
-func (s *search) trace(i int32, closing edge) []edge {
+func (s *cycleSearch) traceCycle(i int32, closing edge) []edge {
 	cycle := append(make([]edge, 0, s.queue[i].length), closing)
 	for ; i > 0; i = s.queue[i].parent {
-		e := s.queue[i].by
-		if next := &cycle[len(cycle)-1]; next.kind == onward {
+		e := s.queue[i].via
+		if next := &cycle[len(cycle)-1]; next.kind == fromJunction {
 			next.from = e.from
 			next.kind = e.kind
 		} else {
@@ -211,12 +211,12 @@ func (s *search) trace(i int32, closing edge) []edge {
 		}
 	}
 	slices.Reverse(cycle)
-	if s.alternate {
+	if s.noAdjacentRW {
 		cycle = withoutRepeats(cycle)
 	}
 	for i := range cycle {
-		for e := range s.graph.from(cycle[i].from) {
-			s.work++
+		for e := range s.graph.edgesFrom(cycle[i].from) {
+			s.edgesExamined++
 			if e.to == cycle[i].to && e.kind < cycle[i].kind {
 				cycle[i] = e
 			}
@@ -244,8 +244,8 @@ func withoutRepeats(cycle []edge) []edge {
 }
 
 // classify returns the anomaly class of a cycle.
-func (a *analysis) classify(cycle []edge) (c class) {
-	var count [onward]int
+func (a *analysis) classify(cycle []edge) (c anomalyClass) {
+	var count [fromJunction]int
 	var adjacent, severalKeys, unknown bool
 	for i, e := range cycle {
 		count[e.kind]++
@@ -256,27 +256,27 @@ func (a *analysis) classify(cycle []edge) (c class) {
 	inRealTime := "stale read"
 	switch {
 	case adjacent:
-		c = class{"write skew", "G2-item", Serializable}
+		c = anomalyClass{"write skew", "G2-item", Serializable}
 	case count[rw] > 1:
-		c = class{"long fork", "G-nonadjacent", SnapshotIsolation}
+		c = anomalyClass{"long fork", "G-nonadjacent", SnapshotIsolation}
 	case count[rw] == 1 && !severalKeys && count[wr] == 0:
 		c = lostUpdate
 	case count[rw] == 1 && !severalKeys:
-		c = class{nonRepeatable.label, "G-single", SnapshotIsolation}
+		c = anomalyClass{nonRepeatableRead.label, "G-single", SnapshotIsolation}
 	case count[rw] == 1:
-		c = class{"read skew", "G-single", SnapshotIsolation}
+		c = anomalyClass{"read skew", "G-single", SnapshotIsolation}
 	case count[wr] > 0:
-		c = class{"circular information flow", "G1c", ReadCommitted}
+		c = anomalyClass{"circular information flow", "G1c", ReadCommitted}
 		inRealTime = "read from the future"
 	default:
-		c = class{"dirty write", "G0", ReadUncommitted}
+		c = anomalyClass{"dirty write", "G0", ReadUncommitted}
 		inRealTime = "reordered commits"
 		if unknown {
 			c.level = ReadCommitted
 		}
 	}
 	if count[realtime] > 0 {
-		return class{inRealTime, c.code + "-realtime", StrictSerializable}
+		return anomalyClass{inRealTime, c.code + "-realtime", StrictSerializable}
 	}
 	return c
 }

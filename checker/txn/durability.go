@@ -9,10 +9,10 @@ import (
 
 // A lossCheck compares the appends of committed transactions with the final reads. A transaction with an unknown
 // outcome counts as committed once a read has returned one of its appends.
-type losses struct {
-	fates  []fate             // indexed by transaction
-	seen   map[int32]sighting // for transactions with an unknown outcome: a read of one of their appends
-	unread int                // the number of keys with appends that no final read covers
+type lossCheck struct {
+	statuses   []commitStatus     // indexed by transaction
+	sightings  map[int32]sighting // for transactions with an unknown outcome: a read of one of their appends
+	unreadKeys int                // the number of keys with appends that no final read covers
 
 	// These fields describe the earliest loss. key is nil if there is no loss.
 	key         *key
@@ -28,38 +28,38 @@ type sighting struct {
 
 // recordSightings finds the transactions with an unknown outcome whose appends to key k were read. At read uncommitted,
 // an ordinary read may return an append that is rolled back later, so only final reads count at that level.
-func (a *analysis) noteSightings(k *key) {
+func (a *analysis) recordSightings(k *key) {
 	dirty := !slices.ContainsFunc(a.opt.Levels, func(l Level) bool { return l != ReadUncommitted })
 	for _, read := range k.accesses {
 		if read.write || !dirty || !a.txns[read.txn].final {
 			continue
 		}
 		for v := range k.backwards(read.version) {
-			a.noteSighting(k, v, read)
+			a.recordSighting(k, v, read)
 		}
 	}
 	for at := 1; at < len(k.versions) && !dirty; at++ {
-		a.noteSighting(k, &k.versions[at], k.accesses[k.versions[at].reader])
+		a.recordSighting(k, &k.versions[at], k.accesses[k.versions[at].reader])
 	}
 }
 
-func (a *analysis) noteSighting(k *key, v *version, read access) {
+func (a *analysis) recordSighting(k *key, v *version, read access) {
 	if v.write == none {
 		return
 	}
 	write := k.accesses[v.write]
 	if t := &a.txns[write.txn]; !t.ok && !t.failed {
-		a.losses.seen[write.txn] = sighting{k, write, read}
+		a.losses.sightings[write.txn] = sighting{k, write, read}
 	}
 }
 
 // A commitStatus is the worst result that the final reads show for any append of a commit.
-type fate uint8
+type commitStatus uint8
 
 const (
-	kept fate = iota + 1
-	notReadBack
-	lost
+	commitKept commitStatus = iota + 1
+	commitNotReadBack
+	commitLost
 )
 
 // checkFinalReads checks that the final reads of a key contain all committed appends. If there are several final reads,
@@ -81,31 +81,31 @@ func (a *analysis) checkFinalReads(k *key) {
 			}
 		}
 	}
-	var worst fate
+	var worst commitStatus
 	for i, w := range k.accesses {
-		if _, seen := l.seen[w.txn]; !w.write || (!a.txns[w.txn].ok && !seen) {
+		if _, seen := l.sightings[w.txn]; !w.write || (!a.txns[w.txn].ok && !seen) {
 			continue
 		}
-		f := lost
+		f := commitLost
 		switch {
 		case found[i] == 1:
-			f = kept
+			f = commitKept
 		case final == nil || a.txns[final.txn].call <= a.txns[w.txn].ret:
-			f = notReadBack
-		case worst != lost:
-			a.noteLoss(k, w, *final)
+			f = commitNotReadBack
+		case worst != commitLost:
+			a.recordLoss(k, w, *final)
 		}
 		worst = max(worst, f)
-		l.fates[w.txn] = max(l.fates[w.txn], f)
+		l.statuses[w.txn] = max(l.statuses[w.txn], f)
 	}
-	if worst == notReadBack {
-		l.unread++
+	if worst == commitNotReadBack {
+		l.unreadKeys++
 	}
 }
 
 // recordLoss keeps a loss if it is the earliest so far. The time of a loss is the return of the first later commit that
 // the final read does contain, or else of the final read. That time is needed to look for the cause.
-func (a *analysis) noteLoss(k *key, write, final access) {
+func (a *analysis) recordLoss(k *key, write, final access) {
 	at := a.txns[final.txn].ret
 	for v := range k.backwards(final.version) {
 		if v.write == none {
@@ -123,30 +123,30 @@ func (a *analysis) noteLoss(k *key, write, final access) {
 	}
 }
 
-func (a *analysis) durability() checker.Finding {
+func (a *analysis) durabilityFinding() checker.Finding {
 	l := &a.losses
-	var n [lost + 1]int
-	for _, f := range l.fates {
+	var n [commitLost + 1]int
+	for _, f := range l.statuses {
 		n[f]++
 	}
-	all := n[kept] + n[notReadBack] + n[lost]
+	all := n[commitKept] + n[commitNotReadBack] + n[commitLost]
 	f := checker.Finding{
 		Name: checker.Durable, Main: true, Verdict: checker.OK,
-		Why:      fmt.Sprintf("%d %s commits kept", n[kept], l.basis()),
-		Evidence: checker.Evidence{N: n[kept] + n[lost], Unit: "commits read back"},
+		Why:      fmt.Sprintf("%d %s commits kept", n[commitKept], l.commitBasis()),
+		Evidence: checker.Evidence{N: n[commitKept] + n[commitLost], Unit: "commits read back"},
 	}
 	switch {
-	case n[lost] > 0:
+	case n[commitLost] > 0:
 		c := a.explainLoss()
 		c.At = l.at
-		c.Text = fmt.Sprintf("%d of %d %s commits lost: %s", n[lost], all, l.basis(), c.Text)
+		c.Text = fmt.Sprintf("%d of %d %s commits lost: %s", n[commitLost], all, l.commitBasis(), c.Text)
 		f.Verdict = checker.Illegal
 		f.Why = c.Text
 		f.Conflicts = []checker.Conflict{c}
-	case n[notReadBack] > 0:
+	case n[commitNotReadBack] > 0:
 		f.Verdict = checker.Unknown
 		f.Why = fmt.Sprintf("%d of %d %s commits were not read back: %d keys have no final read",
-			n[notReadBack], all, l.basis(), l.unread)
+			n[commitNotReadBack], all, l.commitBasis(), l.unreadKeys)
 	}
 	return f.RequireEvidence("no transaction with an append committed")
 }
@@ -154,7 +154,7 @@ func (a *analysis) durability() checker.Finding {
 // explainLoss describes the earliest loss.
 func (a *analysis) explainLoss() checker.Conflict {
 	l := &a.losses
-	seen, unknown := l.seen[l.write.txn]
+	seen, unknown := l.sightings[l.write.txn]
 	if !unknown {
 		c := a.explainSteps(l.key, "%s and committed, but at the end %s without it", []access{l.write, l.read})
 		c.Label = "lost commit"
@@ -173,8 +173,8 @@ func (a *analysis) explainLoss() checker.Conflict {
 }
 
 // commitBasis returns a phrase for messages about how the transactions are known to have committed.
-func (l *losses) basis() string {
-	if len(l.seen) > 0 {
+func (l *lossCheck) commitBasis() string {
+	if len(l.sightings) > 0 {
 		return "acknowledged or observed"
 	}
 	return "acknowledged"

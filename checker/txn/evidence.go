@@ -11,7 +11,7 @@ import (
 )
 
 // A keyUser is a committed transaction that accessed the key being analyzed.
-type user struct {
+type keyUser struct {
 	*transaction
 	writes bool
 }
@@ -22,14 +22,14 @@ func (a *analysis) markOverlaps(k *key) {
 	users := a.users[:0]
 	for own := range k.byTransaction {
 		if t := &a.txns[own[0].txn]; t.ok && !t.final {
-			users = append(users, user{t, slices.ContainsFunc(own, isWrite)})
+			users = append(users, keyUser{t, slices.ContainsFunc(own, isWrite)})
 		}
 	}
 	a.users = users
-	slices.SortFunc(users, func(x, y user) int { return cmp.Compare(x.call, y.call) })
+	slices.SortFunc(users, func(x, y keyUser) int { return cmp.Compare(x.call, y.call) })
 	var lastEnd, lastWriteEnd int64 = math.MinInt64, math.MinInt64
 	for _, u := range users {
-		u.overlap = u.overlap || u.call < lastWriteEnd || u.writes && u.call < lastEnd
+		u.overlaps = u.overlaps || u.call < lastWriteEnd || u.writes && u.call < lastEnd
 		lastEnd = max(lastEnd, u.ret)
 		if u.writes {
 			lastWriteEnd = max(lastWriteEnd, u.ret)
@@ -37,7 +37,7 @@ func (a *analysis) markOverlaps(k *key) {
 	}
 	var nextStart, nextWriteStart int64 = math.MaxInt64, math.MaxInt64
 	for _, u := range slices.Backward(users) {
-		u.overlap = u.overlap || nextWriteStart < u.ret || u.writes && nextStart < u.ret
+		u.overlaps = u.overlaps || nextWriteStart < u.ret || u.writes && nextStart < u.ret
 		nextStart = u.call
 		if u.writes {
 			nextWriteStart = u.call
@@ -60,10 +60,10 @@ func (a *analysis) evidence() (e evidence) {
 			continue
 		}
 		committed++
-		if t.depends {
+		if t.hasDependency {
 			dependent++
 		}
-		if t.depends && t.overlap {
+		if t.hasDependency && t.overlaps {
 			concurrent++
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // maxEdges is the maximum number of a cycle's dependencies that are explained.
 const maxEdges = 24
 
-func (a *analysis) name(txn int32) string { return fmt.Sprint("T", a.txns[txn].id) }
+func (a *analysis) txnName(txn int32) string { return fmt.Sprint("T", a.txns[txn].id) }
 
-func (a *analysis) value(v int64) string {
+func (a *analysis) formatValue(v int64) string {
 	if a.opt.Value != nil {
 		return a.opt.Value(v)
 	}
@@ -34,12 +34,12 @@ func (k *key) String() string {
 }
 
 // formatList formats the list of version at. A long list is abbreviated to its end and the relevant values.
-func (a *analysis) list(k *key, at int32, matter ...int64) string {
-	const whole, tail, most = 5, 2, 12
+func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
+	const maxUnabridged, tailLength, maxShown = 5, 2, 12
 	var words []string
 	for v := range k.backwards(at) {
-		if k.versions[at].length <= whole || len(words) < tail || len(words) < most && slices.Contains(matter, v.value) {
-			words = append(words, a.value(v.value))
+		if k.versions[at].length <= maxUnabridged || len(words) < tailLength || len(words) < maxShown && slices.Contains(relevant, v.value) {
+			words = append(words, a.formatValue(v.value))
 		} else if words[len(words)-1] != "..." {
 			words = append(words, "...")
 		}
@@ -49,11 +49,11 @@ func (a *analysis) list(k *key, at int32, matter ...int64) string {
 }
 
 // describeAccess returns a clause that describes a read or an append, such as "T1 appended 7 to x".
-func (a *analysis) did(k *key, s access, matter ...int64) string {
+func (a *analysis) describeAccess(k *key, s access, relevant ...int64) string {
 	if s.write {
-		return fmt.Sprintf("%s appended %s to %s", a.name(s.txn), a.value(s.value), k)
+		return fmt.Sprintf("%s appended %s to %s", a.txnName(s.txn), a.formatValue(s.value), k)
 	}
-	return fmt.Sprintf("%s read %s = %s", a.name(s.txn), k, a.list(k, s.version, matter...))
+	return fmt.Sprintf("%s read %s = %s", a.txnName(s.txn), k, a.formatList(k, s.version, relevant...))
 }
 
 // addStep adds a step of transaction txn to conflict c.
@@ -69,15 +69,15 @@ func (a *analysis) addStep(c *checker.Conflict, txn int32, text string) {
 }
 
 // explainSteps returns a conflict whose text is format, filled in with one clause for each step.
-func (a *analysis) explainSteps(k *key, format string, steps []access, matter ...int64) (c checker.Conflict) {
+func (a *analysis) explainSteps(k *key, format string, steps []access, relevant ...int64) (c checker.Conflict) {
 	for _, s := range steps {
 		if s.write {
-			matter = append(matter, s.value)
+			relevant = append(relevant, s.value)
 		}
 	}
 	var clauses []any
 	for _, s := range steps {
-		clause := a.did(k, s, matter...)
+		clause := a.describeAccess(k, s, relevant...)
 		clauses = append(clauses, clause)
 		a.addStep(&c, s.txn, clause)
 	}
@@ -86,34 +86,34 @@ func (a *analysis) explainSteps(k *key, format string, steps []access, matter ..
 }
 
 // recordAnomaly records an anomaly of class c that the given steps prove.
-func (a *analysis) noteOf(c class, steps []access, explain func() checker.Conflict) {
-	e := example{class: c, size: 2, explain: explain}
+func (a *analysis) recordAnomaly(c anomalyClass, steps []access, explain func() checker.Conflict) {
+	e := example{anomalyClass: c, size: 2, explain: explain}
 	if c == movedAppend {
 		e.size++ // rank it below a cycle, which explains a lost update better
 	}
 	for _, s := range steps {
 		e.at = max(e.at, a.txns[s.txn].ret)
 	}
-	a.note(e)
+	a.recordExample(e)
 }
 
-func (a *analysis) noteSteps(c class, k *key, format string, steps ...access) {
-	a.noteOf(c, steps, func() checker.Conflict { return a.explainSteps(k, format, steps) })
+func (a *analysis) recordSteps(c anomalyClass, k *key, format string, steps ...access) {
+	a.recordAnomaly(c, steps, func() checker.Conflict { return a.explainSteps(k, format, steps) })
 }
 
-func (a *analysis) noteFork(anomaly class, k *key, x, y *version) {
+func (a *analysis) recordFork(anomaly anomalyClass, k *key, x, y *version) {
 	reads := []access{k.accesses[x.reader], k.accesses[y.reader]}
-	a.noteOf(anomaly, reads, func() checker.Conflict {
+	a.recordAnomaly(anomaly, reads, func() checker.Conflict {
 		c := a.explainSteps(k, "%s and %s", reads, x.value, y.value)
-		c.Text += fmt.Sprintf(", which have %s and %s at position %d", a.value(x.value), a.value(y.value), x.length)
-		c.Text += cmp.Or(a.undone(k, x), a.undone(k, y))
+		c.Text += fmt.Sprintf(", which have %s and %s at position %d", a.formatValue(x.value), a.formatValue(y.value), x.length)
+		c.Text += cmp.Or(a.explainUndoneCommit(k, x), a.explainUndoneCommit(k, y))
 		return c
 	})
 }
 
 // explainUndoneCommit returns a remark if version v's last append has an unknown outcome, was read, and is missing from
 // a later read. Otherwise it returns "".
-func (a *analysis) undone(k *key, v *version) string {
+func (a *analysis) explainUndoneCommit(k *key, v *version) string {
 	if v.write == none {
 		return ""
 	}
@@ -130,31 +130,31 @@ func (a *analysis) undone(k *key, v *version) string {
 		return ""
 	}
 	return fmt.Sprintf("; %s appended %s with an unknown outcome, and the last read lacks it, so %s probably saw a "+
-		"commit that a crash or a failover then undid", a.name(writer), a.value(v.value), a.name(first.txn))
+		"commit that a crash or a failover then undid", a.txnName(writer), a.formatValue(v.value), a.txnName(first.txn))
 }
 
-func (a *analysis) noteUnwritten(k *key, v *version) {
+func (a *analysis) recordUnwritten(k *key, v *version) {
 	reads := []access{k.accesses[v.reader]}
-	a.noteOf(unwritten, reads, func() checker.Conflict {
+	a.recordAnomaly(unwrittenValue, reads, func() checker.Conflict {
 		c := a.explainSteps(k, "%s", reads, v.value)
-		c.Text += ", but no transaction appended " + a.value(v.value) + " to it"
+		c.Text += ", but no transaction appended " + a.formatValue(v.value) + " to it"
 		return c
 	})
 }
 
-func (a *analysis) noteCycle(c class, cycle []edge) {
-	e := example{class: c, size: len(cycle), explain: func() checker.Conflict { return a.explainCycle(cycle) }}
+func (a *analysis) recordCycle(c anomalyClass, cycle []edge) {
+	e := example{anomalyClass: c, size: len(cycle), explain: func() checker.Conflict { return a.explainCycle(cycle) }}
 	for _, d := range cycle {
 		e.at = max(e.at, a.txns[d.from].ret)
 	}
-	a.note(e)
+	a.recordExample(e)
 }
 
 func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 	var names []string
 	for _, e := range cycle[:min(len(cycle), maxEdges)] {
-		names = append(names, a.name(e.from))
-		a.addStep(&c, e.from, a.because(e))
+		names = append(names, a.txnName(e.from))
+		a.addStep(&c, e.from, a.describeEdge(e))
 	}
 	if len(cycle) > maxEdges {
 		c.Text = fmt.Sprintf("%d transactions each precede the next in a cycle, of which the first %d are listed",
@@ -162,7 +162,7 @@ func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 		return c
 	}
 	for _, e := range cycle {
-		d := checker.Dependency{Name: a.name(e.from), Steps: a.stepsOf(e.from), Kind: e.kind.String()}
+		d := checker.Dependency{Name: a.txnName(e.from), Steps: a.stepsOf(e.from), Kind: e.kind.String()}
 		if e.key != none {
 			d.Key = a.keys[e.key].String()
 		}
@@ -177,26 +177,26 @@ func (a *analysis) explainCycle(cycle []edge) (c checker.Conflict) {
 }
 
 // describeEdge returns a sentence that explains a dependency.
-func (a *analysis) because(e edge) string {
-	second := a.name(e.to)
+func (a *analysis) describeEdge(e edge) string {
+	second := a.txnName(e.to)
 	if e.kind == realtime {
-		return fmt.Sprintf("%s committed before %s began", a.name(e.from), second)
+		return fmt.Sprintf("%s committed before %s began", a.txnName(e.from), second)
 	}
 	k := a.keys[e.key]
-	for _, x := range k.of(e.from) {
-		for _, y := range k.of(e.to) {
+	for _, x := range k.accessesOf(e.from) {
+		for _, y := range k.accessesOf(e.to) {
 			switch {
 			case e.kind == ww && x.write && y.write && k.appendedBefore(x, y):
-				return fmt.Sprintf("%s before %s appended %s", a.did(k, x), second, a.value(y.value))
+				return fmt.Sprintf("%s before %s appended %s", a.describeAccess(k, x), second, a.formatValue(y.value))
 			case e.kind == wr && x.write && !y.write && y.version != 0 && k.versions[y.version].value == x.value:
-				return fmt.Sprintf("%s, and %s read it", a.did(k, x), second)
+				return fmt.Sprintf("%s, and %s read it", a.describeAccess(k, x), second)
 			case e.kind == rw && !x.write && y.write && !k.contains(x.version, y.value):
-				return fmt.Sprintf("%s, without the %s that %s appended", a.did(k, x), a.value(y.value), second)
+				return fmt.Sprintf("%s, without the %s that %s appended", a.describeAccess(k, x), a.formatValue(y.value), second)
 			}
 		}
 	}
 	// no specific reason is found if the key's reads are incompatible
-	return fmt.Sprintf("%s used %s before %s did", a.name(e.from), k, second)
+	return fmt.Sprintf("%s used %s before %s did", a.txnName(e.from), k, second)
 }
 
 func (k *key) appendedBefore(x, y access) bool {
@@ -219,8 +219,8 @@ func (a *analysis) stepsOf(txn int32) (steps []string) {
 		if txn < k.accesses[0].txn || txn > k.accesses[len(k.accesses)-1].txn {
 			continue
 		}
-		for _, s := range k.of(txn) {
-			texts[s.step] = strings.TrimPrefix(a.did(k, s), a.name(txn)+" ")
+		for _, s := range k.accessesOf(txn) {
+			texts[s.step] = strings.TrimPrefix(a.describeAccess(k, s), a.txnName(txn)+" ")
 		}
 	}
 	for _, i := range slices.Sorted(maps.Keys(texts)) {

@@ -12,29 +12,29 @@ import (
 )
 
 // An anomalyClass is a kind of isolation anomaly.
-type class struct {
+type anomalyClass struct {
 	label, code string // the common name and the formal name
 	level       Level  // the weakest level that forbids the anomaly
 }
 
 // These anomalies can be detected from the accesses to a single key.
 var (
-	unwritten     = class{"unwritten value", "garbage-read", ReadUncommitted}
-	duplicate     = class{"duplicate value", "duplicate-elements", ReadUncommitted}
-	abortedRead   = class{"aborted read", "G1a", ReadCommitted}
-	intermediate  = class{"intermediate read", "G1b", ReadCommitted}
-	incompatible  = class{"incompatible reads", "incompatible-order", ReadCommitted}
-	skippedAppend = class{"appends out of order", "incompatible-order", ReadCommitted}
-	futureRead    = class{"read of a later step", "future-read", ReadCommitted}
-	ownWrite      = class{"own write not read", "internal", SnapshotIsolation}
-	nonRepeatable = class{"non-repeatable read", "internal", SnapshotIsolation}
-	movedAppend   = class{"lost update", "incompatible-order", SnapshotIsolation}
-	lostUpdate    = class{"lost update", "G-single", SnapshotIsolation}
+	unwrittenValue    = anomalyClass{"unwritten value", "garbage-read", ReadUncommitted}
+	duplicateValue    = anomalyClass{"duplicate value", "duplicate-elements", ReadUncommitted}
+	abortedRead       = anomalyClass{"aborted read", "G1a", ReadCommitted}
+	intermediateRead  = anomalyClass{"intermediate read", "G1b", ReadCommitted}
+	incompatibleReads = anomalyClass{"incompatible reads", "incompatible-order", ReadCommitted}
+	skippedAppend     = anomalyClass{"appends out of order", "incompatible-order", ReadCommitted}
+	futureRead        = anomalyClass{"read of a later step", "future-read", ReadCommitted}
+	ownWriteNotRead   = anomalyClass{"own write not read", "internal", SnapshotIsolation}
+	nonRepeatableRead = anomalyClass{"non-repeatable read", "internal", SnapshotIsolation}
+	movedAppend       = anomalyClass{"lost update", "incompatible-order", SnapshotIsolation}
+	lostUpdate        = anomalyClass{"lost update", "G-single", SnapshotIsolation}
 )
 
 // An example is the clearest anomaly found of one class: the smallest, and the earliest among equals.
 type example struct {
-	class
+	anomalyClass
 	size    int
 	at      int64
 	explain func() checker.Conflict
@@ -45,11 +45,11 @@ type analysis struct {
 	*Checker
 	graph    graph
 	examples []example
-	losses   losses
+	losses   lossCheck
 
 	// These buffers are reused for each key.
 	indexes, counts []int32
-	users           []user
+	users           []keyUser
 }
 
 // Findings returns a finding for each level, and one for durability if there are final reads. A finding of lost commits
@@ -57,7 +57,7 @@ type analysis struct {
 // Findings returns a [*checker.InvalidError].
 func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checker.Finding, _ error) {
 	for _, level := range c.opt.Levels {
-		if rank(level) < 0 {
+		if levelRank(level) < 0 {
 			return nil, fmt.Errorf("unknown isolation level %q: want one of %q", level, history.Isolations)
 		}
 		if c.malformed != "" {
@@ -67,8 +67,8 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 	if all != nil {
 		return all, nil
 	}
-	a := &analysis{Checker: c, graph: graph{first: make([]int32, len(c.txns), 2*len(c.txns)+len(c.keys))}}
-	a.losses = losses{fates: make([]fate, len(c.txns)), seen: map[int32]sighting{}}
+	a := &analysis{Checker: c, graph: graph{head: make([]int32, len(c.txns), 2*len(c.txns)+len(c.keys))}}
+	a.losses = lossCheck{statuses: make([]commitStatus, len(c.txns)), sightings: map[int32]sighting{}}
 	for _, k := range c.keys {
 		if err := cmp.Or(ctx.Err(), a.findWriters(k)); err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 		a.checkUpdates(k, ordered)
 		a.addDependencies(k, ordered)
 		a.markOverlaps(k)
-		a.noteSightings(k)
+		a.recordSightings(k)
 	}
 	for _, k := range c.keys {
 		a.checkFinalReads(k)
@@ -91,12 +91,12 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 		return nil, err
 	}
 	slices.SortStableFunc(a.examples, func(x, y example) int {
-		return cmp.Or(rank(x.level)-rank(y.level), x.size-y.size, cmp.Compare(x.at, y.at))
+		return cmp.Or(levelRank(x.level)-levelRank(y.level), x.size-y.size, cmp.Compare(x.at, y.at))
 	})
 	for _, level := range c.opt.Levels {
 		all = append(all, a.finding(level))
 	}
-	switch durable := a.durability(); {
+	switch durable := a.durabilityFinding(); {
 	case durable.Verdict == checker.Illegal:
 		all = slices.Insert(all, 0, durable)
 	case c.opt.Durability || slices.ContainsFunc(c.txns, func(t transaction) bool { return t.final }):
@@ -106,8 +106,8 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 }
 
 // recordExample keeps e if it is the clearest example of its class so far.
-func (a *analysis) note(e example) {
-	i := slices.IndexFunc(a.examples, func(old example) bool { return old.class == e.class })
+func (a *analysis) recordExample(e example) {
+	i := slices.IndexFunc(a.examples, func(old example) bool { return old.anomalyClass == e.anomalyClass })
 	if i < 0 {
 		a.examples = append(a.examples, e)
 	} else if old := &a.examples[i]; e.size < old.size || e.size == old.size && e.at < old.at {
@@ -115,8 +115,8 @@ func (a *analysis) note(e example) {
 	}
 }
 
-// strongest returns the strongest level that no anomaly violates.
-func (a *analysis) strongest() string {
+// strongestLevel returns the strongest level that no anomaly violates.
+func (a *analysis) strongestLevel() string {
 	switch {
 	case len(a.examples) == 0 && a.opt.NoRealTime:
 		return string(Serializable)
@@ -125,7 +125,7 @@ func (a *analysis) strongest() string {
 	case a.examples[0].level == ReadUncommitted:
 		return NoLevel
 	}
-	return string(history.Isolations[rank(a.examples[0].level)-1])
+	return string(history.Isolations[levelRank(a.examples[0].level)-1])
 }
 
 func (a *analysis) finding(level Level) checker.Finding {
@@ -155,7 +155,7 @@ func (a *analysis) finding(level Level) checker.Finding {
 		f.Why = fmt.Sprintf("%s (%s)", level, evidence.text)
 	}
 	if f.Verdict == checker.Illegal || f.Evidence.N > 0 {
-		f.Strongest = a.strongest()
+		f.Strongest = a.strongestLevel()
 	}
 	return f.RequireEvidence(evidence.missing)
 }

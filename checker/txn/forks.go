@@ -29,16 +29,16 @@ func (a *analysis) checkForks(k *key) {
 			v := &k.versions[at]
 			switch {
 			case !shared[at]:
-				a.txns[k.writer(at)].depends = true // the writer's read could have shown the other append
+				a.txns[k.writer(at)].hasDependency = true // the writer's read could have shown the other append
 				other := parent.child
 				if other == at {
 					other = v.sibling
 				}
 				if other != 0 {
-					a.noteFork(movedAppend, k, v, &k.versions[other])
+					a.recordFork(movedAppend, k, v, &k.versions[other])
 				}
 			case first != nil:
-				a.noteFork(incompatible, k, first, v)
+				a.recordFork(incompatibleReads, k, first, v)
 			default:
 				first = v
 			}

@@ -7,62 +7,62 @@ import (
 )
 
 // An edgeKind is the reason why one transaction precedes another. A cycle of lower kinds violates more levels.
-type kind uint8
+type edgeKind uint8
 
 const (
-	ww       kind = iota // the second transaction appended after the first
-	wr                   // the second transaction read the first one's append
-	rw                   // the first transaction read a list without the second one's append
-	realtime             // the first transaction committed before the second began
-	onward               // an edge that leaves a junction, and continues the edge that entered it
+	ww           edgeKind = iota // the second transaction appended after the first
+	wr                           // the second transaction read the first one's append
+	rw                           // the first transaction read a list without the second one's append
+	realtime                     // the first transaction committed before the second began
+	fromJunction                 // an edge that leaves a junction, and continues the edge that entered it
 )
 
-func (k kind) String() string { return [...]string{"ww", "wr", "rw", "realtime", "onward"}[k] }
+func (k edgeKind) String() string { return [...]string{"ww", "wr", "rw", "realtime", "onward"}[k] }
 
 type edge struct {
 	from, to int32
 	key      int32 // the index of the key that causes the dependency; none for realtime
-	kind     kind
+	kind     edgeKind
 }
 
 // A graph is the dependency graph. Its first nodes are the transactions. The other nodes are junctions: auxiliary nodes
 // that connect m transactions to n others with m+n edges instead of m*n. No path leads from a transaction back to
 // itself through junctions alone.
 type graph struct {
-	first  []int32            // by node: the number of its most recently added outgoing edge, or 0
-	edges  int32              // the number of edges, which are numbered from 1
-	chunks []*[chunkSize]link // edge storage; a single growing slice would be copied many times
+	head     []int32                  // by node: the number of its most recently added outgoing edge, or 0
+	numEdges int32                    // the number of edges, which are numbered from 1
+	chunks   []*[chunkSize]edgeRecord // edge storage; a single growing slice would be copied many times
 }
 
 const chunkSize = 512
 
 // An edgeRecord stores an edge in the linked list of its source node's outgoing edges.
-type link struct {
+type edgeRecord struct {
 	next, to, key int32
-	kind          kind
+	kind          edgeKind
 }
 
 func (g *graph) add(e edge) {
-	g.edges++
-	if int(g.edges/chunkSize) == len(g.chunks) {
-		g.chunks = append(g.chunks, new([chunkSize]link))
+	g.numEdges++
+	if int(g.numEdges/chunkSize) == len(g.chunks) {
+		g.chunks = append(g.chunks, new([chunkSize]edgeRecord))
 	}
-	*g.link(g.edges) = link{g.first[e.from], e.to, e.key, e.kind}
-	g.first[e.from] = g.edges
+	*g.record(g.numEdges) = edgeRecord{g.head[e.from], e.to, e.key, e.kind}
+	g.head[e.from] = g.numEdges
 }
 
-func (g *graph) link(n int32) *link { return &g.chunks[n/chunkSize][n%chunkSize] }
+func (g *graph) record(n int32) *edgeRecord { return &g.chunks[n/chunkSize][n%chunkSize] }
 
-func (g *graph) junction() int32 {
-	g.first = append(g.first, 0)
-	return int32(len(g.first)) - 1
+func (g *graph) addJunction() int32 {
+	g.head = append(g.head, 0)
+	return int32(len(g.head)) - 1
 }
 
 // edgesFrom yields the outgoing edges of a node.
-func (g *graph) from(node int32) iter.Seq[edge] {
+func (g *graph) edgesFrom(node int32) iter.Seq[edge] {
 	return func(yield func(edge) bool) {
-		for n := g.first[node]; n != 0; {
-			l := g.link(n)
+		for n := g.head[node]; n != 0; {
+			l := g.record(n)
 			if !yield(edge{node, l.to, l.key, l.kind}) {
 				return
 			}
@@ -75,14 +75,14 @@ func (g *graph) from(node int32) iter.Seq[edge] {
 //
 // A transaction with an unknown outcome gets an outgoing edge only if one of its appends was read. So it is part of a
 // cycle only if it committed, or if it was read after an abort.
-func (a *analysis) depend(from, to int32, k *key, why kind) {
+func (a *analysis) addDependency(from, to int32, k *key, reason edgeKind) {
 	if from == none || to == none || from == to || a.txns[from].failed || a.txns[to].failed {
 		return
 	}
-	a.graph.add(edge{from, to, k.index, why})
+	a.graph.add(edge{from, to, k.index, reason})
 	if !a.txns[to].final {
-		a.txns[from].depends = true
-		a.txns[to].depends = true
+		a.txns[from].hasDependency = true
+		a.txns[to].hasDependency = true
 	}
 }
 
@@ -100,7 +100,7 @@ func (a *analysis) addDependencies(k *key, ordered bool) {
 	for v := range k.backwards(longest) {
 		if v.write != none && seen[v.write] == 0 && !a.txns[k.accesses[v.write].txn].failed {
 			seen[v.write] = 1
-			a.depend(k.accesses[v.write].txn, later, k, ww)
+			a.addDependency(k.accesses[v.write].txn, later, k, ww)
 			later = k.accesses[v.write].txn
 		}
 	}
@@ -108,18 +108,18 @@ func (a *analysis) addDependencies(k *key, ordered bool) {
 		if read.write {
 			continue
 		}
-		a.depend(k.writer(read.version), read.txn, k, wr)
+		a.addDependency(k.writer(read.version), read.txn, k, wr)
 		if ordered && read.version < longest {
-			a.depend(read.txn, k.writer(read.version+1), k, rw)
+			a.addDependency(read.txn, k.writer(read.version+1), k, rw)
 		}
 	}
 	if ordered {
-		a.addUnread(k, longest)
+		a.addUnreadAppends(k, longest)
 	}
 }
 
 // addUnreadAppends adds edges that order the appends that were never read after the last version and its readers.
-func (a *analysis) addUnread(k *key, last int32) {
+func (a *analysis) addUnreadAppends(k *key, last int32) {
 	var writers, readers, both []int32
 	for own := range k.byTransaction {
 		t := own[0].txn
@@ -127,7 +127,7 @@ func (a *analysis) addUnread(k *key, last int32) {
 		writes := slices.ContainsFunc(own, func(s access) bool { return s.write && s.version == none })
 		if writes && !a.txns[t].failed {
 			writers = append(writers, t)
-			a.depend(k.writer(last), t, k, ww)
+			a.addDependency(k.writer(last), t, k, ww)
 		}
 		if reads && writes {
 			both = append(both, t)
@@ -139,22 +139,22 @@ func (a *analysis) addUnread(k *key, last int32) {
 	// violate snapshot isolation, so direct edges from one of them are enough.
 	if both != nil {
 		for _, w := range writers {
-			a.depend(both[0], w, k, rw)
+			a.addDependency(both[0], w, k, rw)
 		}
 	}
 	if readers == nil || writers == nil {
 		return
 	}
-	junction := a.graph.junction()
+	junction := a.graph.addJunction()
 	committed := false
 	for _, w := range writers {
-		a.graph.add(edge{junction, w, k.index, onward})
-		a.txns[w].depends = true
+		a.graph.add(edge{junction, w, k.index, fromJunction})
+		a.txns[w].hasDependency = true
 		committed = committed || a.txns[w].ok
 	}
 	for _, r := range readers {
 		a.graph.add(edge{r, junction, k.index, rw})
-		a.txns[r].depends = a.txns[r].depends || committed
+		a.txns[r].hasDependency = a.txns[r].hasDependency || committed
 	}
 }
 
@@ -179,15 +179,15 @@ func (a *analysis) addRealTime() {
 		previous := junction
 		for ; len(commits) > 0 && a.txns[commits[0]].ret < a.txns[t].call; commits = commits[1:] {
 			if junction == previous {
-				junction = a.graph.junction()
+				junction = a.graph.addJunction()
 			}
 			a.graph.add(edge{commits[0], junction, none, realtime})
 		}
 		if previous != none && previous != junction {
-			a.graph.add(edge{previous, junction, none, onward})
+			a.graph.add(edge{previous, junction, none, fromJunction})
 		}
 		if junction != none {
-			a.graph.add(edge{junction, t, none, onward})
+			a.graph.add(edge{junction, t, none, fromJunction})
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (k *key) extend(parent int32, value int64) int32 {
 		v.sibling = k.versions[first].sibling
 		k.versions[first].sibling = at
 	}
-	k.versions = add(k.versions, v)
+	k.versions = appendGrow(k.versions, v)
 	return at
 }
 
@@ -120,7 +120,7 @@ func (k *key) byTransaction(yield func([]access) bool) {
 }
 
 // accessesOf returns the accesses of one transaction.
-func (k *key) of(txn int32) []access {
+func (k *key) accessesOf(txn int32) []access {
 	order := func(a access, txn int32) int { return cmp.Compare(a.txn, txn) }
 	from, _ := slices.BinarySearchFunc(k.accesses, txn, order)
 	to, _ := slices.BinarySearchFunc(k.accesses, txn+1, order)
@@ -129,7 +129,7 @@ func (k *key) of(txn int32) []access {
 
 // adjacentAppend returns the index of the same transaction's next append after access i, or of its previous append if
 // direction is -1. It returns none if there is no such append.
-func (k *key) neighbour(i, direction int32) int32 {
+func (k *key) adjacentAppend(i, direction int32) int32 {
 	for j := i + direction; j >= 0 && int(j) < len(k.accesses); j += direction {
 		if k.accesses[j].txn != k.accesses[i].txn {
 			break
@@ -145,7 +145,7 @@ func isWrite(a access) bool { return a.write }
 
 // appendGrow is like append, but grows the capacity faster. The old arrays that append leaves behind would make up most
 // of a check's memory.
-func add[T any](s []T, v T) []T {
+func appendGrow[T any](s []T, v T) []T {
 	if len(s) == cap(s) {
 		s = slices.Grow(s, len(s)+min(2*len(s), 16)+2)
 	}

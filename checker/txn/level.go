@@ -27,7 +27,7 @@ const NoLevel = "none"
 func ParseLevel(name string) (Level, error) {
 	level := Level(strings.NewReplacer("-", " ", "_", " ").Replace(strings.ToLower(name)))
 	switch {
-	case rank(level) >= 0:
+	case levelRank(level) >= 0:
 		return level, nil
 	case level == "strong serializable": // the name that Elle uses
 		return StrictSerializable, nil
@@ -40,6 +40,6 @@ func ParseLevel(name string) (Level, error) {
 }
 
 // Implies reports whether every history that satisfies level a also satisfies level b.
-func Implies(a, b Level) bool { return rank(b) >= 0 && rank(a) >= rank(b) }
+func Implies(a, b Level) bool { return levelRank(b) >= 0 && levelRank(a) >= levelRank(b) }
 
-func rank(l Level) int { return slices.Index(history.Isolations, l) }
+func levelRank(l Level) int { return slices.Index(history.Isolations, l) }

@@ -31,8 +31,8 @@ func (a *analysis) findWriters(k *key) error {
 		case a.txns[k.accesses[distinct[last]].txn].failed:
 			distinct[last] = i
 		case !a.txns[w.txn].failed:
-			why := fmt.Sprintf("%s, and so did %s: the values of a key must be unique", a.did(k, w),
-				a.name(k.accesses[distinct[last]].txn))
+			why := fmt.Sprintf("%s, and so did %s: the values of a key must be unique", a.describeAccess(k, w),
+				a.txnName(k.accesses[distinct[last]].txn))
 			return &checker.InvalidError{Index: int(w.txn), Op: a.txns[w.txn].id, Why: why}
 		}
 	}
@@ -59,23 +59,23 @@ func (a *analysis) zeros(n int) []int32 {
 // so, the index of a version equals its length. If not, the history violates snapshot isolation.
 func (a *analysis) checkVersions(k *key) (ordered bool) {
 	ordered = k.forks == nil
-	report := func(c class, format string, steps ...access) {
+	report := func(c anomalyClass, format string, steps ...access) {
 		ordered = false
-		a.noteSteps(c, k, format, steps...)
+		a.recordSteps(c, k, format, steps...)
 	}
 	inList := a.zeros(len(k.accesses)) // by access: how often the append occurs in the current list
 	k.walk(func(v *version) {
 		read := k.accesses[v.reader]
 		if v.write == none {
 			ordered = false
-			a.noteUnwritten(k, v)
+			a.recordUnwritten(k, v)
 			return
 		}
 		w := k.accesses[v.write]
 		inList[v.write]++
-		switch previous := k.neighbour(v.write, -1); {
+		switch previous := k.adjacentAppend(v.write, -1); {
 		case inList[v.write] > 1:
-			report(duplicate, "%s once, but %s, which has it twice", w, read)
+			report(duplicateValue, "%s once, but %s, which has it twice", w, read)
 		case a.txns[w.txn].failed:
 			report(abortedRead, "%s and failed, but %s", w, read)
 		case previous != none && inList[previous] == 0:
@@ -97,20 +97,20 @@ func (a *analysis) checkReads(k *key, ordered bool) {
 		longest := none  // the index of its longest read so far
 		for i, s := range own {
 			if s.write {
-				if longest != none && k.saw(own[longest], s, ordered) {
-					a.noteSteps(futureRead, k, "%s before %s", own[longest], s)
+				if longest != none && k.readContains(own[longest], s, ordered) {
+					a.recordSteps(futureRead, k, "%s before %s", own[longest], s)
 				}
 				continue
 			}
 			if w := k.versions[s.version].write; w != none && k.accesses[w].txn != s.txn {
-				if next := k.neighbour(w, 1); next != none {
-					a.noteSteps(intermediate, k, "%s and then %s, and between the two %s", k.accesses[w],
+				if next := k.adjacentAppend(w, 1); next != none {
+					a.recordSteps(intermediateRead, k, "%s and then %s, and between the two %s", k.accesses[w],
 						k.accesses[next], s)
 				}
 			}
-			base, ok := a.withoutOwn(k, s, own[previous+1:i])
+			base, ok := a.withoutOwnAppends(k, s, own[previous+1:i])
 			if ok && previous != none && base != own[previous].version {
-				a.noteSteps(nonRepeatable, k, "%s, and later %s", own[previous], s)
+				a.recordSteps(nonRepeatableRead, k, "%s, and later %s", own[previous], s)
 			}
 			previous = i
 			if longest == none || k.versions[s.version].length > k.versions[own[longest].version].length {
@@ -121,7 +121,7 @@ func (a *analysis) checkReads(k *key, ordered bool) {
 }
 
 // readContains reports whether a read returned the value of an append.
-func (k *key) saw(read, write access, ordered bool) bool {
+func (k *key) readContains(read, write access, ordered bool) bool {
 	if ordered {
 		return write.version != none && write.version <= read.version
 	}
@@ -130,11 +130,11 @@ func (k *key) saw(read, write access, ordered bool) bool {
 
 // withoutOwnAppends returns a read's version without the transaction's own appends. If the read does not end in those
 // appends, it records an anomaly and returns false.
-func (a *analysis) withoutOwn(k *key, read access, appends []access) (at int32, ok bool) {
+func (a *analysis) withoutOwnAppends(k *key, read access, appends []access) (at int32, ok bool) {
 	at = read.version
 	for _, w := range slices.Backward(appends) {
 		if at == 0 || k.versions[at].value != w.value {
-			a.noteSteps(ownWrite, k, "%s, but then %s, which does not end in its own appends", w, read)
+			a.recordSteps(ownWriteNotRead, k, "%s, but then %s, which does not end in its own appends", w, read)
 			return 0, false
 		}
 		at = k.versions[at].parent
@@ -152,14 +152,14 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 			continue
 		}
 		base := own[i-1].version
-		if k.saw(own[i-1], own[i], ordered) {
+		if k.readContains(own[i-1], own[i], ordered) {
 			continue // checkReads reports this as a future read
 		}
 		if updater[base] == 0 {
 			updater[base] = own[i].txn + 1
 			continue
 		}
-		other := k.of(updater[base] - 1)
+		other := k.accessesOf(updater[base] - 1)
 		first := other[slices.IndexFunc(other, isWrite)]
 		second := own[i]
 		if first.version == none || second.version != none && second.version < first.version {
@@ -169,6 +169,6 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 		if ordered && first.version != none && second.version != none {
 			cycle[1].kind = ww
 		}
-		a.noteCycle(lostUpdate, cycle)
+		a.recordCycle(lostUpdate, cycle)
 	}
 }

@@ -81,7 +81,7 @@ type transaction struct {
 	final         bool
 	// hasDependency is set if the transaction has a dependency on another. overlaps is set if it ran concurrently with
 	// a conflicting commit.
-	depends, overlap bool
+	hasDependency, overlaps bool
 }
 
 // New returns an empty checker.
@@ -111,9 +111,9 @@ func (c *Checker) AddTransaction(t *Transaction) {
 		if !s.Append {
 			a.version = k.intern(s.List)
 		}
-		k.accesses = add(k.accesses, a)
+		k.accesses = appendGrow(k.accesses, a)
 	}
-	c.txns = add(c.txns, kept)
+	c.txns = appendGrow(c.txns, kept)
 }
 
 func (c *Checker) key(name string) *key {

@@ -17,7 +17,7 @@ import (
 
 // parseScript parses transactions such as "x+1 y=1,2 fail", where x+1 is an append and y=1,2 a read. Transactions
 // separated by "|" are concurrent, and ";" waits for all earlier ones.
-func script(text string) (all []Transaction) {
+func parseScript(text string) (all []Transaction) {
 	for round, group := range strings.Split(text, ";") {
 		for one := range strings.SplitSeq(group, "|") {
 			t := Transaction{ID: int64(len(all) + 1), Call: int64(10 * round), Return: int64(10*round + 5), Outcome: "ok"}
@@ -51,7 +51,7 @@ func findingOf(t testing.TB, all []Transaction, level Level) checker.Finding {
 	return found[slices.IndexFunc(found, func(f checker.Finding) bool { return f.Name == string(level) })]
 }
 
-func TestAnomalies(t *testing.T) {
+func TestAnomaliesAreClassifiedAtEachLevel(t *testing.T) {
 	for _, tt := range []struct {
 		history, label, code string
 		strongest            Level
@@ -87,7 +87,7 @@ func TestAnomalies(t *testing.T) {
 		{"x+1 fail; x+1; x=1", "", "", StrictSerializable},
 	} {
 		for _, level := range history.Isolations {
-			f := findingOf(t, script(tt.history), level)
+			f := findingOf(t, parseScript(tt.history), level)
 			if (f.Verdict == checker.Illegal) == Implies(tt.strongest, level) {
 				t.Errorf("%s at %s: %s: %s", tt.history, level, f.Verdict, f.Why)
 			}
@@ -101,21 +101,21 @@ func TestAnomalies(t *testing.T) {
 	}
 }
 
-func TestAnUndoneCommitIsExplained(t *testing.T) {
+func TestConflictMentionsACommitUndoneByACrash(t *testing.T) {
 	for history, want := range map[string]bool{
 		"x+1 unknown; x=1; x+2; x=2":   true,
 		"x+1 unknown; x=1; x+2; x=2,1": false,
 		"x+1 unknown | x+2; x=1 | x=2": false,
 		"x+1; x=1; x+2; x=2":           false,
 	} {
-		f := findingOf(t, script(history), ReadCommitted)
+		f := findingOf(t, parseScript(history), ReadCommitted)
 		if f.Verdict != checker.Illegal || strings.Contains(f.Why, "probably saw a commit that a crash") != want {
 			t.Errorf("%s: %s", history, f.Why)
 		}
 	}
 }
 
-func TestEachEngineHasExactlyItsLevel(t *testing.T) {
+func TestSimulatedDatabaseIsReportedAtItsOwnLevel(t *testing.T) {
 	for _, level := range history.Isolations {
 		for seed := range uint64(5) {
 			opt := Options{Levels: []Level{level}, NeedOverlap: true}
@@ -144,7 +144,7 @@ func TestEvidenceAndDurability(t *testing.T) {
 		{"x+1 unknown; x=1; x= final", "[durable illegal 1 serializable not_checked 0]"},
 		{"x+1 | x= final", "[serializable not_checked 0 durable unknown 0]"},
 	} {
-		found, err := Check(t.Context(), script(tt.history), Options{NeedOverlap: true})
+		found, err := Check(t.Context(), parseScript(tt.history), Options{NeedOverlap: true})
 		var got []any
 		for _, f := range found {
 			got = append(got, f.Name, f.Verdict, f.Evidence.N)
@@ -156,14 +156,14 @@ func TestEvidenceAndDurability(t *testing.T) {
 }
 
 func TestRepeatedValuesAreInvalid(t *testing.T) {
-	_, err := Check(t.Context(), script("x+1 unknown; x+1"), Options{})
+	_, err := Check(t.Context(), parseScript("x+1 unknown; x+1"), Options{})
 	if e, ok := errors.AsType[*checker.InvalidError](err); !ok || e.Op != 2 {
 		t.Errorf("got %v, want the second transaction to be invalid", err)
 	}
 }
 
 // writeSkewRing returns n transactions that form a single write skew cycle.
-func ring(n int) (all []Transaction) {
+func writeSkewRing(n int) (all []Transaction) {
 	for i := range n {
 		all = append(all, Transaction{ID: int64(i), Return: 1, Outcome: checker.OutcomeOK, Steps: []Step{
 			{Key: strconv.Itoa(i)}, {Key: strconv.Itoa((i + 1) % n), Append: true, Value: 1},
@@ -172,13 +172,13 @@ func ring(n int) (all []Transaction) {
 	return all
 }
 
-func TestALargeCycleDoesNotHideASmallOne(t *testing.T) {
-	all := ring(20000)
+func TestSmallCycleIsReportedInPreferenceToALargeOne(t *testing.T) {
+	all := writeSkewRing(20000)
 	f := findingOf(t, all, Serializable)
 	if !strings.Contains(f.Why, "20000 transactions") || len(f.Conflicts[0].Steps) != maxEdges {
 		t.Errorf("alone: %s", f.Why)
 	}
-	f = findingOf(t, append(all, script("x= y+1 | y= x+1")...), Serializable)
+	f = findingOf(t, append(all, parseScript("x= y+1 | y= x+1")...), Serializable)
 	if len(f.Conflicts[0].Cycle) != 2 {
 		t.Errorf("with a small one: %s", f.Why)
 	}
@@ -204,7 +204,7 @@ func operationOf(t Transaction) checker.Operation {
 	return op
 }
 
-func TestABadReplyIsUndecided(t *testing.T) {
+func TestMalformedReplyGivesUnknownVerdict(t *testing.T) {
 	for _, reply := range []history.Data{"", `{"reads":[]}`, `{"reads":[["a"]]}`, `{"reads":[[],[]]}`} {
 		c := New(Options{})
 		data := history.Payload(Query, `{"steps":[{"op":"read","key":"x"}]}`, reply)
@@ -217,7 +217,7 @@ func TestABadReplyIsUndecided(t *testing.T) {
 }
 
 func FuzzScanAgreesWithUnmarshal(f *testing.F) {
-	for _, t := range script("x+1 y=1,2 z= x+0 | x+1 | x=") {
+	for _, t := range parseScript("x+1 y=1,2 z= x+0 | x+1 | x=") {
 		data := string(operationOf(t).Data)
 		if !new(decoder).scan(data, true) {
 			f.Errorf("the fast path does not take %s", data)
@@ -259,7 +259,7 @@ func BenchmarkCheck(b *testing.B) {
 			})
 		}
 		b.Run(fmt.Sprint("one cycle/", n), func(b *testing.B) {
-			all := ring(n)
+			all := writeSkewRing(n)
 			measure(b, n, func() { findingOf(b, all, StrictSerializable) })
 		})
 	}
