@@ -26,76 +26,76 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 // A scanner parses the most frequent payloads, those of writes and polls, about five times as fast as encoding/json. It
 // fails on any other payload.
 type scanner struct {
-	rest string
-	bad  bool
+	rest   string
+	failed bool
 }
 
 func (s *scanner) payload(q *Query, a *Answer) bool {
-	s.want("{")
-	if s.take(`"request":{"put":["`) {
+	s.expect("{")
+	if s.accept(`"request":{"put":["`) {
 		s.txn(q)
 	}
-	s.want(`"reply":{`)
-	for more := true; more && !s.bad; more = s.take(",") {
+	s.expect(`"reply":{`)
+	for more := true; more && !s.failed; more = s.accept(",") {
 		switch {
-		case s.take(`"revision":`):
+		case s.accept(`"revision":`):
 			a.Revision = s.number()
-		case s.take(`"mod_revision":`):
+		case s.accept(`"mod_revision":`):
 			a.ModRevision = s.number()
-		case s.take(`"progress":`):
+		case s.accept(`"progress":`):
 			a.Progress = s.number()
-		case s.take(`"absent":true`):
+		case s.accept(`"absent":true`):
 			a.Absent = true
-		case a.Events == nil && s.take(`"events":[`):
+		case a.Events == nil && s.accept(`"events":[`):
 			a.Events = make([]Entry, 0, strings.Count(s.rest, "},")+1)
-			for more := true; more && !s.bad; more = s.take(",") {
+			for more := true; more && !s.failed; more = s.accept(",") {
 				a.Events = append(a.Events, s.entry())
 			}
-			s.want("]")
+			s.expect("]")
 		default:
 			return false
 		}
 	}
-	return !s.bad && s.rest == "}}"
+	return !s.failed && s.rest == "}}"
 }
 
 // txn parses the rest of a txn's request. It copies the keys, because the checker retains them.
 func (s *scanner) txn(q *Query) {
-	for more := true; more && !s.bad; more = s.take(`,"`) {
+	for more := true; more && !s.failed; more = s.accept(`,"`) {
 		q.Put = append(q.Put, strings.Clone(s.text()))
 	}
-	s.want("]")
-	if s.take(`,"delete":"`) {
+	s.expect("]")
+	if s.accept(`,"delete":"`) {
 		q.Delete = strings.Clone(s.text())
 	}
-	s.want("},")
+	s.expect("},")
 }
 
 func (s *scanner) entry() (e Entry) {
-	s.want("{")
-	for more := true; more && !s.bad; more = s.take(",") {
+	s.expect("{")
+	for more := true; more && !s.failed; more = s.accept(",") {
 		switch {
-		case s.take(`"key":"`):
+		case s.accept(`"key":"`):
 			e.Key = s.text()
-		case s.take(`"value":"`):
+		case s.accept(`"value":"`):
 			e.Value = s.text()
-		case s.take(`"revision":`):
+		case s.accept(`"revision":`):
 			e.Revision = s.number()
 		default:
-			s.want(`"deleted":true`)
+			s.expect(`"deleted":true`)
 			e.Deleted = true
 		}
 	}
-	s.want("}")
+	s.expect("}")
 	return e
 }
 
-func (s *scanner) take(prefix string) (found bool) {
+func (s *scanner) accept(prefix string) (found bool) {
 	s.rest, found = strings.CutPrefix(s.rest, prefix)
 	return found
 }
 
-func (s *scanner) want(prefix string) { s.bad = !s.take(prefix) || s.bad }
+func (s *scanner) expect(prefix string) { s.failed = !s.accept(prefix) || s.failed }
 
 func (s *scanner) number() int64 {
 	n := 0
@@ -103,7 +103,7 @@ func (s *scanner) number() int64 {
 		n++
 	}
 	v, err := strconv.ParseInt(s.rest[:n], 10, 64)
-	s.bad = s.bad || err != nil || s.rest[0] == '0'
+	s.failed = s.failed || err != nil || s.rest[0] == '0'
 	s.rest = s.rest[n:]
 	return v
 }
@@ -116,6 +116,6 @@ func (s *scanner) text() string {
 	}
 	text := s.rest[:n]
 	s.rest = s.rest[n:]
-	s.want(`"`)
+	s.expect(`"`)
 	return text
 }

@@ -11,23 +11,23 @@ import (
 // event that a watcher should have received but did not, it yields the age at the watcher's last request, with an
 // unknown outcome.
 func (c *watchChecker) Derived(yield func(*history.Op) bool) {
-	for _, who := range c.sortedWatchers() {
-		for _, w := range who.watches {
-			if w.role == payload.Live && !c.deliveries(who, w, yield) {
+	for _, owner := range c.sortedWatchers() {
+		for _, w := range owner.watches {
+			if w.role == payload.Live && !c.yieldLags(owner, w, yield) {
 				return
 			}
 		}
 	}
 }
 
-func (c *watchChecker) deliveries(who *watcher, w *openWatch, yield func(*history.Op) bool) bool {
+func (c *watchChecker) yieldLags(owner *watcher, w *openWatch, yield func(*history.Op) bool) bool {
 	var op history.Op
 	emit := func(ch *change, outcome history.Outcome, at int64) bool {
 		op = history.Op{
-			ID: ch.by.id, Client: w.client, Key: ch.Key, Kind: history.Delivery, Node: w.node, Outcome: outcome,
-			Due: ch.by.due, Call: ch.by.start, Return: max(at, ch.by.start),
+			ID: ch.write.id, Client: w.client, Key: ch.Key, Kind: history.Delivery, Node: w.node, Outcome: outcome,
+			Due: ch.write.due, Call: ch.write.start, Return: max(at, ch.write.start),
 		}
-		return ch.by.final || !w.watches(ch.Key) || yield(&op)
+		return ch.write.final || !w.matchesKey(ch.Key) || yield(&op)
 	}
 	rest := c.log[firstAt(c.log, w.from):]
 	for _, r := range w.responses {
@@ -38,7 +38,7 @@ func (c *watchChecker) deliveries(who *watcher, w *openWatch, yield func(*histor
 				if ch.Revision == e.Revision && slices.Contains(r.events[i:], ch.Entry) {
 					more = emit(ch, history.OK, r.at)
 				} else if !w.coalesces {
-					more = emit(ch, history.Unknown, who.last.Returned)
+					more = emit(ch, history.Unknown, owner.lastRequest.Returned)
 				}
 				if !more {
 					return false
@@ -46,11 +46,11 @@ func (c *watchChecker) deliveries(who *watcher, w *openWatch, yield func(*histor
 			}
 		}
 	}
-	if w != who.watches[len(who.watches)-1] {
+	if w != owner.watches[len(owner.watches)-1] {
 		return true // the watcher's next watch resumes from here
 	}
-	for i := firstAt(rest, w.next); i < len(rest) && rest[i].Revision <= c.goal; i++ {
-		if !emit(&rest[i], history.Unknown, who.last.Returned) {
+	for i := firstAt(rest, w.next); i < len(rest) && rest[i].Revision <= c.targetRevision; i++ {
+		if !emit(&rest[i], history.Unknown, owner.lastRequest.Returned) {
 			return false
 		}
 	}

@@ -9,16 +9,18 @@ import (
 
 // NewRevisions returns a checker for the revisions and range reads in a key-value history. It reports no finding if the
 // history has neither.
-func NewRevisions(opt Options) checker.Checker { return &keyValue{revisions: newRevisions(opt)} }
+func NewRevisions(opt Options) checker.Checker {
+	return &keyValueChecker{revisionChecker: newRevisionChecker(opt)}
+}
 
-type keyValue struct {
-	*revisions
+type keyValueChecker struct {
+	*revisionChecker
 	noRevisions bool
 }
 
-func (*keyValue) Close() {}
+func (*keyValueChecker) Close() {}
 
-func (k *keyValue) Add(op *history.Op) {
+func (k *keyValueChecker) Add(op *history.Op) {
 	wrote := op.Outcome == history.OK && op.Kind != history.Get && (op.Kind != history.CAS || op.Swapped)
 	// If a write returns no revision, and no earlier reply had one, the store does not have revisions.
 	if wrote && op.Data == "" && k.checked == 0 {
@@ -30,9 +32,9 @@ func (k *keyValue) Add(op *history.Op) {
 	}
 }
 
-func (k *keyValue) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
+func (k *keyValueChecker) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
 	if k.checked == 0 && k.ranges == 0 {
 		return nil, nil
 	}
-	return []checker.Finding{k.check()}, nil
+	return []checker.Finding{k.finding()}, nil
 }

@@ -14,17 +14,17 @@ import (
 // a read showed the revision of a write with an unknown outcome.
 type change struct {
 	Entry
-	by         *call
-	witness    *checker.Step // the event or read that proves the change; nil if the write returned its revision
-	superseded int64         // the earliest call time of the key's later changes, or MaxInt64
-	successor  int64         // the revision of the key's next change, or MaxInt64
+	write        *operation
+	witness      *checker.Step // the event or read that proves the change; nil if the write returned its revision
+	supersededAt int64         // the earliest call time of the key's later changes, or MaxInt64
+	nextRevision int64         // the revision of the key's next change, or MaxInt64
 }
 
 // changeLog returns all changes in the order of their revisions, and reports the events that no write explains.
 func (c *watchChecker) changeLog() []change {
 	l := logBuilder{
-		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*call{},
-		byRevision: make(map[int64]*call, len(c.writes)), writes: c.writes,
+		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*operation{},
+		byRevision: make(map[int64]*operation, len(c.writes)), writes: c.writes,
 	}
 	for _, w := range c.writes {
 		l.addWrite(w)
@@ -35,32 +35,32 @@ func (c *watchChecker) changeLog() []change {
 		if deleted {
 			c.placeSightings(&l)
 		}
-		for _, s := range c.firsts {
-			if s.Deleted != deleted || c.foreign(s.Key) {
+		for _, s := range c.distinctEvents {
+			if s.Deleted != deleted || c.isExternalKey(s.Key) {
 				continue
 			}
 			witness := func() checker.Step {
-				r := &s.w.responses[s.i]
-				return checker.Step{Op: r.op, At: r.at, Text: "another watch received " + describe(*s.Entry)}
+				r := &s.watch.responses[s.responseIndex]
+				return checker.Step{Op: r.op, At: r.at, Text: "another watch received " + describeEvent(*s.Entry)}
 			}
 			if other, why := l.addEvent(*s.Entry, witness); why != "" {
 				phantoms[*s.Entry] = true
-				c.unexplained(s, other, why)
+				c.reportPhantomEvent(s, other, why)
 			}
 		}
 	}
 	for _, w := range c.watches {
-		w.broken = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
+		w.hasAnomaly = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
 	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
 	later := map[string]*change{} // by key: the change that follows the current one
 	for i := range slices.Backward(l.log) {
 		ch := &l.log[i]
-		ch.superseded = math.MaxInt64
-		ch.successor = math.MaxInt64
+		ch.supersededAt = math.MaxInt64
+		ch.nextRevision = math.MaxInt64
 		if next := later[ch.Key]; next != nil {
-			ch.superseded = min(next.superseded, next.by.start)
-			ch.successor = next.Revision
+			ch.supersededAt = min(next.supersededAt, next.write.start)
+			ch.nextRevision = next.Revision
 		}
 		later[ch.Key] = ch
 	}
@@ -75,34 +75,34 @@ func (c *watchChecker) placeSightings(l *logBuilder) {
 			continue
 		}
 		if _, why := l.addEvent(s.Entry, s.step); why == "" {
-			c.goal = max(c.goal, s.Revision)
+			c.targetRevision = max(c.targetRevision, s.Revision)
 		}
 	}
 }
 
-func (c *watchChecker) unexplained(s receipt, other *call, why string) {
+func (c *watchChecker) reportPhantomEvent(s receivedEvent, other *operation, why string) {
 	c.found.Add("phantom event", func() (string, []checker.Step) {
-		steps := []checker.Step{s.w.step(&s.w.responses[s.i])}
+		steps := []checker.Step{s.watch.step(&s.watch.responses[s.responseIndex])}
 		if other != nil {
 			steps = append(steps, other.step())
 		}
-		return fmt.Sprintf("%s received %s, but %s", s.w.name(), describe(*s.Entry), why), steps
+		return fmt.Sprintf("%s received %s, but %s", s.watch.name(), describeEvent(*s.Entry), why), steps
 	})
 }
 
 // A logBuilder matches events with writes.
 type logBuilder struct {
 	log        []change
-	byRevision map[int64]*call
-	writes     []*call
-	byValue    map[string]*call   // built on first use, since most events are found by their revision
-	deletes    map[string][]*call // by key: the plain deletes whose revision is unknown, in the order of their calls
+	byRevision map[int64]*operation
+	writes     []*operation
+	byValue    map[string]*operation   // built on first use, since most events are found by their revision
+	deletes    map[string][]*operation // by key: the plain deletes whose revision is unknown, in the order of their calls
 	// maybeDeletes holds the delete of each txn with an unknown outcome that an event revealed. The delete is no
 	// certain change, because its key may have been absent.
-	maybe map[*call][]Entry
+	maybeDeletes map[*operation][]Entry
 }
 
-func (l *logBuilder) addWrite(w *call) {
+func (l *logBuilder) addWrite(w *operation) {
 	if w.value == "" && w.revision == 0 && w.outcome != history.Fail {
 		l.deletes[w.key] = append(l.deletes[w.key], w)
 	}
@@ -113,9 +113,9 @@ func (l *logBuilder) addWrite(w *call) {
 }
 
 // writeOf returns the write of a value, or nil if there is none.
-func (l *logBuilder) writeOf(value string) *call {
+func (l *logBuilder) writeOf(value string) *operation {
 	if l.byValue == nil {
-		l.byValue = make(map[string]*call, len(l.writes))
+		l.byValue = make(map[string]*operation, len(l.writes))
 		for _, w := range l.writes {
 			l.byValue[w.value] = w
 		}
@@ -124,25 +124,25 @@ func (l *logBuilder) writeOf(value string) *call {
 	return l.byValue[value]
 }
 
-func (l *logBuilder) place(w *call, changes []Entry, witness *checker.Step) {
+func (l *logBuilder) place(w *operation, changes []Entry, witness *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {
 		e.Revision = w.revision
-		l.log = append(l.log, change{Entry: e, by: w, witness: witness})
+		l.log = append(l.log, change{Entry: e, write: w, witness: witness})
 	}
 }
 
 // addEvent matches an event with its write, and adds the write to the log if necessary. If no write matches, it returns
 // the reason, and the write that contradicts the event if there is one.
-func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *call, why string) {
+func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *operation, why string) {
 	same := func(o Entry) bool { return o.Key == e.Key && o.Value == e.Value && o.Deleted == e.Deleted }
 	if w := l.byRevision[e.Revision]; w != nil {
 		if !slices.ContainsFunc(w.changes, same) {
 			return w, "that revision belongs to another write"
 		}
-		if e.Deleted && slices.ContainsFunc(l.maybe[w], same) {
-			l.place(w, l.maybe[w], new(witness()))
-			delete(l.maybe, w)
+		if e.Deleted && slices.ContainsFunc(l.maybeDeletes[w], same) {
+			l.place(w, l.maybeDeletes[w], new(witness()))
+			delete(l.maybeDeletes, w)
 		}
 		return nil, ""
 	}
@@ -162,16 +162,16 @@ func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *call
 	w.revision = e.Revision
 	certain := w.changes
 	if n := len(certain) - 1; w.kind == Txn && certain[n].Deleted {
-		if l.maybe == nil {
-			l.maybe = map[*call][]Entry{}
+		if l.maybeDeletes == nil {
+			l.maybeDeletes = map[*operation][]Entry{}
 		}
-		certain, l.maybe[w] = certain[:n], certain[n:]
+		certain, l.maybeDeletes[w] = certain[:n], certain[n:]
 	}
 	l.place(w, certain, new(witness()))
 	return nil, ""
 }
 
-func describe(e Entry) string {
+func describeEvent(e Entry) string {
 	if e.Deleted {
 		return fmt.Sprintf("delete %s at revision %d", e.Key, e.Revision)
 	}

@@ -19,43 +19,43 @@ import (
 //   - A read returns the state at its revision; see [revisionChecker.checkSnapshot].
 //
 // It takes operations in call order, and keeps only those in flight and the latest writes of each key.
-type revisions struct {
+type revisionChecker struct {
 	found     anomaly.Set
 	malformed error
 	checked   int // the number of operations that returned a revision
 	// The number of completed range reads, and of those among them that returned no revision.
-	ranges, unnumbered int
+	ranges, rangesWithoutRevision int
 
-	inFlight byReturn
-	floor    *call           // the operation with the highest revision among those that have returned
-	owners   map[int64]*call // the writes in flight, by revision
+	inFlight         byReturn
+	floor            *operation           // the operation with the highest revision among those that have returned
+	writesByRevision map[int64]*operation // the writes in flight, by revision
 
-	consecutive bool
-	unowned     int64 // the number of revisions up to floor's that belong to no acknowledged write
-	unknown     int64 // the number of writes with an unknown revision, which may explain those
+	consecutive          bool
+	unexplainedRevisions int64 // the number of revisions up to floor's that belong to no acknowledged write
+	unknownWrites        int64 // the number of writes with an unknown revision, which may explain those
 
-	keys  map[string]*keyState
-	count int // one more than the highest n among the written keys "k<n>"
+	keys     map[string]*keyState
+	keyCount int // one more than the highest n among the written keys "k<n>"
 }
 
 // An operation holds the fields of a recorded read or write that the checks need.
-type call struct {
+type operation struct {
 	id, due, start, end int64
 	kind                history.Kind
 	outcome             history.Outcome
 	key, value, node    string
 	revision            int64
-	changes             []Entry // what a write changes, without revisions; the entry of an append has no value
-	final               bool    // set for a final read or a marker write
-	read                *read   // a read's result; reset to nil once it has been checked
+	changes             []Entry     // what a write changes, without revisions; the entry of an append has no value
+	final               bool        // set for a final read or a marker write
+	read                *readResult // a read's result; reset to nil once it has been checked
 }
 
-func newRevisions(opt Options) *revisions {
-	return &revisions{consecutive: opt.Consecutive, owners: map[int64]*call{}, keys: map[string]*keyState{}}
+func newRevisionChecker(opt Options) *revisionChecker {
+	return &revisionChecker{consecutive: opt.Consecutive, writesByRevision: map[int64]*operation{}, keys: map[string]*keyState{}}
 }
 
 // decode parses an operation's payloads, and records the first payload that is malformed.
-func (r *revisions) decode(op *history.Op) (Query, Answer) {
+func (r *revisionChecker) decode(op *history.Op) (Query, Answer) {
 	q, a, err := decode(op.Data)
 	if err != nil && r.malformed == nil {
 		r.malformed = fmt.Errorf("the data of operation %d (%s) is malformed: %w", op.ID, op.Kind, err)
@@ -64,9 +64,9 @@ func (r *revisions) decode(op *history.Op) (Query, Answer) {
 }
 
 // add processes a read or a write, and returns the checker's record of it.
-func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
+func (r *revisionChecker) add(op *history.Op, q Query, a Answer) *operation {
 	r.advance(op.Call)
-	c := &call{
+	c := &operation{
 		id: op.ID, due: op.Due, start: op.Call, end: op.Return, kind: op.Kind, outcome: op.Outcome,
 		key: strings.Clone(op.Key), node: strings.Clone(op.Node), revision: max(a.Revision, 0),
 		final: op.Phase == history.Final,
@@ -78,30 +78,30 @@ func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
 	if op.Kind == Range && op.Outcome == history.OK {
 		r.ranges++
 		if c.revision == 0 && len(a.Keys) > 0 {
-			r.unnumbered++
+			r.rangesWithoutRevision++
 		}
 	}
 	if op.Outcome == history.Fail {
 		return c
 	}
-	r.remember(c)
+	r.recordWrite(c)
 	if c.revision == 0 {
 		if c.changes != nil {
-			r.unknown++
+			r.unknownWrites++
 		}
 		return c
 	}
 	r.checked++
-	c.read = readOf(op, q, a)
+	c.read = readResultOf(op, q, a)
 	if !a.Stale {
-		r.order(c)
+		r.checkOrder(c)
 	}
 	heap.Push(&r.inFlight, c)
 	return c
 }
 
 // changesOf returns the changes that an operation made or may have made to the keys, or nil if there are none.
-func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
+func changesOf(c *operation, op *history.Op, q Query, a Answer) []Entry {
 	switch op.Kind {
 	case history.CAS:
 		if op.Outcome == history.OK && !op.Swapped {
@@ -131,9 +131,9 @@ func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
 
 // checkOrder compares an operation's revision with those of the operations that returned before its call. For a write,
 // it also compares it with the writes in flight.
-func (r *revisions) order(c *call) {
+func (r *revisionChecker) checkOrder(c *operation) {
 	f := r.floor
-	other := r.owners[c.revision]
+	other := r.writesByRevision[c.revision]
 	switch {
 	case f != nil && f.end < c.start && c.revision < f.revision:
 		r.found.Add("revision fell", func() (string, []checker.Step) {
@@ -150,44 +150,44 @@ func (r *revisions) order(c *call) {
 				[]checker.Step{other.step(), c.step()}
 		})
 	default:
-		r.owners[c.revision] = c
+		r.writesByRevision[c.revision] = c
 	}
 }
 
 // advance finishes the operations that returned before now. Every write that they can have observed is known by then.
-func (r *revisions) advance(now int64) {
+func (r *revisionChecker) advance(now int64) {
 	for len(r.inFlight) > 0 && r.inFlight[0].end < now {
-		c := heap.Pop(&r.inFlight).(*call)
+		c := heap.Pop(&r.inFlight).(*operation)
 		if r.floor == nil || c.revision > r.floor.revision {
-			r.grow(c)
+			r.checkConsecutive(c)
 			r.floor = c
 		}
-		if r.owners[c.revision] == c {
-			delete(r.owners, c.revision)
+		if r.writesByRevision[c.revision] == c {
+			delete(r.writesByRevision, c.revision)
 		}
 		if c.read != nil {
-			r.snapshot(c)
+			r.checkSnapshot(c)
 			c.read = nil
 		}
 	}
 }
 
 // checkConsecutive checks that a write can account for each revision between floor's and c's.
-func (r *revisions) grow(c *call) {
+func (r *revisionChecker) checkConsecutive(c *operation) {
 	f := r.floor
 	if f == nil || !r.consecutive {
 		return
 	}
 	for rev := f.revision; rev < c.revision; rev++ {
-		if r.owners[rev+1] != nil {
+		if r.writesByRevision[rev+1] != nil {
 			continue
 		}
-		r.unowned++
-		if r.unowned > r.unknown {
+		r.unexplainedRevisions++
+		if r.unexplainedRevisions > r.unknownWrites {
 			r.consecutive = false // the counts are meaningless after a violation, so stop checking
 			r.found.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
-						"with an unknown outcome explain", f.revision, c.revision, r.unknown),
+						"with an unknown outcome explain", f.revision, c.revision, r.unknownWrites),
 					[]checker.Step{f.step(), c.step()}
 			})
 			return
@@ -196,7 +196,7 @@ func (r *revisions) grow(c *call) {
 }
 
 // finding finishes all operations in flight and returns the finding "revisions".
-func (r *revisions) check() checker.Finding {
+func (r *revisionChecker) finding() checker.Finding {
 	r.advance(math.MaxInt64)
 	passed := fmt.Sprintf("revisions consistent (%d operations", r.checked)
 	if r.ranges > 0 {
@@ -209,13 +209,13 @@ func (r *revisions) check() checker.Finding {
 	if r.malformed != nil {
 		return anomaly.Malformed(c.Name, r.malformed.Error())
 	}
-	if r.unnumbered > 0 {
-		c.Undecided = fmt.Sprintf("%d range reads returned no revision", r.unnumbered)
+	if r.rangesWithoutRevision > 0 {
+		c.Undecided = fmt.Sprintf("%d range reads returned no revision", r.rangesWithoutRevision)
 	}
 	return r.found.Finding(c)
 }
 
-func (c *call) step() checker.Step {
+func (c *operation) step() checker.Step {
 	text := strings.Join(strings.Fields(fmt.Sprint(c.kind, " ", c.key, " ", c.value)), " ")
 	switch {
 	case c.outcome != history.OK:
@@ -227,12 +227,12 @@ func (c *call) step() checker.Step {
 }
 
 // byReturn is a min-heap of operations, ordered by return time.
-type byReturn []*call
+type byReturn []*operation
 
 func (h byReturn) Len() int           { return len(h) }
 func (h byReturn) Less(i, j int) bool { return h[i].end < h[j].end }
 func (h byReturn) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byReturn) Push(c any)        { *h = append(*h, c.(*call)) }
+func (h *byReturn) Push(c any)        { *h = append(*h, c.(*operation)) }
 
 func (h *byReturn) Pop() any {
 	c := (*h)[len(*h)-1]

@@ -14,52 +14,52 @@ import (
 
 // Limits of the read check. Beyond them it checks less, but raises no false alarms.
 const (
-	keptVersions = 64                      // per key
-	keptFor      = int64(10 * time.Second) // how long a version is kept after it was replaced
-	walkedKeys   = 256                     // the keys of a range that are checked for omissions
+	maxKeptVersions  = 64                      // per key
+	versionRetention = int64(10 * time.Second) // how long a version is kept after it was replaced
+	maxWalkedKeys    = 256                     // the keys of a range that are checked for omissions
 )
 
 // A keyState holds the latest acknowledged writes of a key.
 type keyState struct {
-	versions []version // sorted by revision
-	since    int64     // versions contains every acknowledged write from this revision on
+	versions     []version // sorted by revision
+	completeFrom int64     // versions contains every acknowledged write from this revision on
 	// These are set once the key has a write or a delete with an unknown outcome, which may take effect at any time.
 	maybeWritten, maybeDeleted bool
 }
 
 type version struct {
 	Entry
-	by *call
+	write *operation
 }
 
 // A readResult is the result of a get or a range read.
-type read struct {
+type readResult struct {
 	entries []Entry
 	query   Query // the request of a range read; zero for a get
 }
 
-func readOf(op *history.Op, q Query, a Answer) *read {
+func readResultOf(op *history.Op, q Query, a Answer) *readResult {
 	switch {
 	case op.Kind == Range:
-		return &read{a.Keys, q} // no copy is needed: ranges are parsed by encoding/json, not the scanner
+		return &readResult{a.Keys, q} // no copy is needed: ranges are parsed by encoding/json, not the scanner
 	case op.Kind == history.Get && op.Result == nil:
-		return &read{}
+		return &readResult{}
 	case op.Kind == history.Get && a.ModRevision > 0:
 		e := Entry{Key: strings.Clone(op.Key), Value: strings.Clone(*op.Result), Revision: a.ModRevision}
-		return &read{entries: []Entry{e}}
+		return &readResult{entries: []Entry{e}}
 	}
 	return nil
 }
 
 // recordWrite adds a write that did not fail to the states of its keys.
-func (r *revisions) remember(c *call) {
+func (r *revisionChecker) recordWrite(c *operation) {
 	for _, e := range c.changes {
 		k := r.keys[e.Key]
 		if k == nil {
 			k = &keyState{}
 			r.keys[e.Key] = k
 			if n, ok := keyNumber(e.Key); ok {
-				r.count = max(r.count, n+1)
+				r.keyCount = max(r.keyCount, n+1)
 			}
 		}
 		e.Revision = c.revision
@@ -68,17 +68,17 @@ func (r *revisions) remember(c *call) {
 			k.maybeDeleted = k.maybeDeleted || e.Deleted
 			continue
 		}
-		k.since = cmp.Or(k.since, e.Revision)
-		k.versions = slices.Insert(k.versions, k.upTo(e.Revision), version{e, c})
-		for len(k.versions) > keptVersions || len(k.versions) > 1 && k.versions[1].by.end < c.start-keptFor {
-			k.since = max(k.since, k.versions[0].Revision+1)
+		k.completeFrom = cmp.Or(k.completeFrom, e.Revision)
+		k.versions = slices.Insert(k.versions, k.countUpTo(e.Revision), version{e, c})
+		for len(k.versions) > maxKeptVersions || len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention {
+			k.completeFrom = max(k.completeFrom, k.versions[0].Revision+1)
 			k.versions = k.versions[1:]
 		}
 	}
 }
 
 // countUpTo returns the number of versions whose revision is at most the given one.
-func (k *keyState) upTo(revision int64) int {
+func (k *keyState) countUpTo(revision int64) int {
 	n := len(k.versions)
 	for n > 0 && k.versions[n-1].Revision > revision {
 		n--
@@ -87,18 +87,18 @@ func (k *keyState) upTo(revision int64) int {
 }
 
 // checkSnapshot checks that a read returned each key as it was at the read's revision, and omitted no key.
-func (r *revisions) snapshot(c *call) {
+func (r *revisionChecker) checkSnapshot(c *operation) {
 	entries := c.read.entries
 	q := c.read.query
 	for i, e := range entries {
 		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || i > 0 && e.Key <= entries[i-1].Key) {
-			r.wrongRead(c, nil, e.Key+" out of order or outside the range")
+			r.reportWrongRead(c, nil, e.Key+" out of order or outside the range")
 		}
-		r.present(c, e)
+		r.checkPresent(c, e)
 	}
 	if c.kind != Range {
 		if len(entries) == 0 {
-			r.absent(c, c.key)
+			r.checkAbsent(c, c.key)
 		}
 		return
 	}
@@ -107,54 +107,54 @@ func (r *revisions) snapshot(c *call) {
 		end = entries[len(entries)-1].Key
 	}
 	n, ok := keyNumber(c.key)
-	for steps := 0; ok && steps < walkedKeys; steps++ {
+	for steps := 0; ok && steps < maxWalkedKeys; steps++ {
 		key := "k" + strconv.Itoa(n)
 		if key >= end {
 			return
 		}
 		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Key == key }) {
-			r.absent(c, key)
+			r.checkAbsent(c, key)
 		}
-		n, ok = nextKey(n, r.count)
+		n, ok = nextKey(n, r.keyCount)
 	}
 }
 
 // checkPresent checks entry e of read c against the key's last known write up to the read's revision.
-func (r *revisions) present(c *call, e Entry) {
+func (r *revisionChecker) checkPresent(c *operation, e Entry) {
 	saw := func() string { return fmt.Sprintf("%s = %.40s of revision %d", e.Key, e.Value, e.Revision) }
 	if e.Revision > c.revision {
-		r.wrongRead(c, nil, saw())
+		r.reportWrongRead(c, nil, saw())
 		return
 	}
 	k := r.keys[e.Key]
 	if k == nil {
 		return
 	}
-	n := k.upTo(c.revision)
+	n := k.countUpTo(c.revision)
 	if n == 0 {
 		return
 	}
 	switch v := k.versions[n-1]; {
 	case v.Revision > e.Revision,
 		v.Revision == e.Revision && (v.Deleted || v.Value != "" && v.Value != e.Value),
-		v.Revision < e.Revision && (v.Value == e.Value || !k.maybeWritten && v.Revision >= k.since):
-		r.wrongRead(c, v.by, saw())
+		v.Revision < e.Revision && (v.Value == e.Value || !k.maybeWritten && v.Revision >= k.completeFrom):
+		r.reportWrongRead(c, v.write, saw())
 	}
 }
 
 // checkAbsent checks that a key that read c did not return can have been absent at the read's revision.
-func (r *revisions) absent(c *call, key string) {
+func (r *revisionChecker) checkAbsent(c *operation, key string) {
 	k := r.keys[key]
 	if k == nil || k.maybeDeleted {
 		return
 	}
-	if n := k.upTo(c.revision); n > 0 && !k.versions[n-1].Deleted && k.versions[n-1].Revision >= k.since {
-		r.wrongRead(c, k.versions[n-1].by, "no "+key)
+	if n := k.countUpTo(c.revision); n > 0 && !k.versions[n-1].Deleted && k.versions[n-1].Revision >= k.completeFrom {
+		r.reportWrongRead(c, k.versions[n-1].write, "no "+key)
 	}
 }
 
 // reportWrongRead reports that read c returned the result described by saw. last is the key's last write, or nil.
-func (r *revisions) wrongRead(c, last *call, saw string) {
+func (r *revisionChecker) reportWrongRead(c, last *operation, saw string) {
 	r.found.Add("inconsistent snapshot", func() (string, []checker.Step) {
 		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)
 		steps := []checker.Step{c.step()}

@@ -26,15 +26,15 @@ const (
 	cutSlack = int64(time.Second)
 	// suspectSilence applies to histories without a marker write. If a watch was silent for this long before it was
 	// replaced, the result is undecided.
-	suspectAfter = int64(3 * time.Second)
+	suspectSilence = int64(3 * time.Second)
 )
 
 // A watcher is a client with one watch at a time.
 type watcher struct {
-	client  int
-	role    payload.Role
-	watches []*openWatch
-	last    anomaly.Wait
+	client      int
+	role        payload.Role
+	watches     []*openWatch
+	lastRequest anomaly.Wait
 }
 
 func (c *watchChecker) sortedWatchers() []*watcher {
@@ -44,21 +44,21 @@ func (c *watchChecker) sortedWatchers() []*watcher {
 // checkStalls requires every watcher to reach the target revision from its own position. A new watch does not make up
 // for a silent one, because an application does not replace a watch that looks healthy.
 func (c *watchChecker) checkStalls() {
-	for _, who := range c.sortedWatchers() {
-		for _, w := range who.watches {
+	for _, owner := range c.sortedWatchers() {
+		for _, w := range owner.watches {
 			c.checkSilence(w)
 		}
-		if !slices.ContainsFunc(who.watches, func(w *openWatch) bool { return w.broken }) {
-			c.checkArrival(who)
+		if !slices.ContainsFunc(owner.watches, func(w *openWatch) bool { return w.hasAnomaly }) {
+			c.checkReachedTarget(owner)
 		}
 	}
 }
 
 // firstUndelivered returns the first change up to the target revision that watch w had not passed when it ended, or
 // nil.
-func (c *watchChecker) owed(w *openWatch) *change {
-	for i := firstAt(c.log, w.next); i < len(c.log) && c.log[i].Revision <= c.goal; i++ {
-		if w.watches(c.log[i].Key) {
+func (c *watchChecker) firstUndelivered(w *openWatch) *change {
+	for i := firstAt(c.log, w.next); i < len(c.log) && c.log[i].Revision <= c.targetRevision; i++ {
+		if w.matchesKey(c.log[i].Key) {
 			return &c.log[i]
 		}
 	}
@@ -67,40 +67,40 @@ func (c *watchChecker) owed(w *openWatch) *change {
 
 // checkSilence reports a watch that stayed open but stopped receiving events, unless a fault explains that.
 func (c *watchChecker) checkSilence(w *openWatch) {
-	since := max(w.opened, w.advanced)
+	since := max(w.openedAt, w.advancedAt)
 	proven := c.marker != nil && w.idle.Stalled(max(since, c.marker.end))
-	suspect := c.marker == nil && c.opt.AllCuts && w.idle.Sent-since >= suspectAfter && w.replaced &&
+	suspect := c.marker == nil && c.opt.AllCuts && w.idle.Sent-since >= suspectSilence && w.replaced &&
 		(w.role == payload.Live || w.role == payload.Slow)
-	if w.broken || !proven && !suspect {
+	if w.hasAnomaly || !proven && !suspect {
 		return
 	}
-	owed := c.owed(w)
-	if owed == nil {
+	pending := c.firstUndelivered(w)
+	if pending == nil {
 		return
 	}
 	text := fmt.Sprintf("stopped at revision %d and was silent for %v from %s on, without an error", w.next-1,
 		w.idle.Length(since), quantity.At(since))
-	switch cut := c.cutOf(w, owed); {
+	switch cut := c.explainingCut(w, pending); {
 	case cut != nil:
-		c.excused = append(c.excused, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(), text, cut.Fault))
+		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(), text, cut.Fault))
 	case proven && c.opt.AllCuts:
-		c.report("stalled watch", w, text, w.lastAdvance(), owed.by.step(), c.marker.step(),
+		c.report("stalled watch", w, text, w.lastAdvance(), pending.write.step(), c.marker.step(),
 			w.idle.Step(w.idle.Returned, "client %d still received no event", w.client))
 	default:
-		c.doubt = cmp.Or(c.doubt, w.name()+" "+text)
+		c.undecided = cmp.Or(c.undecided, w.name()+" "+text)
 	}
 }
 
 // explainingCut returns a cut that explains why watch w never received the pending change, or nil.
-func (c *watchChecker) cutOf(w *openWatch, owed *change) *Cut {
+func (c *watchChecker) explainingCut(w *openWatch, pending *change) *Cut {
 	// The connection worked when the watch was opened, and after the call of each write that the watch delivered.
-	worked := w.called
+	worked := w.calledAt
 	if i := firstAt(c.log, w.next) - 1; i >= 0 && c.log[i].Revision >= w.from {
-		worked = max(worked, c.log[i].by.start)
+		worked = max(worked, c.log[i].write.start)
 	}
 	for i, cut := range c.opt.Cuts {
 		onLink := cut.Node == "" || w.node == "" || cut.Node == w.node
-		if onLink && cut.End >= worked && !c.stalledBefore(w, owed, cut.Start) {
+		if onLink && cut.End >= worked && !c.stalledBefore(w, pending, cut.Start) {
 			return &c.opt.Cuts[i]
 		}
 	}
@@ -109,65 +109,65 @@ func (c *watchChecker) cutOf(w *openWatch, owed *change) *Cut {
 
 // stalledBefore reports whether watch w was already silent well before time t, while its node delivered the pending
 // change or a later one to another watch. Without that proof, the node itself may have been behind.
-func (c *watchChecker) stalledBefore(w *openWatch, owed *change, t int64) bool {
+func (c *watchChecker) stalledBefore(w *openWatch, pending *change, t int64) bool {
 	t -= cutSlack + w.longestPause
-	if max(w.opened, w.advanced) >= t {
+	if max(w.openedAt, w.advancedAt) >= t {
 		return false
 	}
 	return slices.ContainsFunc(c.watches, func(other *openWatch) bool {
 		if other.node != w.node {
 			return false
 		}
-		r := other.find(0, func(e Entry) bool { return e.Revision >= owed.Revision })
+		r := other.find(0, func(e Entry) bool { return e.Revision >= pending.Revision })
 		return r != nil && r.at < t
 	})
 }
 
 // checkReachedTarget reports a watcher that did not reach the target revision with any of its watches.
-func (c *watchChecker) checkArrival(who *watcher) {
-	failure := anomaly.LastError(who.last.Error)
-	if len(who.watches) == 0 {
-		c.doubt = cmp.Or(c.doubt, fmt.Sprintf("client %d could open no watch%s", who.client, failure))
+func (c *watchChecker) checkReachedTarget(owner *watcher) {
+	failure := anomaly.LastError(owner.lastRequest.Error)
+	if len(owner.watches) == 0 {
+		c.undecided = cmp.Or(c.undecided, fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
 		return
 	}
-	w := who.watches[len(who.watches)-1]
-	owed := c.owed(w)
-	if owed == nil {
+	w := owner.watches[len(owner.watches)-1]
+	pending := c.firstUndelivered(w)
+	if pending == nil {
 		return
 	}
-	since := who.advanced()
+	since := owner.lastProgress()
 	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.next-1,
-		c.goal, who.last.Length(since), failure)
+		c.targetRevision, owner.lastRequest.Length(since), failure)
 	// A store that refuses the watch may only be short of connections. A store that accepts it must deliver the events.
-	switch waited := c.marker != nil && who.last.Stalled(max(since, c.marker.end)); {
-	case waited && w.called > c.marker.end:
-		c.report("stalled watch", w, text, owed.by.step(), c.marker.step(), w.before(0),
-			who.last.Step(who.last.Returned, "client %d gave up", w.client))
-	case waited || who.role != payload.Past && who.role != payload.Future:
-		c.doubt = cmp.Or(c.doubt, w.name()+" "+text)
+	switch waited := c.marker != nil && owner.lastRequest.Stalled(max(since, c.marker.end)); {
+	case waited && w.calledAt > c.marker.end:
+		c.report("stalled watch", w, text, pending.write.step(), c.marker.step(), w.stepBefore(0),
+			owner.lastRequest.Step(owner.lastRequest.Returned, "client %d gave up", w.client))
+	case waited || owner.role != payload.Past && owner.role != payload.Future:
+		c.undecided = cmp.Or(c.undecided, w.name()+" "+text)
 	}
 }
 
 // lastProgress returns the time at which the watcher's position last advanced.
-func (who *watcher) advanced() (at int64) {
-	for i, w := range who.watches {
-		if i == 0 || w.from > who.watches[i-1].next {
-			at = w.opened
+func (wr *watcher) lastProgress() (at int64) {
+	for i, w := range wr.watches {
+		if i == 0 || w.from > wr.watches[i-1].next {
+			at = w.openedAt
 		}
-		at = max(at, w.advanced)
+		at = max(at, w.advancedAt)
 	}
 	return at
 }
 
 // lastAdvance returns the step after which the watch made no progress.
 func (w *openWatch) lastAdvance() checker.Step {
-	return w.before(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advanced }))
+	return w.stepBefore(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advancedAt }))
 }
 
 // caveats returns the remarks to append to the reason of a passed check.
 func (c *watchChecker) caveats() (text string) {
-	if len(c.excused) > 0 {
-		text = "; " + checker.Conflict{Text: c.excused[0], More: len(c.excused) - 1}.Summary()
+	if len(c.explainedSilences) > 0 {
+		text = "; " + checker.Conflict{Text: c.explainedSilences[0], More: len(c.explainedSilences) - 1}.Summary()
 	}
 	if c.marker == nil {
 		text += "; no marker was written after the load, so a stall may be unseen"

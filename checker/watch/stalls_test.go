@@ -12,8 +12,8 @@ import (
 
 // parseTimedScript is like [parseScript], with one operation per second. A line may begin with "final" for the final
 // phase, or with "later" for a pause of 40 s.
-func timed(script string) []history.Op {
-	ops := scripted(strings.NewReplacer("final", "", "later", "").Replace(script))
+func parseTimedScript(script string) []history.Op {
+	ops := parseScript(strings.NewReplacer("final", "", "later", "").Replace(script))
 	var now time.Duration
 	for i, line := range strings.Split(script, ";") {
 		now += time.Second
@@ -30,7 +30,7 @@ func timed(script string) []history.Op {
 	return ops
 }
 
-func TestStalls(t *testing.T) {
+func TestStalledWatchVerdicts(t *testing.T) {
 	const (
 		// Client 0 is silent from 3 s on. Client 1 receives the next event at 6 s.
 		load     = "watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; watch1 2; poll1 k1:v2@2;"
@@ -47,29 +47,29 @@ func TestStalls(t *testing.T) {
 		verdict      checker.Verdict
 		why          string
 	}{
-		{"lag", marked + "poll; later poll k1:v2@2 k9:v9@3", informed, checker.OK, "5 events"},
-		{"silent", replaced, informed, checker.Illegal, "stopped at revision 1 and was silent for 46s"},
-		{"heartbeats only", marked + "later poll progress:1", informed, checker.Illegal, "stalled watch"},
+		{"lag", marked + "poll; later poll k1:v2@2 k9:v9@3", faultFreeOptions, checker.OK, "5 events"},
+		{"silent", replaced, faultFreeOptions, checker.Illegal, "stopped at revision 1 and was silent for 46s"},
+		{"heartbeats only", marked + "later poll progress:1", faultFreeOptions, checker.Illegal, "stalled watch"},
 		{"cut", replaced, cut("n1", 3500, 5000), checker.OK, "silent for 46s"},
 		{"cut of another node", replaced, cut("n2", 3500, 5000), checker.Illegal, "stalled watch"},
 		{"cut that it survived", replaced, cut("n1", 1200, 1800), checker.Illegal, "stalled watch"},
 		{"cut after the stall", replaced, cut("n1", 10000, 11000), checker.Illegal, "stalled watch"},
 		{"cut and wedged", marked + "later poll; watch 2; poll", cut("n1", 3500, 5000), checker.Illegal, "stalled"},
 		{"unknown faults", replaced, Options{}, checker.Unknown, "silent"},
-		{"short wait", marked + "poll", informed, checker.Unknown, "stopped at revision 1"},
-		{"polls fail", marked + "poll =!; later watch 2; poll =!", informed, checker.Illegal, "stalled watch"},
-		{"watches are refused", marked + "poll =!; later watch 2 =!", informed, checker.Unknown, "no progress"},
-		{"no marker", load + "poll k1:v2@2", informed, checker.OK, "no marker"},
-		{"no marker, replaced", load + "watch 2; poll k1:v2@2", informed, checker.Unknown, "silent"},
+		{"short wait", marked + "poll", faultFreeOptions, checker.Unknown, "stopped at revision 1"},
+		{"polls fail", marked + "poll =!; later watch 2; poll =!", faultFreeOptions, checker.Illegal, "stalled watch"},
+		{"watches are refused", marked + "poll =!; later watch 2 =!", faultFreeOptions, checker.Unknown, "no progress"},
+		{"no marker", load + "poll k1:v2@2", faultFreeOptions, checker.OK, "no marker"},
+		{"no marker, replaced", load + "watch 2; poll k1:v2@2", faultFreeOptions, checker.Unknown, "silent"},
 	} {
-		report, _ := checkWatches(t, New(tt.opt), timed(tt.script))
+		report, _ := checkWatches(t, New(tt.opt), parseTimedScript(tt.script))
 		if f := report[1]; f.Verdict != tt.verdict || !strings.Contains(f.Why, tt.why) {
 			t.Errorf("%s: %s: %s; want %s: %s", tt.name, f.Verdict, f.Why, tt.verdict, tt.why)
 		}
 	}
 }
 
-func TestUnknownWritesCountOnceShown(t *testing.T) {
+func TestUnknownWriteNeedsAnEventOnceProvenApplied(t *testing.T) {
 	const (
 		plain      = "watch 1; put k1 v1 =1; poll k1:v1@1;"
 		coalescing = "watch 1 coalesces; put k1 v1 =1; poll k1:v1@1;"
@@ -97,7 +97,7 @@ func TestUnknownWritesCountOnceShown(t *testing.T) {
 		{"watch ka 1; put kb v1 =1; put ka v2 =2; poll ka:v2@2 kax:v7@3", false, false},
 		{"watch ka 1; put ka v1 =1; put ka v2 =2; poll ka:v2@2", false, true},
 	} {
-		report, labels := checkWatches(t, New(Options{Consecutive: tt.consecutive}), timed(tt.script))
+		report, labels := checkWatches(t, New(Options{Consecutive: tt.consecutive}), parseTimedScript(tt.script))
 		if slices.Equal(labels, []string{"missing event"}) != tt.missing ||
 			(report[1].Verdict == checker.OK) == tt.missing {
 			t.Errorf("%+v: %q, %s", tt, labels, report[1].Why)
@@ -105,9 +105,9 @@ func TestUnknownWritesCountOnceShown(t *testing.T) {
 	}
 }
 
-func TestUndeliveredEventsCountWithTheirAge(t *testing.T) {
-	c := New(informed)
-	checkWatches(t, c, timed("watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; final put k9 v9 =3; later poll"))
+func TestUndeliveredEventsReportTheirAgeAsLag(t *testing.T) {
+	c := New(faultFreeOptions)
+	checkWatches(t, c, parseTimedScript("watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; final put k9 v9 =3; later poll"))
 	var seconds []int64
 	for op := range c.(checker.Deriver).Derived {
 		seconds = append(seconds, (op.Return-op.Due)/1e9)

@@ -21,33 +21,33 @@ import (
 // read returned none.
 type sighting struct {
 	Entry
-	by *call
+	read *operation
 }
 
-func (c *watchChecker) addSightings(by *call, op *history.Op, a Answer) {
+func (c *watchChecker) addSightings(read *operation, op *history.Op, a Answer) {
 	for _, e := range a.Keys {
-		c.sightings = push(c.sightings, sighting{e, by})
+		c.sightings = appendDoubling(c.sightings, sighting{e, read})
 	}
 	if op.Kind != history.Get {
 		return
 	}
-	e := Entry{Key: by.key, Deleted: true}
+	e := Entry{Key: read.key, Deleted: true}
 	if op.Result != nil {
-		e = Entry{Key: by.key, Value: strings.Clone(*op.Result), Revision: a.ModRevision}
-	} else if by.revision == 0 && (a.Stale || !by.final) {
+		e = Entry{Key: read.key, Value: strings.Clone(*op.Result), Revision: a.ModRevision}
+	} else if read.revision == 0 && (a.Stale || !read.final) {
 		return // the key may have been absent at any earlier time
 	}
-	c.sightings = push(c.sightings, sighting{e, by})
+	c.sightings = appendDoubling(c.sightings, sighting{e, read})
 }
 
 func (s sighting) step() checker.Step {
-	step := s.by.step()
+	step := s.read.step()
 	step.Text += fmt.Sprintf(", %s = %.40s", s.Key, cmp.Or(s.Value, "absent"))
 	return step
 }
 
 // unplaced reports whether the operation may have taken effect but has no known revision.
-func (c *call) unplaced() bool { return c.revision == 0 && c.outcome != history.Fail }
+func (c *operation) unplaced() bool { return c.revision == 0 && c.outcome != history.Fail }
 
 // A revisionRange is the half-open range of revisions [from, to).
 type revisionRange struct{ from, to int64 }
@@ -71,7 +71,7 @@ func (all revisionRanges) cover(low, high int64) bool {
 func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRanges) {
 	var all []revisionRange
 	for _, w := range c.watches {
-		if w.next > w.from && w.watches(key) && (coalescing || !w.coalesces) {
+		if w.next > w.from && w.matchesKey(key) && (coalescing || !w.coalesces) {
 			all = append(all, revisionRange{w.from, w.next})
 		}
 	}
@@ -88,7 +88,7 @@ func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRan
 
 // indexUnplaced indexes the unplaced writes by key, and finds the gaps in the log's revisions that they could fill.
 func (c *watchChecker) indexUnplaced() {
-	c.unplaced = map[string][]*call{}
+	c.unplaced = map[string][]*operation{}
 	for _, w := range c.writes {
 		for _, e := range w.changes {
 			if w.unplaced() {
@@ -97,23 +97,23 @@ func (c *watchChecker) indexUnplaced() {
 		}
 	}
 	for i, ch := range c.log {
-		hole := revisionRange{ch.Revision + 1, math.MaxInt64}
+		gap := revisionRange{ch.Revision + 1, math.MaxInt64}
 		if i+1 < len(c.log) {
-			hole.to = c.log[i+1].Revision
+			gap.to = c.log[i+1].Revision
 		}
-		if hole.from < hole.to {
-			c.holes = append(c.holes, hole)
+		if gap.from < gap.to {
+			c.revisionGaps = append(c.revisionGaps, gap)
 		}
 	}
 }
 
 // mayHaveCoalesced reports whether watch w was allowed to skip change ch when it advanced to revision at time at. That
 // requires a coalescing watch, and a later write of the key that may have been applied by then.
-func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) bool {
+func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *change, revision, at int64) bool {
 	if !w.coalesces {
 		return false
 	}
-	if ch.superseded <= at {
+	if ch.supersededAt <= at {
 		return true
 	}
 	if writes := c.unplaced[ch.Key]; len(writes) == 0 || writes[0].start > at {
@@ -121,38 +121,38 @@ func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) b
 	}
 	// The later write would be an unplaced one, which the watch has not received either. It needs an unused revision
 	// ahead of the watch: below the key's next change or, if there is none, beyond the watch's last event.
-	if ch.successor == math.MaxInt64 {
+	if ch.nextRevision == math.MaxInt64 {
 		revision = max(revision, w.lastEvent)
 	}
-	holes := c.holes.after(revision)
-	return len(holes) > 0 && holes[0].from < ch.successor && c.log[firstAt(c.log, holes[0].from)-1].by.start <= at
+	gaps := c.revisionGaps.after(revision)
+	return len(gaps) > 0 && gaps[0].from < ch.nextRevision && c.log[firstAt(c.log, gaps[0].from)-1].write.start <= at
 }
 
 // checkRevisionGaps reports the revisions that only an unplaced write explains, and that a watch passed without an
 // event.
-func (c *watchChecker) checkHoles() {
-	if !c.consecutive || len(c.unplaced) == 0 || c.foreignEvents {
+func (c *watchChecker) checkRevisionGaps() {
+	if !c.consecutive || len(c.unplaced) == 0 || c.hasExternalEvents {
 		return
 	}
 	watchesAll := map[string]bool{} // by watch prefix: whether it matches the keys of all unplaced writes
 	for _, w := range c.watches {
-		holes := c.holes.after(w.from - 1)
-		if w.coalesces || w.broken || len(holes) == 0 || max(holes[0].from, w.from) >= w.next {
+		gaps := c.revisionGaps.after(w.from - 1)
+		if w.coalesces || w.hasAnomaly || len(gaps) == 0 || max(gaps[0].from, w.from) >= w.next {
 			continue
 		}
 		if _, known := watchesAll[w.prefix]; !known {
-			watchesAll[w.prefix] = !slices.ContainsFunc(c.writes, func(o *call) bool {
-				return o.unplaced() && !w.watches(o.key)
+			watchesAll[w.prefix] = !slices.ContainsFunc(c.writes, func(o *operation) bool {
+				return o.unplaced() && !w.matchesKey(o.key)
 			})
 		}
-		revision := max(holes[0].from, w.from)
+		revision := max(gaps[0].from, w.from)
 		i := slices.IndexFunc(w.responses, func(r response) bool {
 			return r.progress >= revision || len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision
 		})
 		if i >= 0 && watchesAll[w.prefix] {
 			text := fmt.Sprintf("never received revision %d; revisions are consecutive, so a write with an unknown "+
 				"outcome was applied there", revision)
-			c.report("missing event", w, text, w.before(i), w.step(&w.responses[i]))
+			c.report("missing event", w, text, w.stepBefore(i), w.step(&w.responses[i]))
 		}
 	}
 }
@@ -165,25 +165,25 @@ func (c *watchChecker) checkSightings() {
 			byKey[key] = append(byKey[key], &c.log[i])
 		}
 	}
-	judged := map[*call]bool{}
+	judged := map[*operation]bool{}
 	for _, s := range c.sightings {
 		changes := byKey[s.Key] // cut below to the changes that the read can have observed
-		if at := s.by.revision; at > 0 {
+		if at := s.read.revision; at > 0 {
 			changes = changes[:sort.Search(len(changes), func(i int) bool { return changes[i].Revision > at })]
 		}
-		w := c.shownBy(s, changes)
-		if w == nil || judged[w] && !s.by.final {
+		w := c.unplacedWriteFor(s, changes)
+		if w == nil || judged[w] && !s.read.final {
 			continue
 		}
 		judged[w] = true
-		low, high := c.bounds(w, s.by)
+		low, high := c.revisionBounds(w, s.read)
 		if s.Deleted { // any delete of the key would do, so only the deleted put gives a lower bound
 			low = changes[len(changes)-1].Revision
 		}
 		// A coalescing watch must still deliver a key's last change. If a later unplaced write exists, its event is
 		// missing instead. But a placed write that timed out may have been applied after the read, so it disables this
 		// rule.
-		last := s.by.final && !slices.ContainsFunc(byKey[s.Key], func(ch *change) bool { return ch.Revision > low })
+		last := s.read.final && !slices.ContainsFunc(byKey[s.Key], func(ch *change) bool { return ch.Revision > low })
 		if c.coverage(s.Key, last).cover(low, high) {
 			c.found.Add("missing event", func() (string, []checker.Step) {
 				return fmt.Sprintf("no watch received a %s of %s between revisions %d and %d, but a read shows that "+
@@ -195,19 +195,19 @@ func (c *watchChecker) checkSightings() {
 
 // unplacedWriteFor returns the earliest unplaced write that explains a sighting, or nil if the key's known changes can
 // explain it.
-func (c *watchChecker) shownBy(s sighting, changes []*change) *call {
+func (c *watchChecker) unplacedWriteFor(s sighting, changes []*change) *operation {
 	if s.Deleted {
 		if len(changes) == 0 {
 			return nil
 		}
 		put := changes[len(changes)-1]
-		beforeRead := s.by.revision > 0 || put.by.outcome == history.OK && put.by.end < s.by.start
+		beforeRead := s.read.revision > 0 || put.write.outcome == history.OK && put.write.end < s.read.start
 		if put.Deleted || !beforeRead {
 			return nil
 		}
 	}
 	for _, w := range c.unplaced[s.Key] {
-		if w.start > s.by.end || !slices.Contains(w.changes, Entry{Key: s.Key, Value: s.Value, Deleted: s.Deleted}) {
+		if w.start > s.read.end || !slices.Contains(w.changes, Entry{Key: s.Key, Value: s.Value, Deleted: s.Deleted}) {
 			continue
 		}
 		if s.Deleted || !slices.ContainsFunc(changes, func(ch *change) bool { return ch.Value == s.Value }) {
@@ -218,13 +218,13 @@ func (c *watchChecker) shownBy(s sighting, changes []*change) *call {
 }
 
 // revisionBounds returns the two revisions between which write w took effect, given that read observed it.
-func (c *watchChecker) bounds(w, read *call) (low, high int64) {
+func (c *watchChecker) revisionBounds(w, read *operation) (low, high int64) {
 	high = math.MaxInt64
 	if read.revision > 0 {
 		high = read.revision + 1
 	}
 	for i := range c.log {
-		switch by := c.log[i].by; {
+		switch by := c.log[i].write; {
 		case by.outcome == history.OK && by.end < w.start:
 			low = by.revision
 		case by.start > read.end:

@@ -26,28 +26,28 @@ import (
 // A watchChecker compares each watch with the log of all changes. It keeps the writes, the reads and the events in
 // memory.
 type watchChecker struct {
-	*revisions
-	opt      Options
-	log      []change // set by Findings
-	found    anomaly.Set
-	recent   [1 << 12]Entry // a cache by revision, so that equal events share their strings
-	firsts   []receipt      // the events that missed eventCache; building the log needs only these
-	writes   []*call
-	watches  []*openWatch
-	current  map[int]*openWatch // each client's open watch
-	watchers map[int]*watcher   // by client number
+	*revisionChecker
+	opt            Options
+	log            []change // set by Findings
+	found          anomaly.Set
+	eventCache     [1 << 12]Entry  // a cache by revision, so that equal events share their strings
+	distinctEvents []receivedEvent // the events that missed eventCache; building the log needs only these
+	writes         []*operation
+	watches        []*openWatch
+	current        map[int]*openWatch // each client's open watch
+	watchers       map[int]*watcher   // by client number
 
-	otherKeys     map[string]bool // the written keys that are not named like those of brownout's load
-	foreignEvents bool            // set if a watch received a write of another program
+	otherKeys         map[string]bool // the written keys that are not named like those of brownout's load
+	hasExternalEvents bool            // set if a watch received a write of another program
 
-	sightings []sighting
-	unplaced  map[string][]*call // by key, in call order: the writes that may have taken effect at an unknown revision
-	holes     revisionRanges     // the revisions above the log's first one that the log lacks
+	sightings    []sighting
+	unplaced     map[string][]*operation // by key, in call order: the writes that may have taken effect at an unknown revision
+	revisionGaps revisionRanges          // the revisions above the log's first one that the log lacks
 
-	marker  *call    // the first acknowledged write after the load, or nil
-	goal    int64    // the revision that watchers must reach: the first marker's, or else the last write's
-	doubt   string   // the reason why the check is undecided even without an anomaly, or ""
-	excused []string // descriptions of the silent watches that a fault explains
+	marker            *operation // the first acknowledged write after the load, or nil
+	targetRevision    int64      // the revision that watchers must reach: the first marker's, or else the last write's
+	undecided         string     // the reason why the check is undecided even without an anomaly, or ""
+	explainedSilences []string   // descriptions of the silent watches that a fault explains
 
 	compactions    map[int64]int64 // by revision: the call time of the earliest acknowledged compaction
 	maybeCompacted []int64         // the call times of the compactions with an unknown outcome
@@ -55,30 +55,30 @@ type watchChecker struct {
 
 // An openWatch is a watch that a watcher opened successfully, with its responses.
 type openWatch struct {
-	op             int64
-	called, opened int64
-	prefix         string
-	client         int
-	node           string
-	role           payload.Role
-	from           int64
-	coalesces      bool
-	responses      []response
-	broken         bool  // set once the watch has an anomaly; later responses are not checked
-	next           int64 // the first revision that the watch had not passed when it ended
+	op                 int64
+	calledAt, openedAt int64
+	prefix             string
+	client             int
+	node               string
+	role               payload.Role
+	from               int64
+	coalesces          bool
+	responses          []response
+	hasAnomaly         bool  // set once the watch has an anomaly; later responses are not checked
+	next               int64 // the first revision that the watch had not passed when it ended
 
 	lastEvent    int64        // the highest revision among the watch's events
-	advanced     int64        // the time at which next last increased, or 0 if it never did
+	advancedAt   int64        // the time at which next last increased, or 0 if it never did
 	longestPause int64        // the longest wait for such an increase, in ns
 	idle         anomaly.Wait // the latest request during which the watch was open and had no event
 	replaced     bool         // set if the request in idle opened the watcher's next watch
 }
 
 // A receivedEvent is an event with its origin: response number responseIndex of a watch.
-type receipt struct {
+type receivedEvent struct {
 	*Entry
-	w *openWatch
-	i int
+	watch         *openWatch
+	responseIndex int
 }
 
 // A response is the result of a poll.
@@ -100,7 +100,7 @@ type Options struct {
 // New returns an empty checker for watch histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &watchChecker{
-		revisions: newRevisions(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
+		revisionChecker: newRevisionChecker(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
 		watchers: map[int]*watcher{}, otherKeys: map[string]bool{},
 	}
 }
@@ -132,29 +132,29 @@ func (c *watchChecker) Add(op *history.Op) {
 	}
 }
 
-func (c *watchChecker) addWrite(w *call) {
+func (c *watchChecker) addWrite(w *operation) {
 	c.writes = append(c.writes, w)
 	if !w.final {
-		c.goal = max(c.goal, w.revision)
+		c.targetRevision = max(c.targetRevision, w.revision)
 	} else if c.marker == nil && w.outcome == history.OK && w.revision > 0 {
 		c.marker = w
 	}
 	for _, e := range w.changes {
-		if c.foreign(e.Key) {
+		if c.isExternalKey(e.Key) {
 			c.otherKeys[e.Key] = true
 		}
 	}
 }
 
 func (c *watchChecker) addWatch(op *history.Op, q Query, a Answer) {
-	who := c.watchers[op.Client]
-	if who == nil {
-		who = &watcher{client: op.Client, role: payload.Role(q.Watcher)}
-		c.watchers[op.Client] = who
+	owner := c.watchers[op.Client]
+	if owner == nil {
+		owner = &watcher{client: op.Client, role: payload.Role(q.Watcher)}
+		c.watchers[op.Client] = owner
 	}
-	who.last = anomaly.WaitOf(op)
+	owner.lastRequest = anomaly.WaitOf(op)
 	if old := c.current[op.Client]; old != nil && c.marker == nil {
-		old.idle = who.last
+		old.idle = owner.lastRequest
 		old.replaced = true
 	}
 	delete(c.current, op.Client)
@@ -162,12 +162,12 @@ func (c *watchChecker) addWatch(op *history.Op, q Query, a Answer) {
 		return
 	}
 	w := &openWatch{
-		op: op.ID, called: op.Call, opened: op.Return, client: op.Client, node: strings.Clone(op.Node),
+		op: op.ID, calledAt: op.Call, openedAt: op.Return, client: op.Client, node: strings.Clone(op.Node),
 		role: payload.Role(q.Watcher), prefix: strings.Clone(op.Key), from: q.From, coalesces: a.Coalesces,
 	}
 	c.current[op.Client] = w
 	c.watches = append(c.watches, w)
-	who.watches = append(who.watches, w)
+	owner.watches = append(owner.watches, w)
 }
 
 func (c *watchChecker) addPoll(op *history.Op, a Answer) {
@@ -175,20 +175,20 @@ func (c *watchChecker) addPoll(op *history.Op, a Answer) {
 	if w == nil {
 		return
 	}
-	who := c.watchers[op.Client]
-	who.last = anomaly.WaitOf(op)
-	who.last.Error = cmp.Or(who.last.Error, a.Closed)
+	owner := c.watchers[op.Client]
+	owner.lastRequest = anomaly.WaitOf(op)
+	owner.lastRequest.Error = cmp.Or(owner.lastRequest.Error, a.Closed)
 	if op.Outcome == history.OK {
-		c.respond(w, op, a)
+		c.addResponse(w, op, a)
 	}
 	if op.Outcome != history.OK || a.Closed != "" || a.Compacted > 0 {
 		delete(c.current, op.Client)
 	} else if len(a.Events) == 0 {
-		w.idle = who.last
+		w.idle = owner.lastRequest
 	}
 }
 
-func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
+func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 	events := a.Events[:0]
 	for _, e := range a.Events {
 		w.lastEvent = max(w.lastEvent, e.Revision)
@@ -199,20 +199,20 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		for nth < min(len(events), 3) && events[len(events)-1-nth].Revision == e.Revision {
 			nth++
 		}
-		kept := &c.recent[uint64(4*e.Revision+int64(nth))%uint64(len(c.recent))]
+		kept := &c.eventCache[uint64(4*e.Revision+int64(nth))%uint64(len(c.eventCache))]
 		if *kept != e {
 			e.Key = strings.Clone(e.Key)
 			e.Value = strings.Clone(e.Value)
 			*kept = e
-			c.firsts = push(c.firsts, receipt{&a.Events[len(events)], w, len(w.responses)})
+			c.distinctEvents = appendDoubling(c.distinctEvents, receivedEvent{&a.Events[len(events)], w, len(w.responses)})
 		}
 		events = append(events, *kept)
 	}
-	w.responses = push(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
+	w.responses = appendDoubling(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
 }
 
 // appendDoubling is like append, but doubles the capacity. For long slices, append would copy each element five times.
-func push[T any](all []T, v T) []T {
+func appendDoubling[T any](all []T, v T) []T {
 	if len(all) == cap(all) {
 		all = slices.Grow(all, len(all))
 	}
@@ -220,7 +220,7 @@ func push[T any](all []T, v T) []T {
 }
 
 // isExternalKey reports whether a key belongs to another program, whose writes are not in the history.
-func (c *watchChecker) foreign(key string) bool {
+func (c *watchChecker) isExternalKey(key string) bool {
 	name, _, _ := strings.Cut(key, "/")
 	_, ofLoad := keyNumber(name)
 	return !ofLoad && !c.otherKeys[key]
@@ -231,7 +231,7 @@ func (c *watchChecker) countEvents() (n int) {
 	for _, w := range c.watches {
 		for _, r := range w.responses {
 			for _, e := range r.events {
-				if !c.foreignEvents || !c.foreign(e.Key) {
+				if !c.hasExternalEvents || !c.isExternalKey(e.Key) {
 					n++
 				}
 			}
@@ -242,35 +242,35 @@ func (c *watchChecker) countEvents() (n int) {
 
 // Findings implements [checker.Checker].
 func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	revisions := c.check() // must run before changeLog, which assigns revisions to writes with an unknown outcome
+	revisions := c.finding() // must run before changeLog, which assigns revisions to writes with an unknown outcome
 	if c.opt.Unwatched {
 		return []checker.Finding{revisions}, nil
 	}
 	c.log = c.changeLog()
 	c.indexUnplaced()
-	c.foreignEvents = slices.ContainsFunc(c.firsts, func(r receipt) bool { return c.foreign(r.Key) })
-	if i := slices.IndexFunc(c.log, func(ch change) bool { return ch.by.final }); i >= 0 {
-		c.goal = max(c.goal, c.log[i].Revision)
+	c.hasExternalEvents = slices.ContainsFunc(c.distinctEvents, func(r receivedEvent) bool { return c.isExternalKey(r.Key) })
+	if i := slices.IndexFunc(c.log, func(ch change) bool { return ch.write.final }); i >= 0 {
+		c.targetRevision = max(c.targetRevision, c.log[i].Revision)
 	}
 	for _, w := range c.watches {
-		if !w.broken && ctx.Err() == nil {
-			c.follow(w, c.log)
+		if !w.hasAnomaly && ctx.Err() == nil {
+			c.checkWatch(w, c.log)
 		}
 	}
 	if c.malformed != nil {
 		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
 	}
 	if revisions.Verdict != checker.Illegal { // these two checks rely on the order of revisions
-		c.checkHoles()
+		c.checkRevisionGaps()
 		c.checkSightings()
 	}
 	c.checkStalls()
 	events := c.countEvents()
 	if events == 0 && len(c.watches) > 0 {
-		c.doubt = "" // report the lack of evidence instead, which is more informative
+		c.undecided = "" // report the lack of evidence instead, which is more informative
 	}
 	watch := c.found.Finding(anomaly.Check{
-		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.doubt,
+		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.undecided,
 		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
 		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
 	})
@@ -283,7 +283,7 @@ func firstAt(log []change, revision int64) int {
 }
 
 // checkWatch compares a watch's responses with the log, up to its first anomaly.
-func (c *watchChecker) follow(w *openWatch, log []change) {
+func (c *watchChecker) checkWatch(w *openWatch, log []change) {
 	w.next = w.from
 	needed := w.from // like w.next, but ignores progress notifications, which a store need not remember
 	log = log[firstAt(log, w.from):]
@@ -292,15 +292,15 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 		at := w.responses[i].at
 		for ; len(log) > 0 && log[0].Revision <= revision; log = log[1:] {
 			ch := &log[0]
-			if !slices.Contains(got, ch.Entry) && w.watches(ch.Key) && !c.coalesced(w, ch, revision, at) {
-				c.skipped(w, i, ch, got)
+			if !slices.Contains(got, ch.Entry) && w.matchesKey(ch.Key) && !c.mayHaveCoalesced(w, ch, revision, at) {
+				c.reportSkipped(w, i, ch, got)
 				return false
 			}
 		}
 		if revision >= w.next {
 			w.next = revision + 1
-			w.longestPause = max(w.longestPause, at-max(w.opened, w.advanced))
-			w.advanced = at
+			w.longestPause = max(w.longestPause, at-max(w.openedAt, w.advancedAt))
+			w.advancedAt = at
 		}
 		return true
 	}
@@ -312,7 +312,7 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 				n++
 			}
 			if rest[0].Revision < w.next {
-				c.repeated(w, i, len(r.events)-len(rest))
+				c.reportOldEvent(w, i, len(r.events)-len(rest))
 				return
 			}
 			if !cover(i, rest[0].Revision, rest[:n]) {
@@ -323,29 +323,29 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 		}
 		if r.progress > 0 && r.progress < w.next-1 {
 			c.report("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
-				r.progress, w.next), w.before(i), w.step(r))
+				r.progress, w.next), w.stepBefore(i), w.step(r))
 			return
 		}
 		if r.progress > 0 && !cover(i, r.progress, nil) {
 			return
 		}
-		if why := c.notCompacted(r, needed); why != "" {
+		if why := c.falseCompactionReason(r, needed); why != "" {
 			c.report("false compaction", w, fmt.Sprintf("was cancelled by a compaction at revision %d, but %s",
-				r.compacted, why), w.before(i), w.step(r))
+				r.compacted, why), w.stepBefore(i), w.step(r))
 		}
 	}
 }
 
 func (c *watchChecker) report(label string, w *openWatch, text string, steps ...checker.Step) {
-	w.broken = true
+	w.hasAnomaly = true
 	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
 }
 
 // reportSkipped reports that response i advanced past change ch without delivering it. got holds the events with which
 // the response advanced, and is nil for a progress notification.
-func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
+func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *change, got []Entry) {
 	r := &w.responses[i]
-	steps := []checker.Step{ch.by.step(), w.before(i), w.step(r)}
+	steps := []checker.Step{ch.write.step(), w.stepBefore(i), w.step(r)}
 	if ch.witness != nil {
 		steps = append(steps, *ch.witness)
 	}
@@ -354,41 +354,41 @@ func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 		steps = append(steps, w.step(late))
 	}
 	label := "missing event"
-	text := "never received " + describe(ch.Entry)
+	text := "never received " + describeEvent(ch.Entry)
 	switch {
 	case got == nil && (late != nil || w.find(i+1, func(Entry) bool { return true }) == nil):
 		label = "early progress"
 		text = fmt.Sprintf("was notified of progress %d before it had received %s",
-			r.progress, describe(ch.Entry))
+			r.progress, describeEvent(ch.Entry))
 	case late == nil:
 	case got[0].Revision == ch.Revision && late != r:
 		label = "split revision"
 		text = fmt.Sprintf("received revision %d in two responses", ch.Revision)
 	default:
 		label = "event out of order"
-		text = fmt.Sprintf("received %s after revision %d", describe(ch.Entry),
+		text = fmt.Sprintf("received %s after revision %d", describeEvent(ch.Entry),
 			got[0].Revision)
 	}
 	c.report(label, w, text, steps...)
 }
 
 // reportOldEvent reports event n of response i, whose revision the watch had already passed.
-func (c *watchChecker) repeated(w *openWatch, i, n int) {
+func (c *watchChecker) reportOldEvent(w *openWatch, i, n int) {
 	r := &w.responses[i]
 	e := r.events[n]
 	switch first := w.find(0, func(o Entry) bool { return o == e }); {
 	case e.Revision < w.from:
-		c.report("event before the start", w, "received "+describe(e), w.before(0), w.step(r))
+		c.report("event before the start", w, "received "+describeEvent(e), w.stepBefore(0), w.step(r))
 	case first != r || slices.Contains(r.events[:n], e):
-		c.report("duplicate event", w, "received "+describe(e)+" twice", w.step(first), w.before(i), w.step(r))
+		c.report("duplicate event", w, "received "+describeEvent(e)+" twice", w.step(first), w.stepBefore(i), w.step(r))
 	default:
-		c.report("event out of order", w, fmt.Sprintf("received %s after revision %d", describe(e), w.next-1),
-			w.before(i), w.step(r))
+		c.report("event out of order", w, fmt.Sprintf("received %s after revision %d", describeEvent(e), w.next-1),
+			w.stepBefore(i), w.step(r))
 	}
 }
 
 // falseCompactionReason returns the reason why a response that reports a compaction is wrong, or "".
-func (c *watchChecker) notCompacted(r *response, needed int64) string {
+func (c *watchChecker) falseCompactionReason(r *response, needed int64) string {
 	at, acknowledged := c.compactions[r.compacted]
 	switch {
 	case r.compacted == 0:
@@ -405,7 +405,7 @@ func (w *openWatch) name() string {
 	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.from)
 }
 
-func (w *openWatch) watches(key string) bool { return strings.HasPrefix(key, w.prefix) }
+func (w *openWatch) matchesKey(key string) bool { return strings.HasPrefix(key, w.prefix) }
 
 // find returns the first response from index i on that has a matching event, or nil.
 func (w *openWatch) find(i int, match func(Entry) bool) *response {
@@ -418,10 +418,10 @@ func (w *openWatch) find(i int, match func(Entry) bool) *response {
 }
 
 // stepBefore returns the step that precedes response i: the previous response, or the opening of the watch.
-func (w *openWatch) before(i int) checker.Step {
+func (w *openWatch) stepBefore(i int) checker.Step {
 	if i == 0 {
 		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)
-		return checker.Step{Op: w.op, At: w.opened, Text: text}
+		return checker.Step{Op: w.op, At: w.openedAt, Text: text}
 	}
 	return w.step(&w.responses[i-1])
 }
@@ -430,7 +430,7 @@ func (w *openWatch) step(r *response) checker.Step {
 	var what string
 	switch n := len(r.events); {
 	case n == 1:
-		what = describe(r.events[0])
+		what = describeEvent(r.events[0])
 	case n > 1:
 		what = fmt.Sprintf("%d events of revisions %d to %d", n, r.events[0].Revision, r.events[n-1].Revision)
 	case r.compacted > 0:

@@ -27,7 +27,7 @@ import (
 //	poll k1:v1@2 k1@3   a put and a delete; or progress:3, compacted:3
 //
 // A line that begins with & is called before the previous one returns.
-func scripted(script string) (ops []history.Op) {
+func parseScript(script string) (ops []history.Op) {
 	for i, line := range strings.Split(script, ";") {
 		op := history.Op{ID: int64(i + 1), Node: "n1", Outcome: history.OK}
 		op.Call, op.Return = int64(10*i), int64(10*i+5)
@@ -43,7 +43,7 @@ func scripted(script string) (ops []history.Op) {
 		var request history.Data
 		var a Answer
 		for _, word := range words[1:] {
-			scriptWord(&op, &request, &a, word)
+			applyScriptWord(&op, &request, &a, word)
 		}
 		switch op.Kind {
 		case Txn, Range:
@@ -62,7 +62,7 @@ func scripted(script string) (ops []history.Op) {
 	return ops
 }
 
-func scriptWord(op *history.Op, request *history.Data, a *Answer, word string) {
+func applyScriptWord(op *history.Op, request *history.Data, a *Answer, word string) {
 	last, _ := strconv.ParseInt(word[strings.LastIndexAny(word, "=:@")+1:], 10, 64)
 	switch event, _, isEvent := strings.Cut(word, "@"); {
 	case word == "=?":
@@ -96,7 +96,7 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 var workload, _ = catalog.Named("watch")
 
 // faultFreeOptions are the options of a run without faults.
-var informed = Options{Consecutive: true, SoleCompactor: true, AllCuts: true}
+var faultFreeOptions = Options{Consecutive: true, SoleCompactor: true, AllCuts: true}
 
 func checkWatches(t testing.TB, c checker.Checker, ops []history.Op) (report []checker.Finding, labels []string) {
 	defer c.Close()
@@ -182,7 +182,7 @@ func TestWatchAnomalies(t *testing.T) {
 		{"put k1 v1 =5; get k1 =5", "inconsistent snapshot", []int64{1, 2}},
 		{"put k1 v1 =5; delete k1 =?; get k1 =6", "", nil},
 	} {
-		report, labels := checkWatches(t, New(informed), scripted(tt.script))
+		report, labels := checkWatches(t, New(faultFreeOptions), parseScript(tt.script))
 		if strings.Join(labels, ", ") != tt.label {
 			t.Errorf("%s: anomalies %q, want %q\n%+v", tt.script, labels, tt.label, report)
 		}
@@ -196,25 +196,25 @@ func TestWatchAnomalies(t *testing.T) {
 	}
 }
 
-func TestWatchesThatProveTooLittleAreInconclusive(t *testing.T) {
-	malformed := scripted("put k1 v1 =2; watch 2; poll k1:v1@2")
+func TestWatchCheckIsInconclusiveWithoutEnoughEvidence(t *testing.T) {
+	malformed := parseScript("put k1 v1 =2; watch 2; poll k1:v1@2")
 	malformed[0].Data = `{"reply":{"revision":"2"}}`
 	for why, ops := range map[string][]history.Op{
-		"received no event":     scripted("put k1 v1 =2; watch 2"),
-		"stopped at revision 2": scripted("put k1 v1 =2; put k1 v2 =3; watch 2; poll k1:v1@2"),
+		"received no event":     parseScript("put k1 v1 =2; watch 2"),
+		"stopped at revision 2": parseScript("put k1 v1 =2; put k1 v2 =3; watch 2; poll k1:v1@2"),
 		"is malformed":          malformed,
 	} {
-		report, _ := checkWatches(t, New(informed), ops)
+		report, _ := checkWatches(t, New(faultFreeOptions), ops)
 		if c := report[1]; c.Verdict == checker.OK || c.Verdict == checker.Illegal || !strings.Contains(c.Why, why) {
 			t.Errorf("%+v, want inconclusive: %s", c, why)
 		}
 	}
 }
 
-func TestDeliveryCountsFromWhenTheWriteWasDue(t *testing.T) {
-	ops := scripted("watch 2; put k1 v1 =2; put k2 v2 =3; poll k1:v1@2 k2:v2@3")
+func TestDeliveryLagIsMeasuredFromTheWriteDueTime(t *testing.T) {
+	ops := parseScript("watch 2; put k1 v1 =2; put k2 v2 =3; poll k1:v1@2 k2:v2@3")
 	ops[1].Due -= 4
-	c := New(informed)
+	c := New(faultFreeOptions)
 	checkWatches(t, c, ops)
 	var lags []int64
 	for op := range c.(checker.Deriver).Derived {
@@ -225,27 +225,27 @@ func TestDeliveryCountsFromWhenTheWriteWasDue(t *testing.T) {
 	}
 }
 
-func TestKeyValueChecksRevisionsWhereTheStoreHasThem(t *testing.T) {
-	ops := scripted("put k1 v1 =5; range k1 =5 k1:v1@5; get k1 =9 k1:v1@5")
-	_, labels := checkWatches(t, NewRevisions(informed), ops)
+func TestRevisionsAreCheckedOnlyIfTheStoreReturnsThem(t *testing.T) {
+	ops := parseScript("put k1 v1 =5; range k1 =5 k1:v1@5; get k1 =9 k1:v1@5")
+	_, labels := checkWatches(t, NewRevisions(faultFreeOptions), ops)
 	if !slices.Equal(labels, []string{"revision without a write"}) {
 		t.Errorf("anomalies %q", labels)
 	}
 	ops = slices.Delete(ops, 1, 2)
 	ops[0].Data, ops[1].Data = "", ""
-	if report, _ := checkWatches(t, NewRevisions(informed), ops); len(report) != 0 {
+	if report, _ := checkWatches(t, NewRevisions(faultFreeOptions), ops); len(report) != 0 {
 		t.Errorf("checks without revisions: %+v", report)
 	}
 }
 
 // A modelStore is a correct store that generates histories.
 type modelStore struct {
-	random *rand.Rand
-	ops    []history.Op
-	state  map[string]Entry
-	log    [][]Entry // the events of each revision, starting at revision 1
-	times  []int64   // the time of each revision in log
-	floor  int64     // the revision of the last compaction
+	random            *rand.Rand
+	ops               []history.Op
+	state             map[string]Entry
+	log               [][]Entry // the events of each revision, starting at revision 1
+	times             []int64   // the time of each revision in log
+	compactedRevision int64     // the revision of the last compaction
 }
 
 // correctHistory returns a history of n concurrent operations, some of which fail or time out, and of watchers that
@@ -307,8 +307,8 @@ func (m *modelStore) apply(now int64, op *history.Op, req history.Request) (a An
 			}
 		}
 	case Compact:
-		a.Compacted, m.floor = next-1, next-1
-		m.ops = append(m.ops, m.cancelled(now)...)
+		a.Compacted, m.compactedRevision = next-1, next-1
+		m.ops = append(m.ops, m.compactedWatch(now)...)
 	case history.Delete:
 		q.Delete = req.Key
 	default:
@@ -338,13 +338,13 @@ func watchOp(client int, at int64, kind history.Kind, request, reply history.Dat
 }
 
 // compactedWatch returns the operations of a watch that starts before the compacted revision and is cancelled.
-func (m *modelStore) cancelled(now int64) []history.Op {
-	if m.floor < 2 {
+func (m *modelStore) compactedWatch(now int64) []history.Op {
+	if m.compactedRevision < 2 {
 		return nil
 	}
 	return []history.Op{
-		watchOp(1000, now, Watch, Query{From: m.floor - 1, Watcher: string(payload.Past)}.Data(), ""),
-		watchOp(1000, now, Poll, "", Answer{Compacted: m.floor}.Data()),
+		watchOp(1000, now, Watch, Query{From: m.compactedRevision - 1, Watcher: string(payload.Past)}.Data(), ""),
+		watchOp(1000, now, Poll, "", Answer{Compacted: m.compactedRevision}.Data()),
 	}
 }
 
@@ -367,7 +367,7 @@ func (m *modelStore) watch(client int) {
 func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 	for seed := range uint64(100) {
 		ops := correctHistory(seed, 200, 2)
-		report, _ := checkWatches(t, New(informed), ops)
+		report, _ := checkWatches(t, New(faultFreeOptions), ops)
 		for _, c := range report {
 			if c.Verdict != checker.OK {
 				t.Fatalf("seed %d: %s: %s\n%+v", seed, c.Verdict, c.Why, c.Conflicts)
@@ -385,7 +385,7 @@ func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 		for !events(n) || !events(n+1) {
 			n++
 		}
-		_, labels := checkWatches(t, New(informed), slices.Delete(ops, polls[n], polls[n]+1))
+		_, labels := checkWatches(t, New(faultFreeOptions), slices.Delete(ops, polls[n], polls[n]+1))
 		if !slices.Equal(labels, []string{"missing event"}) {
 			t.Fatalf("seed %d without response %d: anomalies %q", seed, n, labels)
 		}
@@ -408,7 +408,7 @@ func TestNextKeyFollowsTheOrderOfNames(t *testing.T) {
 }
 
 func FuzzDecodeAgreesWithJSON(f *testing.F) {
-	for _, op := range scripted("put k1 v1 =2; get k1 =2 k1:v1@2; poll k1:v1@2 k1@3; poll progress:3; txn k1 v1 =2") {
+	for _, op := range parseScript("put k1 v1 =2; get k1 =2 k1:v1@2; poll k1:v1@2 k1@3; poll progress:3; txn k1 v1 =2") {
 		f.Add(string(op.Data))
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -429,7 +429,7 @@ func FuzzDecodeAgreesWithJSON(f *testing.F) {
 func BenchmarkWatchCheck(b *testing.B) {
 	ops := correctHistory(1, 250_000, 5)
 	for b.Loop() {
-		report, _ := checkWatches(b, New(informed), ops)
+		report, _ := checkWatches(b, New(faultFreeOptions), ops)
 		var events float64
 		if _, err := fmt.Sscan(report[1].Why, &events); err != nil || events < 1e6 {
 			b.Fatal(report[1].Why)
