@@ -118,7 +118,7 @@ func compareWithBruteForce(t *testing.T, seed uint64) string {
 		f = findingOf(t, all, level)
 		legal := executionExists(level, all, []database{{}})
 		exact := level != SnapshotIsolation || orderKnown(all)
-		if accused := f.Verdict == checker.Illegal; accused && legal || !accused && !legal && exact {
+		if reported := f.Verdict == checker.Illegal; reported && legal || !reported && !legal && exact {
 			t.Fatalf("seed %d, %s: brute force says %t, the checker %s\n%+v", seed, level, legal, f.Why, all)
 		}
 	}
