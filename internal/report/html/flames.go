@@ -68,8 +68,8 @@ func (p flamePeriod) contains(sample run.StackSample) bool {
 	})
 }
 
-// flamePeriods returns the periods to draw. The first is the reference for the others. It returns the first of these
-// that is available:
+// flamePeriods returns the periods to draw, starting with the reference for the others. In order of preference, the
+// periods are:
 //   - the baseline and the fault phase, if each is long enough for a sample, followed by the first timeline entries if
 //     there are several
 //   - the time before the worst slowdown, and that slowdown

@@ -64,18 +64,21 @@ type anchor struct {
 // A logScanner selects lines from one file in a single pass and in bounded memory.
 type logScanner struct {
 	*logFile
-	clock      nodelog.Clock
+	clock nodelog.Clock
+	// firstError is the error that the result reports for this node, or "".
 	firstError string
 	anchors    []anchor // anchors that the scan has not reached yet, in time order
 	sliceWidth int64    // width of a time slice, in ns
 
-	lastTime       int64
-	recent         []logLine                // the previous contextLines lines
-	contextLeft    [prioritySampled + 1]int // number of upcoming lines to keep as context, by priority
+	lastTime    int64
+	recent      []logLine                // the previous contextLines lines
+	contextLeft [prioritySampled + 1]int // number of upcoming lines to keep as context, by priority
+	// classified is the number of lines whose severity was computed.
 	classified     int
 	severityCounts [nodelog.Fatal + 1]int
-	sample         []logLine
-	stride         int
+	// sample holds every stride-th line. stride doubles whenever the sample is full.
+	sample []logLine
+	stride int
 }
 
 func (s *logScanner) scan(fsys fs.FS) error {

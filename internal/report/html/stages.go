@@ -64,6 +64,7 @@ func categoryOf(stage string) int {
 
 // A Journey is the waterfall of one request.
 type Journey struct {
+	// What is the caption below the title.
 	Title string
 	What  string
 	Steps []Bar
@@ -72,6 +73,7 @@ type Journey struct {
 // A Bar is a row of a waterfall or timeline, with its position in percent of the width.
 type Bar struct {
 	Text, Note string
+	// From is the bar's left edge and Wide its width, both in percent of the row.
 	From, Wide float64
 	Class      string
 }

@@ -19,10 +19,12 @@ import (
 
 // A view is the data of the page template.
 type view struct {
+	// Policy is the page's Content Security Policy.
 	Policy         string
 	Style, Program template.HTML
-	Data           string
-	Gaps           []Gap
+	// Data is the chart data, as encodeCharts encodes it.
+	Data string
+	Gaps []Gap
 
 	run.Result
 	Manifest run.Manifest
@@ -32,11 +34,14 @@ type view struct {
 	Cause    string
 	Next     string
 	Expected []expectationView
-	Met      int
-	Broken   []faultView
+	// Met is the number of expectations that passed.
+	Met int
+	// Broken holds the faults that the page lists.
+	Broken []faultView
 
-	Charted    bool // whether the history has operations to draw
-	Measured   bool // whether the result has statistics of operations
+	Charted  bool // whether the history has operations to draw
+	Measured bool // whether the result has statistics of operations
+	// Worst is the slowdown that the diagnosis describes, and Others are the remaining slowdowns.
 	Worst      *run.SlowTime
 	Others     []run.SlowTime
 	Conflicts  []Conflict
@@ -44,21 +49,26 @@ type view struct {
 	Summarized bool     // whether only mean latencies are known
 	Spreads    []string // ids of the latency distribution charts
 	Rows       []Row
-	Quiet      []string
-	Unknown    []string
-	Stages     []string
-	Legend     []category
-	Journeys   []Journey
-	Requests   []requestTime
-	Calls      *callDiagram
-	Waterfall  *Journey
-	Threads    []Cell // placeholders for the nodes' thread-time charts
-	Flames     *flameGraphs
-	Trust      []Fact
-	Limits     []string
-	File       string // text of the scenario file
-	Entries    []factList
-	Recovered  []string // lines that describe how the store recovered
+	// Quiet holds the titles of the signals that stayed negligible on all nodes.
+	Quiet []string
+	// Unknown holds the titles of the signals that were not measured for this target.
+	Unknown []string
+	// Stages holds the ids of the request stage charts.
+	Stages    []string
+	Legend    []category
+	Journeys  []Journey
+	Requests  []requestTime
+	Calls     *callDiagram
+	Waterfall *Journey
+	Threads   []Cell // placeholders for the nodes' thread-time charts
+	Flames    *flameGraphs
+	// Trust holds the facts that show how reliable the measurements are.
+	Trust []Fact
+	// Limits holds caveats on what the run cannot show.
+	Limits    []string
+	File      string // text of the scenario file
+	Entries   []factList
+	Recovered []string // lines that describe how the store recovered
 
 	About    scenarioInfo
 	Diagrams []diagram
