@@ -64,8 +64,8 @@ func categoryOf(stage string) int {
 
 // A Journey is the waterfall of one request.
 type Journey struct {
-	// What is the caption below the title.
 	Title string
+	// What is the caption below the title.
 	What  string
 	Steps []Bar
 }

@@ -201,7 +201,7 @@ func (t *timeline) midpoints() []float64 {
 // Layout of the latency histogram: 64 buckets for each doubling, so that a bucket is at most 1.6 % wide.
 const (
 	bucketBits  = 6
-	bucketCount = 33 << bucketBits // the last bucket also counts all longer latencies, which are minutes long
+	bucketCount = 33 << bucketBits // the last bucket counts all latencies above about 4.5 minutes
 )
 
 // bucketOf returns the histogram bucket of a latency in ns.
