@@ -1,51 +1,52 @@
 package run
 
-// An Account is the breakdown of one time window: where a request's time went, what each node's threads did, and the
-// state of each link. It needs no baseline.
+// An Account is the latency breakdown of one time window: where a request's time went, what each node's threads did,
+// and the state of each link. It needs no baseline.
 type Account struct {
 	Window Window `json:"window"`
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
 
-	// The client side. Without a history these fields are empty.
-	Of      string  `json:"of,omitempty"`         // the requests that Parts describe: reads, writes or requests
-	Latency float64 `json:"latency_ns,omitempty"` // their mean latency, from due time to response
+	// The following four fields describe the clients' view. They are empty if there is no client history.
+	Of      string  `json:"of,omitempty"`         // which requests Parts describes: reads, writes or requests
+	Latency float64 `json:"latency_ns,omitempty"` // mean latency of those requests, from due time to response
 	Offered float64 `json:"offered_per_s,omitempty"`
-	Served  float64 `json:"served_per_s,omitempty"` // successful responses, by the time of the response
+	Served  float64 `json:"served_per_s,omitempty"` // rate of successful responses, counted at the time of the response
 
-	Source string `json:"source,omitempty"` // of Parts: [FromSockets], [FromStages] or [FromKernel]
-	Parts  []Part `json:"parts,omitempty"`  // they sum to Latency, if it is known; the largest comes first
+	Source string `json:"source,omitempty"` // source of Parts: [FromSockets], [FromStages] or [FromKernel]
+	Parts  []Part `json:"parts,omitempty"`  // largest first; the parts sum to Latency, if that is known
 
-	// With [FromSockets]: the parts of the requests that took at least SlowFrom at the clients' node.
+	// SlowParts is the breakdown of the requests that took at least SlowFrom at the node that the clients call. It is
+	// set only if Source is [FromSockets].
 	SlowParts []Part  `json:"slow_parts,omitempty"`
 	SlowFrom  float64 `json:"slow_from_ns,omitempty"`
-	SlowShare float64 `json:"slow_share,omitempty"` // their fraction of all requests
+	SlowShare float64 `json:"slow_share,omitempty"` // those slow requests as a fraction of all requests
 
 	Nodes []NodeAccount `json:"nodes"`
 	Links []LinkAccount `json:"links,omitempty"`
 }
 
-// A Window says which part of a run an [Account] or a [Bottleneck] describes.
+// A Window identifies the part of a run that an [Account] or a [Bottleneck] describes.
 type Window string
 
-// Windows.
+// Values of [Window].
 const (
 	WholeRun       Window = "run"      // all observed time; there was no slowdown, or no baseline
-	BaselineWindow Window = "baseline" // the time with which a slowdown is compared
-	SlowdownWindow Window = "slowdown" // a [SlowTime]
+	BaselineWindow Window = "baseline" // the period with which a slowdown is compared
+	SlowdownWindow Window = "slowdown" // the period of a slowdown; see [SlowTime]
 )
 
 // Sources of an account's parts.
 const (
 	FromSockets = "sockets" // measured: the kernel timed each request
-	FromStages  = "stages"  // measured: the target's trace records
+	FromStages  = "stages"  // measured: taken from the target's trace records
 	FromKernel  = "kernel"  // estimated from kernel counters, socket statistics and probes
 )
 
-// A State is what a request or a thread spends time on.
+// A State is an activity or a wait on which a request or a thread spends time.
 type State string
 
-// States.
+// Values of [State].
 const (
 	OnCPU       State = "on_cpu"
 	Runnable    State = "runnable"  // waiting for a CPU that another task holds
@@ -70,23 +71,24 @@ var States = []State{
 	Asleep, Queued, Unexplained,
 }
 
-// A Part is the time that one request spends in a state, on average. Queueing behind a cause is part of that cause.
+// A Part is the mean time that one request spends in a state. Time spent queueing because of a cause counts towards
+// that cause.
 type Part struct {
 	State State   `json:"state"`
 	Node  string  `json:"node,omitempty"`
 	Peer  string  `json:"peer,omitempty"` // the other end of a link: a node or "client"
 	NS    float64 `json:"ns"`
-	Share float64 `json:"share"` // of the latency, 0..1
+	Share float64 `json:"share"` // fraction of the latency, 0..1
 }
 
-// A NodeAccount is the thread time of one node or process.
+// A NodeAccount is the breakdown of the thread time of one node or process.
 type NodeAccount struct {
 	Node string `json:"node"`
 	Role string `json:"role,omitempty"`
 	// Time is in thread-seconds per second, so it can exceed 1. Idle time is left out. A state that is missing was not
 	// measured.
 	Time      map[State]float64 `json:"time"`
-	Saturated []string          `json:"saturated,omitempty"` // resources at their limit, as [Culprits] names them
+	Saturated []string          `json:"saturated,omitempty"` // resources at their limit, by their names in [Culprits]
 }
 
 // A LinkAccount is the state of the link between two nodes, or between a node and "client".
@@ -94,7 +96,7 @@ type LinkAccount struct {
 	Node  string  `json:"node"`
 	Peer  string  `json:"peer"`
 	Delay float64 `json:"rtt_ns"`   // round-trip time without queueing
-	Queue float64 `json:"queue_ns"` // mean round-trip time beyond that
+	Queue float64 `json:"queue_ns"` // mean round-trip time in excess of Delay
 	Loss  float64 `json:"loss"`     // fraction of packets that were lost or retransmitted, 0..1
 }
 
@@ -105,15 +107,15 @@ type Bottleneck struct {
 	Node     string   `json:"node"`
 	Role     string   `json:"role"`
 	Peer     string   `json:"peer,omitempty"`   // the other end, if one link is the cause
-	Shared   bool     `json:"shared,omitempty"` // all nodes wait for it; Node is the one that clients wait for
-	Share    float64  `json:"share"`            // 0..1
+	Shared   bool     `json:"shared,omitempty"` // the cause affects all nodes; Node is the node that clients wait for
+	Share    float64  `json:"share"`            // fraction of a request's time, 0..1
 	Evidence []string `json:"evidence"`
-	Text     string   `json:"text"`             // one sentence
-	Remedy   string   `json:"remedy,omitempty"` // as in [Suspect]
+	Text     string   `json:"text"`             // one-sentence summary
+	Remedy   string   `json:"remedy,omitempty"` // the usual mitigation, as in [Suspect]
 	Command  string   `json:"command,omitempty"`
 
 	Window     Window `json:"window"`
 	Start      int64  `json:"start_ns"`
 	End        int64  `json:"end_ns"`
-	NoBaseline bool   `json:"no_baseline,omitempty"` // there is no faster time to compare the window with
+	NoBaseline bool   `json:"no_baseline,omitempty"` // the run has no faster period to compare the window with
 }

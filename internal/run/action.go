@@ -1,10 +1,14 @@
 package run
 
-// Events of operator actions. Their Fix is the action's id.
+// Event types of operator actions. In the events of an action, [Event.Fix] holds the action's id.
 const (
-	ActionStarted EventType = "action.started" // Fix, Kind, Nodes, Requested
-	ActionEnded   EventType = "action.ended"   // Fix, Kind, Nodes, Measured, Bit, Text = why
-	MemberChanged EventType = "member"         // Node, Kind: its new state, such as [MemberRemoved]
+	// ActionStarted records the start of an action. It sets Fix, Kind, Nodes and Requested.
+	ActionStarted EventType = "action.started"
+	// ActionEnded records the outcome of an action. It sets Fix, Kind, Nodes, Measured and Bit, and Text explains the
+	// outcome.
+	ActionEnded EventType = "action.ended"
+	// MemberChanged records that the membership of Node changed. Kind is the new state, such as [MemberRemoved].
+	MemberChanged EventType = "member"
 )
 
 // Kinds of a [MemberChanged] event. The outcome of a change is unknown while a node is joining or leaving.
@@ -13,19 +17,21 @@ const (
 	MemberJoined  = "member"
 	MemberLeaving = "leaving"
 	MemberRemoved = "removed"
-	MemberDown    = "down" // a fault with restart: never has ended
+	MemberDown    = "down" // the node stays down after a fault with `restart: never`
 )
 
-// RejectedKey is the entry of an event's Measured that holds the message with which the store refused an action or fix.
+// RejectedKey is the key in [Event.Measured] that holds the message with which the store refused an action or a fix.
 const RejectedKey = "rejected"
 
 // Action describes one operator action: the request, whether it took effect, and its client impact.
 type Action struct {
 	ID    string `json:"id"`
 	Kind  string `json:"kind"`
-	Start int64  `json:"start_ns"` // the planned time if it never started
-	Done  int64  `json:"done_ns"`  // when it was verified or failed; 0 if never
-	End   int64  `json:"end_ns"`   // of the period of `during`: Done, or the end of its `for` if that is later
+	Start int64  `json:"start_ns"` // start time; the planned time if the action never started
+	Done  int64  `json:"done_ns"`  // time when the action was verified or failed; 0 if neither happened
+	// End is the end of the period that an expectation's `during` refers to: Done, or the end of the action's `for` if
+	// that is later.
+	End int64 `json:"end_ns"`
 
 	Nodes     []string       `json:"nodes"`
 	Requested map[string]any `json:"requested"`
@@ -34,8 +40,9 @@ type Action struct {
 	Why       string         `json:"why,omitempty"`
 	Rejected  string         `json:"rejected,omitempty"` // the store's message, if it refused
 
-	// Before is the baseline and During the period from Start to End. Each is nil if the run has no such period.
+	// Before is the client performance in the baseline, and During is the client performance from Start to End. Each is
+	// nil if the run has no such period.
 	Before *Pace `json:"before,omitempty"`
 	During *Pace `json:"during,omitempty"`
-	Errors int64 `json:"errors"` // operations of that period that failed or have an unknown outcome
+	Errors int64 `json:"errors"` // operations from Start to End that failed or have an unknown outcome
 }

@@ -8,25 +8,26 @@ const NotChecked = "not_checked"
 type FailedNode struct {
 	Node       string   `json:"node"`
 	State      string   `json:"state"`                 // for example "is not ready: it does not answer"
-	FirstError string   `json:"first_error,omitempty"` // the line of its log that is most likely the cause
+	FirstError string   `json:"first_error,omitempty"` // the log line that most likely explains the failure
 	Log        string   `json:"log,omitempty"`         // the file with that line, relative to the run's directory
-	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of its log
-	Exited     int64    `json:"exited_ns,omitempty"`   // when its process ended unexpectedly; 0 if it did not
+	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of the node's log
+	Exited     int64    `json:"exited_ns,omitempty"`   // time when the process exited unexpectedly; 0 if it did not
 }
 
-// Guarantees are what a store documents for the settings of a run.
+// Guarantees are the properties that a store's documentation promises under the settings of a run.
 type Guarantees struct {
 	Consistency Claim `json:"consistency"` // reads and writes are linearizable
 	Durability  Claim `json:"durability"`  // no acknowledged write is lost
 
-	// The guarantees that the workloads of these names check; nil if the target does not declare one.
+	// Watch, Lease, Stream and Queue are the guarantees that the workloads of the same names check. Each is nil if the
+	// target does not declare it.
 
 	Watch  *Claim `json:"watch,omitempty"`
 	Lease  *Claim `json:"lease,omitempty"`
 	Stream *Claim `json:"stream,omitempty"`
 	Queue  *Claim `json:"queue,omitempty"`
 
-	// Txn claims that transactions have the level Isolation, which is a history.Isolation.
+	// Txn is the claim that transactions have the isolation level named in Isolation, which is a history.Isolation.
 	Txn       *Claim `json:"txn,omitempty"`
 	Isolation string `json:"isolation,omitempty"`
 
@@ -34,7 +35,7 @@ type Guarantees struct {
 	Consecutive bool `json:"consecutive_revisions,omitempty"`
 }
 
-// Of returns the claim that a workload other than kv checks, or nil.
+// Of returns the claim that the named workload checks, or nil if there is none. It returns nil for the kv workload.
 func (g *Guarantees) Of(workload string) *Claim {
 	claims := map[string]*Claim{"watch": g.Watch, "lease": g.Lease, "stream": g.Stream, "queue": g.Queue, "txn": g.Txn}
 	return claims[workload]
@@ -43,7 +44,7 @@ func (g *Guarantees) Of(workload string) *Claim {
 // A Claim states whether a store guarantees a property.
 type Claim struct {
 	Promised Promised `json:"promised"`
-	Text     string   `json:"text"` // one sentence that names the store and the settings that decide it
+	Text     string   `json:"text"` // one sentence that names the store and the relevant settings
 	// Except lists what voids the guarantee: fault or fix kinds, their families, or [AnyExit].
 	Except []string `json:"except,omitempty"`
 }
@@ -51,17 +52,17 @@ type Claim struct {
 // AnyExit in [Claim.Except] stands for any exit of a node's process.
 const AnyExit = "exit"
 
-// Promised is the answer of a [Claim].
+// Promised is the answer to whether a store guarantees a property: yes, no or undeclared.
 type Promised string
 
-// Answers of a claim.
+// Values of [Promised].
 const (
 	PromisedYes Promised = "yes"
 	PromisedNo  Promised = "no"
 	Undeclared  Promised = "undeclared"
 )
 
-// A Breach compares a violation with what the store documents.
+// A Breach states whether a violation breaks a guarantee that the store documents.
 type Breach struct {
 	Verdict string `json:"verdict"` // broken, not_promised, undeclared, unknown
 	Text    string `json:"text"`    // a full sentence, shown under the verdict
@@ -72,5 +73,5 @@ const (
 	GuaranteeBroken      = "broken"
 	GuaranteeNotPromised = "not_promised"
 	GuaranteeUndeclared  = string(Undeclared)
-	GuaranteeUnknown     = "unknown" // the history cannot distinguish a guaranteed property from one that is not
+	GuaranteeUnknown     = "unknown" // the history does not show whether the violated property is guaranteed
 )

@@ -3,23 +3,25 @@ package run
 import "time"
 
 // A Cause explains why a probe did not verify a fault or its removal. It is stored among the fault's measured values
-// and selects the advice. Older runs have none.
+// and selects the advice that reports print. Older runs have none.
 type Cause string
 
-// Causes.
+// Values of [Cause].
 const (
-	TooShort     Cause = "too_short"         // too few samples; see [Fault.NeedsFor]
+	TooShort     Cause = "too_short"         // the probe got too few samples; see [Fault.NeedsFor]
 	NotCalled    Cause = "not_called"        // the store made no call that the fault affects
 	NotReached   Cause = "limit_not_reached" // the store, or this host, stays below the limit
-	Overlapped   Cause = "other_fault"       // another fault hides this one
+	Overlapped   Cause = "other_fault"       // another fault hides the effect of this fault
 	ProbeStarved Cause = "host_busy"         // the probe or the injector got too little CPU time
 	Undone       Cause = "undone"            // something outside the run removed the fault
-	OutsideDisk  Cause = "outside_disk"      // the node writes files that no disk fault reaches
+	OutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 )
 
-// OnlyLate is a measured value. It is true if a crash took effect, and only its restart came later than requested.
+// OnlyLate is a key of a fault's measured values. Its value is true if a crash took effect, and the only deviation was
+// that the restart came later than requested.
 const OnlyLate = "only_restart_late"
 
+// Keys of a fault's measured values: the [Cause], and the fault duration that the probe needs.
 const (
 	causeKey    = "cause"
 	needsForKey = "needs_for_ns"
@@ -34,8 +36,8 @@ func (c Cause) Mark(values map[string]any) map[string]any {
 	return values
 }
 
-// MarkTooShort adds [TooShort] to measured values, with the fault duration that gives the probe enough samples. It
-// keeps a longer duration that the values already have.
+// MarkTooShort adds [TooShort] to measured values, together with needs, the fault duration that gives the probe enough
+// samples. It rounds needs up to whole seconds, and keeps a longer duration that the values already have.
 func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
 	values = TooShort.Mark(values)
@@ -43,18 +45,19 @@ func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	return values
 }
 
-// CauseOf returns the cause among measured values, or "".
+// CauseOf returns the [Cause] stored in measured values, or "" if there is none.
 func CauseOf(values map[string]any) Cause {
 	c, _ := values[causeKey].(string)
 	return Cause(c)
 }
 
-// NeedsFor returns how long a fault that was [TooShort] has to last, or 0.
+// NeedsFor returns the duration that a [TooShort] fault needs for its probe to get enough samples, or 0 if none is
+// recorded.
 func (f Fault) NeedsFor() time.Duration {
 	switch v := f.Measured[needsForKey].(type) {
 	case int64:
 		return time.Duration(v)
-	case float64: // read from JSON
+	case float64: // the type of a number that was decoded from JSON
 		return time.Duration(v)
 	}
 	return 0

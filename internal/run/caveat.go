@@ -2,13 +2,13 @@ package run
 
 import "strings"
 
-// caveatSeparator joins a finding and the reason to doubt it.
+// caveatSeparator separates a finding from its caveat.
 const caveatSeparator = "; but "
 
-// WithCaveat returns a finding followed by the reason to doubt it.
+// WithCaveat returns finding followed by caveat, a reason why the finding may be wrong.
 func WithCaveat(finding, caveat string) string { return finding + caveatSeparator + caveat }
 
-// AddCaveat adds a reason to doubt the expectation's result to Why and Caveat.
+// AddCaveat appends caveat, a reason why the expectation's result may be wrong, to both Why and Caveat.
 func (e *Expectation) AddCaveat(caveat string) {
 	e.Why = WithCaveat(e.Why, caveat)
 	if e.Caveat != "" {

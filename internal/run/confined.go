@@ -12,25 +12,28 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// FS returns the files of a run's or campaign's directory, which may come from anybody. It opens only regular files
-// and directories, and follows no link that leaves dir. dir itself may be a link, as runs/latest is.
+// FS returns a file system for the directory of a run or a campaign, whose content is untrusted. It opens only regular
+// files and directories, and follows no symbolic link that leads out of dir. dir itself may be a link, as runs/latest
+// is.
 func FS(dir string) fs.FS { return confined(dir) }
 
+// A confinedFS is the path of a directory, and implements the file system that [FS] returns.
 type confined string
 
-// inRoot calls use with the open directory, so that an FS needs no Close.
+// inRoot opens dir as an [os.Root], calls use with it, and closes it. Opening the directory for each call means that an
+// FS needs no Close method.
 func inRoot[T any](dir confined, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
 	if !fs.ValidPath(name) || dir == "" {
 		return v, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
-	root, err := os.OpenRoot(string(dir) + "/.") // the dot refuses a FIFO without opening it
+	root, err := os.OpenRoot(string(dir) + "/.") // with "/." appended, a FIFO is rejected without being opened
 	if err == nil {
 		defer root.Close()
 		v, err = use(root, name)
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		cause := e.Err
-		if cause.Error() == "path escapes from parent" { // package os does not export it
+		if cause.Error() == "path escapes from parent" { // package os does not export this error
 			cause = errLeaves
 		}
 		err = &fs.PathError{Op: "open", Path: name, Err: cause}
@@ -66,6 +69,7 @@ func (dir confined) ReadLink(name string) (string, error) {
 	return inRoot(dir, name, (*os.Root).Readlink)
 }
 
+// statFileOrDir is [os.Root.Stat], but returns an error for anything other than a regular file or a directory.
 func statPlain(root *os.Root, name string) (fs.FileInfo, error) {
 	st, err := root.Stat(name)
 	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
@@ -74,8 +78,8 @@ func statPlain(root *os.Root, name string) (fs.FileInfo, error) {
 	return st, err
 }
 
-// Inside returns an error if [FS] refuses a name in dir. A name that does not exist is inside. Call it before a path
-// below dir is used as a directory of its own.
+// Inside returns an error if the [FS] of dir refuses name, for example because it is a link that leads out of dir. A
+// name that does not exist is no error. Call Inside before using a path below dir as a directory of its own.
 func Inside(dir, name string) error {
 	_, err := fs.Stat(FS(dir), filepath.ToSlash(name))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
@@ -84,18 +88,19 @@ func Inside(dir, name string) error {
 	return &fs.PathError{Op: "open", Path: filepath.Join(dir, name), Err: errors.Unwrap(err)}
 }
 
-// Members is [List] for a directory that may be a campaign's. Only a store has links to runs elsewhere.
+// Members returns the ids of the runs in dir, which may be a store or a campaign's directory. Unlike [List], it
+// includes links to runs elsewhere only if dir is a store.
 func Members(dir string) []string {
-	ids, _ := List(dir) // a directory that cannot be read has none
+	ids, _ := List(dir) // an unreadable directory counts as empty
 	if filepath.Base(dir) == StoreDir {
 		return ids
 	}
 	return slices.DeleteFunc(ids, func(id string) bool { return Inside(dir, id) != nil })
 }
 
-// Create creates a file in place of whatever has its name. It never writes through a link.
+// Create creates a new file at path, replacing any existing file or link. It never writes through a link.
 func Create(path string) (*os.File, error) {
-	_ = syscall.Unlink(path) // if the name stays, the next call fails
+	_ = syscall.Unlink(path) // if this fails, O_EXCL makes the open below fail
 	return owner.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 }
 

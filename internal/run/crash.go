@@ -8,8 +8,8 @@ import (
 // CrashFile holds the stack of a brownout process that crashed during the run. Such a run is inconclusive.
 const CrashFile = "crash.txt"
 
-// MarkCrashed replaces the verdict of a run that has a [CrashFile]. Whatever the run recorded may be an effect of the
-// crash, so nothing is held against the store.
+// MarkCrashed makes the result of a run that has a [CrashFile] inconclusive. Anything that the run recorded may be an
+// effect of brownout's crash, so the store is not blamed.
 func (r *Result) MarkCrashed(stack string) {
 	first, _, _ := strings.Cut(strings.TrimSpace(stack), "\n")
 	if strings.HasPrefix(first, "goroutine ") || strings.HasPrefix(first, "runtime stack:") {

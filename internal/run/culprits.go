@@ -1,6 +1,6 @@
 package run
 
-// Culprits are the root causes of a slowdown or stall, as diagnoses and expectations name them.
+// Culprits lists the possible root causes of a slowdown or stall, by the names that diagnoses and expectations use.
 var Culprits = []string{
 	CulpritNetwork, CulpritCPU, CulpritDisk, CulpritGC, CulpritSerialization, CulpritThrottling, CulpritLocks,
 	CulpritDownstream, CulpritMemory, CulpritPause, CulpritDown,
@@ -32,5 +32,5 @@ const (
 	CulpritRefused     = "refused"      // the store answers requests with an error
 )
 
-// CulpritUnknown is the culprit of a [Bottleneck] that no measurement shows.
+// CulpritUnknown is the culprit of a [Bottleneck] whose cause no measurement identifies.
 const CulpritUnknown = "unknown"

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// dataOf is the struct of each type of event's data. Events of other types have none.
+// eventDataTypes maps each event type to the struct type of its data. Event types that are not listed have no data.
 var dataOf = map[EventType]reflect.Type{
 	SliceStarted: reflect.TypeFor[SliceData](),
 	NodeOOM:      reflect.TypeFor[OOMData](),
@@ -29,7 +29,7 @@ var dataOf = map[EventType]reflect.Type{
 	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
 }
 
-// Pack returns a struct as an event's data.
+// Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.
 func Pack(v any) map[string]any {
 	var m map[string]any
 	b, err := json.Marshal(v)
@@ -37,7 +37,8 @@ func Pack(v any) map[string]any {
 		err = json.Unmarshal(b, &m)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("run: data of an event: %v", err)) // plain numbers and words: only a program's mistake
+		// the structs hold only numbers and strings, so this is a programming error
+		panic(fmt.Sprintf("run: data of an event: %v", err))
 	}
 	return m
 }
@@ -54,7 +55,8 @@ func Unpack[T any](e Event) (T, error) {
 	return v, nil
 }
 
-// checkData says what [Unpack] would say of an event.
+// checkData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data although
+// its type has none.
 func checkData(e Event) error {
 	t, ok := dataOf[e.Type]
 	switch {
@@ -86,8 +88,9 @@ func decodeData(e Event, v any) error {
 	return nil
 }
 
-// missing names the first field that a struct of type t needs and its JSON value lacks,
-// in lists and structs within it, too; empty if none is missing.
+// firstMissingField returns the JSON name of the first required field of type t that the decoded JSON value lacks, or
+// "" if none is missing. It also searches nested lists and structs. A field is required unless it is tagged omitempty
+// or omitzero.
 func missing(t reflect.Type, value any) string {
 	switch t.Kind() {
 	case reflect.Pointer:

@@ -3,42 +3,82 @@ package run
 // An EventType names the kind of an [Event].
 type EventType string
 
-// Event types, each with the fields that it sets. Events are the judge's only source for what happened in a run.
+// Event types. Each comment names the fields of [Event] that the type sets. Events are the judge's only source for what
+// happened in a run.
 const (
-	PhaseStarted  EventType = "phase"          // Phase, T = its start
-	PhaseHeld     EventType = "phase.held"     // Phase: the user extended it
-	PhaseReleased EventType = "phase.released" // Phase, Text: the extension; plan.json has the later end
-	LoadStarted   EventType = "load.started"   // Data: [LoadStartData]
-	LoadEnded     EventType = "load.ended"     // Data: [LoadData]
-	Violated      EventType = "violation"      // Text, Data: [ViolatedData]; T = when the run began to stop
-	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested; T = start of the injection
-	FaultMeasured EventType = "fault.measured" // Fault, Measured, Bit, Text = why, Data: [MeasureData]
-	FaultHealed   EventType = "fault.healed"   // Fault, Data: [HealData]; T = when its effect was gone
-	FaultVerified EventType = "fault.verified" // Fault, Healed, Measured, Text: the probe's check of the removal
-	FaultFailed   EventType = "fault.failed"   // Fault, Text: injection or healing failed
-	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData]; or Nodes, after following its role
-	FaultRemoved  EventType = "fault.removed"  // Fault, Kind, Nodes: the user healed it early
-	RoleMoved     EventType = "fault.role"     // Fault, Text: the node no longer has the role that selected it
-	FixApplied    EventType = "fix.applied"    // Fix, Kind, Nodes, Fault if it changes one, Requested, Data: [FixData]; T = when it was done
-	FixMeasured   EventType = "fix.measured"   // Fix, Kind, Measured, Bit: whether it took effect, Text = why
-	LeaderChanged EventType = "leader"         // Node = new leader ("" for none), Data: [LeaderData]
-	NodeStarted   EventType = "node.started"   // Node
-	NodeReady     EventType = "node.ready"     // Node
-	NodeExited    EventType = "node.exited"    // Node, Text = cause, Tail, Data: [ExitData]
-	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
-	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData]; Text = why it is unknown
-	TrialStarted  EventType = "trial.started"  // Data: [TrialData]; a search begins a plan or a crash point
-	ReplicasEqual EventType = "replicas.equal" // all replicas matched at a checkpoint
-	NodesNotBack  EventType = "nodes.not_back" // Text: nodes had not recovered at a checkpoint; no further fault starts
-	StoreFailed   EventType = "store.failed"   // Text, Data: [FailureData]: the store did not start or recover
-	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]: a stall, by a fault or not
-	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
-	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured
-	CacheReport   EventType = "cache.report"   // Data: [CacheData]
-	WireReport    EventType = "wire.report"    // Data: [WireData]
-	Interrupted   EventType = "interrupted"    // Text: the cause
-	RunEnded      EventType = "run.ended"      // Text: "", or why the run ended early
-	Note          EventType = "note"           // Text
+	PhaseStarted EventType = "phase"      // PhaseStarted records that Phase began at T.
+	PhaseHeld    EventType = "phase.held" // PhaseHeld records that the user extended Phase by holding it.
+	// PhaseReleased records that the user released a held Phase. Text describes the extension, and plan.json has the
+	// later end.
+	PhaseReleased EventType = "phase.released"
+	LoadStarted   EventType = "load.started" // LoadStarted records the start of the load. Data is a [LoadStartData].
+	LoadEnded     EventType = "load.ended"   // LoadEnded records the end of the load. Data is a [LoadData].
+	// Violated records a violation that ends the run early. Text describes it, Data is a [ViolatedData], and T is when
+	// the run began to stop.
+	Violated EventType = "violation"
+	// FaultFired records that the injection of a fault began at T. It sets Fault, Kind, Nodes, Provider and Requested.
+	FaultFired EventType = "fault.fired"
+	// FaultMeasured records whether the probe saw a fault take effect. It sets Fault, Measured and Bit. Text explains
+	// the outcome, and Data is a [MeasureData].
+	FaultMeasured EventType = "fault.measured"
+	// FaultHealed records that the effect of Fault was gone at T. Data is a [HealData].
+	FaultHealed EventType = "fault.healed"
+	// FaultVerified records whether the probe confirmed the removal of a fault. It sets Fault, Healed, Measured and
+	// Text.
+	FaultVerified EventType = "fault.verified"
+	// FaultFailed records that injecting or healing Fault failed. Text is the error.
+	FaultFailed EventType = "fault.failed"
+	// FaultChanged records that the intensity of Fault changed, with a [ChangeData] in Data, or that the fault followed
+	// its role to other Nodes.
+	FaultChanged EventType = "fault.changed"
+	// FaultRemoved records that the user healed a fault early. It sets Fault, Kind and Nodes.
+	FaultRemoved EventType = "fault.removed"
+	// RoleMoved records that the node of Fault lost the role by which it was selected. Text describes the change.
+	RoleMoved EventType = "fault.role"
+	// FixApplied records that a fix was completed at T. It sets Fix, Kind, Nodes and Requested, and Fault if the fix
+	// changes a fault. Data is a [FixData].
+	FixApplied EventType = "fix.applied"
+	// FixMeasured records in Bit whether a fix took effect. It also sets Fix, Kind and Measured, and Text explains the
+	// outcome.
+	FixMeasured EventType = "fix.measured"
+	// LeaderChanged records that Node is the new leader, or that there is no leader if Node is "". Data is a
+	// [LeaderData].
+	LeaderChanged EventType = "leader"
+	NodeStarted   EventType = "node.started" // NodeStarted records that the process of Node was started.
+	NodeReady     EventType = "node.ready"   // NodeReady records that Node became ready.
+	// NodeExited records that the process of Node exited. Text is the cause, Tail is the end of the log, and Data is an
+	// [ExitData].
+	NodeExited EventType = "node.exited"
+	// TestbedFailed records that a component of brownout itself failed, such as the link emulator or slowfs. Text
+	// describes the failure. For older runs, see also [Unsettled].
+	TestbedFailed EventType = "testbed.failed"
+	// ReplicaState records the state of Node as a [ReplicaData] in Data. If the state is unknown, Text gives the
+	// reason.
+	ReplicaState EventType = "replica.state"
+	// TrialStarted records that a search begins a plan or a crash point. Data is a [TrialData].
+	TrialStarted  EventType = "trial.started"
+	ReplicasEqual EventType = "replicas.equal" // ReplicasEqual records that all replicas matched at a checkpoint.
+	// NodesNotBack records that nodes had not recovered at a checkpoint, so no further fault starts. Text has the
+	// details.
+	NodesNotBack EventType = "nodes.not_back"
+	// StoreFailed records that the store did not start or did not recover. Text describes the failure, and Data is a
+	// [FailureData].
+	StoreFailed EventType = "store.failed"
+	// NodeStood records that Node stalled, whether or not a fault caused the stall. Node is "" if the event applies to
+	// all nodes. Data is a [StoodData].
+	NodeStood EventType = "node.stood"
+	// FinalReads records that the written keys were read back after the load. Data is a [FinalReadsData].
+	FinalReads EventType = "final.reads"
+	// HostNoise records the host noise that was measured during Phase. Data is a [HostData].
+	HostNoise EventType = "host.noise"
+	// CacheReport records the totals of the writes to the downstream cache. Data is a [CacheData].
+	CacheReport EventType = "cache.report"
+	// WireReport records the statistics of the link emulator. Data is a [WireData].
+	WireReport  EventType = "wire.report"
+	Interrupted EventType = "interrupted" // Interrupted records that the run was interrupted. Text is the cause.
+	// RunEnded records the end of the run. Text is empty, or explains why the run ended early.
+	RunEnded EventType = "run.ended"
+	Note     EventType = "note" // Note records an informational message in Text.
 )
 
 // Kinds of a [Note]; see also [WarningNote].
@@ -47,8 +87,8 @@ const (
 	DetailNote  = "detail"  // a fact about the testbed that the live view leaves out
 )
 
-// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed]. Once it is read,
-// Node is the node that was furthest behind, and Text is its state.
+// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed]: the nodes did not
+// settle after the run. [ReadEvents] sets Node to the node that was furthest behind, and Text to that node's state.
 const Unsettled = "unsettled"
 
 // An Event is one line of events.jsonl.
@@ -58,7 +98,7 @@ type Event struct {
 	Phase     string         `json:"phase,omitempty"`
 	Node      string         `json:"node,omitempty"`
 	Group     string         `json:"group,omitempty"` // Node's group, if the cluster declares several
-	Nodes     []string       `json:"nodes,omitempty"` // for links: "n1>n2"
+	Nodes     []string       `json:"nodes,omitempty"` // node names; a link is written as "n1>n2"
 	Fault     string         `json:"fault,omitempty"`
 	Fix       string         `json:"fix,omitempty"`
 	Kind      string         `json:"kind,omitempty"`
@@ -69,7 +109,7 @@ type Event struct {
 	Healed    Healed         `json:"healed,omitempty"`
 	Text      string         `json:"text,omitempty"`
 	Tail      []string       `json:"tail,omitempty"`   // the end of the log or the output that explains a failure
-	Remedy    string         `json:"remedy,omitempty"` // of a [FaultFailed] event: what to change in the scenario
+	Remedy    string         `json:"remedy,omitempty"` // for a [FaultFailed] event, what to change in the scenario
 	Data      map[string]any `json:"data,omitempty"`   // written by [Pack], read by [Unpack]
 }
 
@@ -94,11 +134,12 @@ const (
 
 // A Sample is one line of telemetry.jsonl: one source's metrics for one node at one time.
 type Sample struct {
-	T      int64              `json:"t_ns"`
-	Node   string             `json:"node"`            // a node's name, "host" or "client"
-	Source string             `json:"source"`          // for example [CgroupSource]
-	Group  string             `json:"group,omitempty"` // Node's group, if the cluster declares several
-	Values map[string]float64 `json:"values"`          // by the names in [Metrics]; counters are totals, not rates
+	T      int64  `json:"t_ns"`
+	Node   string `json:"node"`            // a node's name, "host" or "client"
+	Source string `json:"source"`          // for example [CgroupSource]
+	Group  string `json:"group,omitempty"` // Node's group, if the cluster declares several
+	// keyed by the names in [Metrics]; counters are totals, not rates
+	Values map[string]float64 `json:"values"`
 }
 
 // A StackSample is one line of stacks.jsonl: a node's on-CPU and off-CPU profile over one interval.
@@ -106,12 +147,12 @@ type StackSample struct {
 	T    int64   `json:"t_ns"`   // end of the interval
 	For  int64   `json:"for_ns"` // length of the interval
 	Node string  `json:"node"`
-	On   []Stack `json:"on"`  // on a CPU, the longest first
-	Off  []Stack `json:"off"` // off the CPU, waiting for something other than a CPU
+	On   []Stack `json:"on"`  // on-CPU stacks, in descending order of time
+	Off  []Stack `json:"off"` // off-CPU stacks: waits for something other than a CPU
 }
 
 // A Stack is a call stack and the time that threads spent in it.
 type Stack struct {
 	Frames string `json:"stack"` // function names, outermost first, separated by ";"
-	NS     int64  `json:"ns"`    // summed over threads
+	NS     int64  `json:"ns"`    // time in this stack, summed over threads
 }

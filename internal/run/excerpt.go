@@ -43,7 +43,7 @@ type OutputError struct {
 func (e *OutputError) Error() string { return e.Err.Error() + e.Quoted.String() }
 func (e *OutputError) Unwrap() error { return e.Err }
 
-// Excerpt returns what the error quotes.
+// Excerpt returns the log or output that the error quotes.
 func (e *OutputError) Excerpt() Excerpt { return e.Quoted }
 
 // excerptsOf returns the non-empty excerpts in an error's tree, the outermost first.
@@ -70,7 +70,7 @@ func Summary(err error) string {
 	return message
 }
 
-// TailOf returns the lines that an error quotes from a source, or from any if source is "".
+// TailOf returns the lines of the first excerpt that err quotes from source, or from any source if source is "".
 func TailOf(err error, source string) []string {
 	for _, e := range excerptsOf(err) {
 		if source == "" || e.Source == source {
@@ -80,7 +80,7 @@ func TailOf(err error, source string) []string {
 	return nil
 }
 
-// Lines returns the lines of a text that are not empty.
+// Lines returns the non-empty lines of text.
 func Lines(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 }
@@ -91,7 +91,8 @@ func FirstLine(text string) string {
 	return first
 }
 
-// WithError returns the event with the summary of an error as its text, and what the error quotes as its tail.
+// WithError returns a copy of the event whose Text is the [Summary] of err, and whose Tail is the log or output that
+// err quotes.
 func (e Event) WithError(err error) Event {
 	e.Text = Summary(err)
 	e.Tail = TailOf(err, "")

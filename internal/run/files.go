@@ -13,10 +13,10 @@ import (
 	"slices"
 )
 
-// maxLine bounds one line of events.jsonl and telemetry.jsonl, in bytes.
+// maxLineBytes is the maximum length of a line of events.jsonl or telemetry.jsonl.
 const maxLine = 4 << 20
 
-// maxDocument bounds the JSON documents of a run, in bytes.
+// maxDocumentBytes is the maximum size of a JSON document of a run.
 const maxDocument = 256 << 20
 
 // ReadJSON decodes the file called name into v. Unknown fields and trailing data are errors, which name the file and,
@@ -45,7 +45,8 @@ func ReadJSON(fsys fs.FS, name string, v any) error {
 	return nil
 }
 
-// plain tells of a file that is cut off in words.
+// explainTruncatedFile replaces an EOF error with one that says that the file is truncated. It returns other errors
+// unchanged.
 func plain(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the file is truncated")
@@ -53,7 +54,7 @@ func plain(err error) error {
 	return err
 }
 
-// lineOf finds the line of a decoding error.
+// errorLine returns the line number in b of a JSON decoding error. It uses offset if err has no position of its own.
 func lineOf(b []byte, at int64, err error) int {
 	if s, ok := errors.AsType[*json.SyntaxError](err); ok {
 		at = s.Offset
@@ -110,6 +111,7 @@ func WriteDocument(path string, v any) error {
 	return WriteFile(path, b.Bytes())
 }
 
+// eventTypes lists the event types that [ReadEvents] accepts.
 var eventTypes = []EventType{
 	SliceStarted, TrialStarted,
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed, FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
@@ -151,8 +153,8 @@ type Change struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Residue lists the changes that a run's journal does not record as undone. Those of a killed run may have been removed
-// since. A run without a journal changed nothing.
+// Residue lists the changes to the host that a run's journal, cleanup.json, does not record as reverted. The changes of
+// a killed run may have been removed since. A run without a journal changed nothing.
 func Residue(fsys fs.FS) []string {
 	left := []string{}
 	for c, err := range readLines[Change](fsys, CleanupFile) {
@@ -170,16 +172,16 @@ func Residue(fsys fs.FS) []string {
 	return left
 }
 
-// Samples reads telemetry.jsonl one sample at a time.
+// Samples returns an iterator over the samples in telemetry.jsonl.
 func Samples(fsys fs.FS) iter.Seq2[Sample, error] { return readLines[Sample](fsys, TelemetryFile) }
 
-// Stacks reads stacks.jsonl one sample at a time.
+// Stacks returns an iterator over the samples in stacks.jsonl.
 func Stacks(fsys fs.FS) iter.Seq2[StackSample, error] {
 	return readLines[StackSample](fsys, StacksFile)
 }
 
-// readLines decodes a file of one JSON object a line and stops at the first
-// error, which names file and line.
+// readLines decodes a file with one JSON object per line. It stops at the first error, which names the file and the
+// line.
 func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
@@ -209,7 +211,7 @@ func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 	}
 }
 
-// decodeLine decodes one object, and nothing after it.
+// decodeLine decodes a line with one JSON object into v. Unknown fields and trailing data are errors.
 func decodeLine(line []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
@@ -222,9 +224,10 @@ func decodeLine(line []byte, v any) error {
 	return nil
 }
 
-// ErrTruncated is a line that ends early, as the last one of a killed run may.
+// ErrTruncated is the error for a line that ends early, as the last line of a killed run's file may.
 var ErrTruncated = errors.New("the line is truncated")
 
+// explainTruncatedLine replaces an EOF error with [ErrTruncated]. It returns other errors unchanged.
 func cutLine(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrTruncated

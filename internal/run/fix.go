@@ -4,25 +4,27 @@ package run
 type Fix struct {
 	ID        string         `json:"id"`
 	Kind      string         `json:"kind"`
-	At        int64          `json:"at_ns"`   // start time; the planned one if it never started
-	Done      int64          `json:"done_ns"` // time when it was applied; 0 if never
+	At        int64          `json:"at_ns"`   // start time; the planned time if the fix never started
+	Done      int64          `json:"done_ns"` // time when the fix was completed; 0 if it never was
 	Nodes     []string       `json:"nodes"`
-	Fault     string         `json:"fault,omitempty"` // id of the fault that it changed
+	Fault     string         `json:"fault,omitempty"` // id of the fault that the fix changed
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured"`
-	TookHold  Bit            `json:"took_hold"`
-	Why       string         `json:"why,omitempty"`
+	// TookHold records whether the fix was verified to have taken effect.
+	TookHold Bit    `json:"took_hold"`
+	Why      string `json:"why,omitempty"`
 
-	// Before is the baseline, Slow the faulty period before the fix, and Fixed the period up to the next fix or the end
-	// of the last fault. Each is nil if the run has no such period.
+	// Before, Slow and Fixed are the client performance in the baseline, in the faulty period before the fix, and from
+	// the fix up to the next fix or the end of the last fault. Each is nil if the run has no such period.
 	Before *Pace `json:"before,omitempty"`
 	Slow   *Pace `json:"slow,omitempty"`
 	Fixed  *Pace `json:"fixed,omitempty"`
 
-	// Regained is the restored fraction of the degradation in the metric that Lost names: 1 is all, below 0 is worse.
-	// Both are absent if the degradation was too small.
+	// Regained is the fraction of the degradation that the fix undid, in the metric that Lost names: 1 is all of it,
+	// and a negative value means that the fix made it worse. Regained and Lost are absent if the degradation was too
+	// small.
 	Regained *float64 `json:"regained,omitempty"`
-	Lost     string   `json:"lost,omitempty"` // p50, p99 or throughput
+	Lost     string   `json:"lost,omitempty"` // the degraded metric: p50, p99 or throughput
 }
 
 // Pace is the latency and throughput that clients saw.

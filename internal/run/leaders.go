@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// ClaimsLeadership is the [FailedNode.State] of each of several nodes that claim one leadership.
+// ClaimsLeadership is the [FailedNode.State] of each of several nodes that claim to be the leader of the same group.
 const ClaimsLeadership = "claims to be the leader"
 
-// RivalClaims describes two or more nodes that claim one leadership.
+// RivalClaims returns a sentence saying that the given nodes, two or more, all claim to be the leader.
 func RivalClaims(nodes []string) string {
 	last := len(nodes) - 1
 	each := "all"
@@ -18,7 +18,8 @@ func RivalClaims(nodes []string) string {
 	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], each)
 }
 
-// Rivals returns the nodes that claim one leadership; nil if the store failed in another way.
+// Rivals returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in another
+// way.
 func Rivals(failed []FailedNode) (nodes []string) {
 	for _, n := range failed {
 		if n.State == ClaimsLeadership {
@@ -31,7 +32,8 @@ func Rivals(failed []FailedNode) (nodes []string) {
 	return nodes
 }
 
-// Of returns " of shard 1" or " of east", or "" in a cluster with one replica set and one shard.
+// Of returns a suffix for messages that names the leader's shard or replica set, such as " of shard 1" or " of east".
+// It returns "" for a cluster with one replica set and one shard.
 func (d LeaderData) Of() string {
 	switch {
 	case d.Set != "":

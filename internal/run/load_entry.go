@@ -4,17 +4,19 @@ package run
 type LoadEntry struct {
 	ID        string `json:"id"`
 	Name      string `json:"name,omitempty"`
-	Requested string `json:"requested"` // as in "rate 10x, put 100%"
+	Requested string `json:"requested"` // the requested load, for example "rate 10x, put 100%"
 	Start     int64  `json:"start_ns"`
 	End       int64  `json:"end_ns"`
 	Verified  Bit    `json:"verified"`
 	Why       string `json:"why"` // the measurement, or why the entry is not verified
 
-	LoadRates              // means over the entry
-	Deviation float64      `json:"deviation"` // largest relative difference of offered and requested in one second
+	LoadRates // mean rates over the whole entry
+	// Deviation is the largest relative difference between the offered and the requested rate in any one second.
+	Deviation float64      `json:"deviation"`
 	Seconds   []LoadSecond `json:"seconds"`
 	Shares    []LoadShare  `json:"shares,omitempty"`
-	Recovery  int64        `json:"recovery_ns"` // time from the entry's end back to baseline; -1 if never
+	// time from the entry's end until performance was back at baseline; -1 if it never was
+	Recovery int64 `json:"recovery_ns"`
 }
 
 // LoadRates are operations per second. An operation is offered when the load generator has it ready for a client, and
@@ -25,20 +27,21 @@ type LoadRates struct {
 	SentPerS      float64 `json:"sent_per_s"`
 }
 
-// A LoadSecond is one second of a load entry. The last one also holds the remainder.
+// A LoadSecond holds the rates in one second of a load entry. The last LoadSecond of an entry also covers the remaining
+// fraction of a second.
 type LoadSecond struct {
 	Start int64 `json:"start_ns"`
 	LoadRates
 }
 
-// A LoadShare is the share of a load entry's operations that have a property, 0..1.
+// A LoadShare is the requested and the offered fraction, 0..1, of a load entry's operations that have some property.
 type LoadShare struct {
-	Name      string  `json:"name"` // a kind of operation, or "hot key"
+	Name      string  `json:"name"` // the property: a kind of operation, or "hot key"
 	Requested float64 `json:"requested"`
 	Offered   float64 `json:"offered"`
 }
 
-// Label is the entry's id and its name, or "load".
+// Label returns the entry's id followed by its name, or by "load" if it has no name.
 func (e LoadEntry) Label() string {
 	if e.Name == "" {
 		return e.ID + " load"

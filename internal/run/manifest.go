@@ -5,24 +5,26 @@ const ManifestSchema = "brownout.manifest/1"
 
 // A Manifest records the environment and settings of a run.
 type Manifest struct {
-	Schema     string              `json:"schema"`
-	Run        string              `json:"run"`
-	Started    string              `json:"started"` // RFC 3339, wall clock
-	Scenario   string              `json:"scenario"`
-	Number     int                 `json:"number,omitempty"` // see [Number]
-	Hash       string              `json:"scenario_hash"`
-	Seed       uint64              `json:"seed"`
-	Target     Target              `json:"target,omitzero"`
-	Argv       []string            `json:"argv"`
-	Version    string              `json:"version"`
-	Go         string              `json:"go"`
-	Modules    map[string]string   `json:"modules"`  // path → version
-	Binaries   map[string]string   `json:"binaries"` // name → sha256
-	Host       Host                `json:"host"`
-	Network    Network             `json:"network"`
-	Providers  map[string]Provider `json:"providers"` // fault id → chosen and rejected mechanisms
-	Sysctls    map[string]string   `json:"sysctls"`
-	Mechanisms map[string]string   `json:"mechanisms"` // what the cluster uses: cgroup mode, disk, uid, scheduling of the wire, ...
+	Schema    string              `json:"schema"`
+	Run       string              `json:"run"`
+	Started   string              `json:"started"` // RFC 3339, wall clock
+	Scenario  string              `json:"scenario"`
+	Number    int                 `json:"number,omitempty"` // sequence number of the run; see [Number]
+	Hash      string              `json:"scenario_hash"`
+	Seed      uint64              `json:"seed"`
+	Target    Target              `json:"target,omitzero"`
+	Argv      []string            `json:"argv"`
+	Version   string              `json:"version"`
+	Go        string              `json:"go"`
+	Modules   map[string]string   `json:"modules"`  // version by module path
+	Binaries  map[string]string   `json:"binaries"` // SHA-256 by binary name
+	Host      Host                `json:"host"`
+	Network   Network             `json:"network"`
+	Providers map[string]Provider `json:"providers"` // chosen and rejected mechanisms, by fault id
+	Sysctls   map[string]string   `json:"sysctls"`
+	// Mechanisms records how the cluster is implemented: cgroup mode, disk, uid, scheduling of the link emulator, and
+	// so on.
+	Mechanisms map[string]string `json:"mechanisms"`
 
 	Placement *Placement `json:"placement,omitempty"` // nil in older runs
 }
@@ -30,8 +32,8 @@ type Manifest struct {
 // Placement records on which CPUs the testbed and the nodes ran, as lists such as "0-3,8".
 type Placement struct {
 	Allowed string            `json:"allowed"`           // CPUs that brownout may use
-	Testbed string            `json:"testbed,omitempty"` // empty without a placement
-	Nodes   map[string]string `json:"nodes,omitempty"`   // by node
+	Testbed string            `json:"testbed,omitempty"` // CPUs of the testbed; empty without a placement
+	Nodes   map[string]string `json:"nodes,omitempty"`   // CPUs by node name
 	Why     string            `json:"why,omitempty"`     // why there is no placement
 }
 
@@ -45,18 +47,18 @@ type Host struct {
 	MemoryBytes int64    `json:"memory_bytes"`
 	Clocksource string   `json:"clocksource"`
 	CgroupMode  string   `json:"cgroup_mode"` // v1, v2, hybrid
-	Controllers []string `json:"controllers"` // "cpu:v1", ...
+	Controllers []string `json:"controllers"` // cgroup controllers, such as "cpu:v1"
 	Filesystem  string   `json:"filesystem"`  // file system of the run directory
 
-	FileLimit int `json:"file_limit,omitempty"` // open files of each process; 0 in older runs
+	FileLimit int `json:"file_limit,omitempty"` // limit of open files per process; 0 in older runs
 }
 
 // Network describes the healthy links between nodes and clients.
 type Network struct {
 	Profile    string            `json:"profile,omitempty"`
-	Delay      int64             `json:"delay_ns"` // one way, added to the bare bridge
+	Delay      int64             `json:"delay_ns"` // one-way delay, added to that of the bare bridge
 	Jitter     int64             `json:"jitter_ns"`
-	Rate       int64             `json:"rate_bits_per_s,omitempty"` // absent: not limited
+	Rate       int64             `json:"rate_bits_per_s,omitempty"` // bandwidth limit; 0 if there is none
 	Queue      int64             `json:"queue_bytes,omitempty"`
 	MTU        int               `json:"mtu"`
 	Congestion string            `json:"congestion"` // TCP congestion control in use
@@ -67,5 +69,5 @@ type Network struct {
 // Provider is the mechanism chosen for a fault.
 type Provider struct {
 	Name    string            `json:"name"`
-	Refused map[string]string `json:"refused,omitempty"` // name → why
+	Refused map[string]string `json:"refused,omitempty"` // why each other mechanism was rejected, by name
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Sources of samples: [Sample].Source.
+// Values of [Sample.Source].
 const (
 	HostSource    = "host"
 	CgroupSource  = "cgroup"
@@ -35,7 +35,7 @@ const (
 	FromHost   Origin = "host"   // the kernel, for the whole machine
 	FromNode   Origin = "node"   // the kernel, for one node
 	FromTarget Origin = "target" // the node's own program
-	FromProbe  Origin = "probe"  // a probe that brownout runs beside the nodes, as an operator would run ping
+	FromProbe  Origin = "probe"  // a probe that brownout runs next to the nodes, as an operator would run ping
 	// FromTestbed marks brownout's internal metrics. They reveal what was injected, so a diagnosis must never see them;
 	// see [Sample.Observed].
 	FromTestbed Origin = "testbed"
@@ -63,7 +63,7 @@ const (
 
 // A Metric is a row of [Metrics] and describes one value in a [Sample].
 type Metric struct {
-	Source string // Sample.Source
+	Source string // the [Sample.Source] that reports the metric
 	Name   string // key in Sample.Values; a part in braces is a placeholder from [MetricParts]
 	Unit   Unit
 	Kind   MetricKind
@@ -71,7 +71,8 @@ type Metric struct {
 	Doc    string
 }
 
-// ReadingsFailed can appear in a sample of any source, and is then its only value.
+// ReadingsFailed is the name of the counter of failed readings. It can appear in a sample of any source, and is then
+// the sample's only value.
 const ReadingsFailed = "failed"
 
 // Names of metrics that several sources have.
@@ -156,7 +157,7 @@ const (
 	DeviceSyncs = "fsync_count"
 	DeviceSync  = "fsync_ns"
 
-	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // see [FsyncBucket]
+	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // a histogram bucket; see [FsyncBucket]
 )
 
 // Names of the metrics of the testbed's overhead, besides those of [OverheadParts].
@@ -242,7 +243,7 @@ const (
 	KVRaftRole           = "{raft}_role"
 	KVShardEntries       = "{shard}_entries"
 	KVShardQueued        = "{shard}_queued"
-	KVStepDownstreamWait = "downstream_wait" // a {step}
+	KVStepDownstreamWait = "downstream_wait" // a value of the {step} placeholder
 )
 
 // Names of etcd's metrics, besides those that it shares with kvserver.
@@ -319,7 +320,8 @@ func MetricName(name, word string) string {
 	return before + word + after
 }
 
-// Names returns all names that the metric can have. In them, # is a number.
+// Names returns all names that the metric can have once its placeholder is replaced. In a name, # stands for any
+// number.
 func (m Metric) Names() []string {
 	var names []string
 	for _, p := range MetricParts {
@@ -333,7 +335,7 @@ func (m Metric) Names() []string {
 	return []string{m.Name}
 }
 
-// metricKey is a source and one of its names.
+// A metricKey identifies a metric by its source and one of its names.
 type metricKey struct{ source, name string }
 
 var metricIndex = sync.OnceValue(func() map[metricKey]Metric {
@@ -356,7 +358,7 @@ func MetricNamed(source, name string) (Metric, bool) {
 	return m, ok
 }
 
-// anyNumber puts # for each number in a name, as [Metric.Names] has it.
+// maskNumbers replaces each run of digits in name with #, which gives the form that [Metric.Names] returns.
 func anyNumber(name string) string {
 	if !strings.ContainsAny(name, "0123456789") {
 		return name

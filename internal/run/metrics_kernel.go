@@ -1,6 +1,6 @@
 package run
 
-// KernelSource holds what scheduler and system call tracepoints count for a node's threads.
+// KernelSource is the source of the metrics that scheduler and system call tracepoints collect for a node's threads.
 const KernelSource = "kernel"
 
 // Names of the metrics of [KernelSource].
@@ -52,7 +52,7 @@ const (
 	TCPInterfaceReceived = "interface_received_bytes"
 )
 
-// kernelMetrics lists the kernel's data for the time account.
+// kernelMetrics returns the definitions of the kernel metrics on which the latency breakdown, [Account], is based.
 func kernelMetrics() []Metric {
 	row := func(source string, unit Unit, kind MetricKind) func(name, doc string) Metric {
 		return func(name, doc string) Metric { return Metric{source, name, unit, kind, FromNode, doc} }

@@ -61,15 +61,17 @@ func ParseSeries(name string) (metric string, labels map[string]string, ok bool)
 		if err != nil {
 			return metric, nil, false
 		}
-		labels[strings.TrimSpace(label)], _ = strconv.Unquote(quoted) // QuotedPrefix has checked it
+		// cannot fail: QuotedPrefix has validated the string
+		labels[strings.TrimSpace(label)], _ = strconv.Unquote(quoted)
 		rest = value[len(quoted):]
 	}
 }
 
-// EachFilledValue is [EachValue] for the values that want accepts. A sample of [PrometheusSource] stores only the
-// series that changed; take receives the unchanged ones too, at each successful scrape.
+// EachFilledValue is like [EachValue], but calls visit only for the values that want accepts, and fills in unchanged
+// series. A sample of [PrometheusSource] stores only the series that changed; visit also receives the unchanged series
+// at each successful scrape.
 func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(Value)) error {
-	known := map[string]map[string]float64{} // by node
+	known := map[string]map[string]float64{} // latest value of each series, by node
 	var scrape Value                         // identifies the sample that is being read
 	changed := map[string]float64{}
 	up := false

@@ -3,11 +3,11 @@ package run
 // A MetricPart is a placeholder in metric names.
 type MetricPart struct {
 	Name  string   // written in braces in a metric's name
-	Words []string // possible values; # is a number
+	Words []string // possible values; # stands for any number
 	Doc   string
 }
 
-// MetricParts are all placeholders.
+// MetricParts lists all placeholders in metric names.
 var MetricParts = []MetricPart{
 	{"side", []string{"peer", "client"}, "connections to other nodes; all other connections"},
 	{"node", []string{"n#"}, "the other node"},

@@ -1,11 +1,12 @@
 package run
 
-// NodeOOM is the event of an OOM kill of any process of a node, unless a fault was to end the node: Node, Text,
-// Data: [OOMData].
+// NodeOOM records that the OOM killer killed a process of Node, unless a fault was meant to end the node. Text
+// describes the kill, and Data is an [OOMData].
 const NodeOOM EventType = "node.oom"
 
 // OOMData is the data of a [NodeOOM] event.
 type OOMData struct {
-	// Limit is the node's own memory limit if the node had reached it. It is 0 if the host or an outer cgroup ran out.
+	// Limit is the node's own memory limit if the node had reached it. It is 0 if the host or an outer cgroup ran out
+	// of memory.
 	Limit int64 `json:"limit_bytes"`
 }

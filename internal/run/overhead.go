@@ -1,12 +1,12 @@
 package run
 
-// OverheadReport is the event that a run emits when its load has ended. Data: [Overhead].
+// OverheadReport is the event that a run emits when its load has ended. Its data is an [Overhead].
 const OverheadReport EventType = "overhead"
 
 // Overhead compares the testbed's CPU time with the nodes', from the start of the load to its end.
 type Overhead struct {
 	For     int64         `json:"for_ns"`          // wall time of the measurement
-	Nodes   int64         `json:"nodes_cpu_ns"`    // the nodes' cgroups, which do not include slowfs
+	Nodes   int64         `json:"nodes_cpu_ns"`    // CPU time of the nodes' cgroups, which do not include slowfs
 	Testbed int64         `json:"testbed_cpu_ns"`  // sum of Parts
 	Ratio   float64       `json:"ratio,omitempty"` // Testbed ÷ Nodes; missing if the nodes' CPU time is unknown
 	Parts   OverheadParts `json:"parts"`
@@ -50,7 +50,8 @@ func (p *OverheadParts) All() []OverheadPart {
 	}
 }
 
-// Sub returns the overhead between an earlier cumulative reading and o, with its sum and ratio.
+// Sub returns the overhead between an earlier cumulative reading and o, with Testbed and Ratio computed for that
+// interval.
 func (o Overhead) Sub(earlier Overhead) Overhead {
 	o.For -= earlier.For
 	o.Nodes = max(o.Nodes-earlier.Nodes, 0)

@@ -1,17 +1,18 @@
 package run
 
-// PoolData is the use of the load generator's clients. A client is busy from an operation's first attempt to the end of
-// its last one, backoff included. Each series has one value for each step, from time 0.
+// PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first
+// attempt to the end of its last attempt, backoff included. Each slice has one value per interval of length Step, from
+// time 0.
 type PoolData struct {
 	Retries int64 `json:"retries"`        // retries sent
 	Denied  int64 `json:"retries_denied"` // retries that the retry budget denied
-	Full    int64 `json:"full_ns"`        // time in which every client was busy
+	Full    int64 `json:"full_ns"`        // total time in which every client was busy
 
 	Step     int64   `json:"step_ns"`
-	Busy     []int64 `json:"busy"`        // most busy clients
-	Queued   []int64 `json:"queued"`      // most operations that waited for a client
-	FullFor  []int64 `json:"full_for_ns"` // time in which every client was busy
-	DeniedIn []int64 `json:"denied"`      // retries that the retry budget denied
+	Busy     []int64 `json:"busy"`        // peak number of busy clients in each step
+	Queued   []int64 `json:"queued"`      // peak number of operations waiting for a client in each step
+	FullFor  []int64 `json:"full_for_ns"` // time in each step in which every client was busy
+	DeniedIn []int64 `json:"denied"`      // retries that the retry budget denied in each step
 }
 
 // FullShare returns the share of an interval in which every client was busy, or 0 if p is nil.

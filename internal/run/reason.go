@@ -3,14 +3,14 @@ package run
 // A Reason is a stable, machine-readable code for what decided a verdict. docs/start/troubleshooting.md lists them.
 type Reason string
 
-// Reasons, grouped by verdict.
+// Values of [Reason], grouped by verdict.
 const (
 	Held Reason = "held" // every check and expectation passed
 
 	NotLinearizable Reason = "not_linearizable"
 	WriteLost       Reason = "lost_write"
 	ReplicasDiffer  Reason = "replicas_differ"
-	CheckFailed     Reason = "check_failed" // a workload's own check, or a check command
+	CheckFailed     Reason = "check_failed" // a workload's own check or a check command failed
 
 	Hang         Reason = "hang"
 	Missed       Reason = "expectation_missed"
@@ -19,23 +19,27 @@ const (
 
 	MemoryExceeded Reason = "out_of_memory" // an OOM kill at a limit that the scenario declares
 
-	WasInterrupted  Reason = "interrupted"
-	ChangedByHand   Reason = "changed_by_hand" // the user healed a fault early or held a phase
-	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
-	DiskFull        Reason = "host_disk_full"  // the file system of the run directory ran out of space
-	FileLimit       Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
-	HostPolicy      Reason = "host_policy"     // the host's security policy denied a process of the run an access
-	NodeEnded       Reason = "node_ended"      // a node exited unexpectedly
-	EndedEarly      Reason = "ended_early"
-	TestbedLate     Reason = "testbed_starved"
-	HostBusy        Reason = "host_busy"
-	HostUnknown     Reason = "host_unknown" // host noise was not measured
+	WasInterrupted Reason = "interrupted"
+	ChangedByHand  Reason = "changed_by_hand" // the user healed a fault early or held a phase
+	TestbedBroken  Reason = "testbed_failed"  // a component of brownout failed
+	DiskFull       Reason = "host_disk_full"  // the file system of the run directory ran out of space
+	FileLimit      Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
+	HostPolicy     Reason = "host_policy"     // the host's security policy denied a process of the run an access
+	NodeEnded      Reason = "node_ended"      // a node exited unexpectedly
+	// EndedEarly means that the run ended before its planned end.
+	EndedEarly Reason = "ended_early"
+	// TestbedLate means that brownout itself was starved of CPU time or stalled.
+	TestbedLate Reason = "testbed_starved"
+	HostBusy    Reason = "host_busy"
+	HostUnknown Reason = "host_unknown" // host noise was not measured
+	// NodesStood means that nodes were stalled.
 	NodesStood      Reason = "nodes_stood_still"
-	LoadNotSent     Reason = "load_not_sent" // too few clients, or the target too slow, for the requested rate
+	LoadNotSent     Reason = "load_not_sent" // too few clients, or too slow a target, for the requested rate
 	FaultNotFired   Reason = "fault_not_fired"
 	FaultNotSeen    Reason = "fault_not_seen" // the probe saw no effect
 	FaultUnmeasured Reason = "fault_not_measured"
 	FaultNotMet     Reason = "fault_not_met" // no operation overlapped the fault
+	// FaultNotHealed means that the removal of a fault was not verified.
 	FaultNotHealed  Reason = "fault_not_healed"
 	FixNotSeen      Reason = "fix_not_seen" // the fix had no effect, or was not measured
 	ActionNotSeen   Reason = "action_not_seen"
@@ -52,7 +56,7 @@ const (
 	ReplyUnreadable Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
 	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
-	NotUnderstood   Reason = "not_understood"      // an expectation from another version
+	NotUnderstood   Reason = "not_understood"      // an expectation was written for another version of brownout
 )
 
 // Reasons returns all reasons.

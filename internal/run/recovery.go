@@ -1,20 +1,20 @@
 package run
 
-// A RecoveryClass says what became of the service after the last trigger (fault, load entry or action) ended.
+// A RecoveryClass describes the state of the service after the last trigger (a fault, load entry or action) ended.
 type RecoveryClass string
 
-// Recovery classes.
+// Values of [RecoveryClass].
 const (
 	Recovered       RecoveryClass = "recovered"   // goodput and backlog are back at the baseline's level
-	Draining        RecoveryClass = "draining"    // not back yet, but improving
-	Metastable      RecoveryClass = "metastable"  // down and not improving, under a load that the baseline served
+	Draining        RecoveryClass = "draining"    // not yet back at the baseline's level, but improving
+	Metastable      RecoveryClass = "metastable"  // degraded and not improving, under a load that the baseline served
 	Unavailable     RecoveryClass = "unavailable" // served nothing for too long, without overload
-	Stuck           RecoveryClass = "stuck"       // down, also after the load had ended
-	Overloaded      RecoveryClass = "overloaded"  // the baseline already did not keep up with the load
+	Stuck           RecoveryClass = "stuck"       // still degraded after the load had ended
+	Overloaded      RecoveryClass = "overloaded"  // the store could not keep up with the load even in the baseline
 	RecoveryUnknown RecoveryClass = "unknown"
 )
 
-// What sustains a metastable failure.
+// Values of [Recovery.SustainedBy]: the mechanisms that keep a metastable failure going.
 const (
 	ByRetries      = "retries"
 	ByLostCapacity = "lost_capacity" // the store serves less than before, without more load
@@ -28,8 +28,8 @@ type Recovery struct {
 	Start int64         `json:"start_ns"`
 	End   int64         `json:"end_ns"`
 
-	// Time is the time from Start to recovery: measured if recovered, extrapolated if draining. If unavailable, it is
-	// the time to the end of the outage or of the phase.
+	// Time is the time from Start to recovery. It is measured for [Recovered] and extrapolated for [Draining]. For
+	// [Unavailable], it is the time to the end of the outage or of the phase.
 	Time        int64  `json:"time_ns,omitempty"`
 	SustainedBy string `json:"sustained_by,omitempty"` // [ByRetries] or [ByLostCapacity], if metastable
 
@@ -39,9 +39,11 @@ type Recovery struct {
 	Backlog       int64   `json:"backlog"`          // requests that were due and not finished
 	PoolFull      bool    `json:"client_pool_full"` // most requests waited for one of brownout's own clients
 
-	// Abandoned is set if the class is unknown because the store may still work on so many requests that timed out.
+	// Abandoned is the number of timed-out requests that the store may still be working on. It is set only if those
+	// requests are the reason why the class is unknown.
 	Abandoned int64 `json:"abandoned,omitempty"`
 
-	// BeforeFix classifies the time up to the first fix that came after the trigger. Start is then that fix's time.
+	// BeforeFix classifies the time up to the first fix that came after the trigger. If it is set, Start is the time of
+	// that fix.
 	BeforeFix *Recovery `json:"before_fix,omitempty"`
 }

@@ -1,15 +1,16 @@
 package run
 
-// A Remedy is what an operator usually does about a culprit.
+// A Remedy is the usual way for an operator to confirm and mitigate a root cause.
 type Remedy struct {
 	Action  string // the usual mitigation
 	Command string // the standard command that shows the culprit on a production host; capitals are placeholders
 }
 
-// RemedyFor returns the remedy for one of [Culprits], and the zero value for any other word.
+// RemedyFor returns the remedy for one of [Culprits], and the zero value for any other string.
 func RemedyFor(culprit string) Remedy { return remedies[culprit] }
 
-// WithRemedy returns the suspect with the remedy for its culprit, unless it has a more specific one.
+// WithRemedy returns the suspect with the standard remedy for its culprit, unless it already has a more specific
+// remedy.
 func (s Suspect) WithRemedy() Suspect {
 	if r := RemedyFor(s.Culprit); s.Remedy == "" {
 		s.Remedy = r.Action

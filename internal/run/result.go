@@ -10,56 +10,60 @@ const ResultSchema = "brownout.result/1"
 
 // A Result is the content of result.json. Verdicts are enumerated strings, never booleans.
 type Result struct {
-	Schema        string        `json:"schema"`
-	Run           string        `json:"run"`
-	Scenario      string        `json:"scenario"`
-	Number        int           `json:"number,omitempty"` // sequence number among this scenario's runs in one directory
-	Seed          uint64        `json:"seed"`
-	Verdict       Verdict       `json:"verdict"`
-	ExitCode      int           `json:"exit_code"`
-	Reason        Reason        `json:"reason,omitempty"` // code for Why; "" in older results
-	Why           string        `json:"why"`
-	Warnings      []string      `json:"warnings,omitempty"`      // sentences shown directly under the verdict
-	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // code of a failure in Warnings[0]
-	FailedStep    string        `json:"failed_step,omitempty"`   // Kind of the [StepFailed] event, for [SetupFailed]
-	Guarantee     *Breach       `json:"guarantee,omitempty"`     // set for a violation
-	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the node that Why names comes first
-	Target        Target        `json:"target"`
-	Phases        []Phase       `json:"phases"`
-	Periods       []Period      `json:"periods,omitempty"` // latency during each entry of the timeline
-	Faults        []Fault       `json:"faults"`
-	LoadEntries   []LoadEntry   `json:"load_entries,omitempty"`
-	Actions       []Action      `json:"actions,omitempty"`
-	Fixes         []Fix         `json:"fixes,omitempty"`
-	Resources     []Resource    `json:"resources,omitempty"` // limits and link delays of the baseline
-	Expectations  []Expectation `json:"expectations"`
-	Consistency   Consistency   `json:"consistency"`
-	Durability    Durability    `json:"durability"`
-	Checks        []Check       `json:"checks,omitempty"` // check commands, and those of other workloads than key-value
+	Schema   string   `json:"schema"`
+	Run      string   `json:"run"`
+	Scenario string   `json:"scenario"`
+	Number   int      `json:"number,omitempty"` // sequence number among this scenario's runs in one directory
+	Seed     uint64   `json:"seed"`
+	Verdict  Verdict  `json:"verdict"`
+	ExitCode int      `json:"exit_code"`
+	Reason   Reason   `json:"reason,omitempty"` // machine-readable code for Why; "" in older results
+	Why      string   `json:"why"`
+	Warnings []string `json:"warnings,omitempty"` // sentences shown directly under the verdict
+	// HiddenReason is the code of a failure that a more severe reason outranked. Warnings[0] describes that failure.
+	HiddenReason Reason `json:"hidden_reason,omitempty"`
+	FailedStep   string `json:"failed_step,omitempty"` // Kind of the [StepFailed] event, for [SetupFailed]
+	// for a violation, whether it breaks a documented guarantee
+	Guarantee    *Breach       `json:"guarantee,omitempty"`
+	FailedNodes  []FailedNode  `json:"failed_nodes,omitempty"` // the node that Why names comes first
+	Target       Target        `json:"target"`
+	Phases       []Phase       `json:"phases"`
+	Periods      []Period      `json:"periods,omitempty"` // latency during each entry of the timeline
+	Faults       []Fault       `json:"faults"`
+	LoadEntries  []LoadEntry   `json:"load_entries,omitempty"`
+	Actions      []Action      `json:"actions,omitempty"`
+	Fixes        []Fix         `json:"fixes,omitempty"`
+	Resources    []Resource    `json:"resources,omitempty"` // limits and link delays of the baseline
+	Expectations []Expectation `json:"expectations"`
+	Consistency  Consistency   `json:"consistency"`
+	Durability   Durability    `json:"durability"`
+	// Checks holds the results of check commands, and of the checks of workloads other than key-value.
+	Checks        []Check       `json:"checks,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
-	Recovery      *Recovery     `json:"recovery,omitempty"` // nil without a trigger and a recovery phase
+	Recovery      *Recovery     `json:"recovery,omitempty"` // nil unless the run had a trigger and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`
 	Wire          Wire          `json:"wire"`
 	Overhead      *Overhead     `json:"overhead,omitempty"`   // nil in older runs, and if the load never started
-	Downstream    *Downstream   `json:"downstream,omitempty"` // if the target writes through to a cache
+	Downstream    *Downstream   `json:"downstream,omitempty"` // set if the target writes through to a cache
 	ClientErrors  []ClientError `json:"client_errors,omitempty"`
 	LeaderChanges int           `json:"leader_changes"`
-	Restarts      int           `json:"restarts,omitempty"` // by a restart policy, from the start of the load on
+	Restarts      int           `json:"restarts,omitempty"` // node restarts by a restart policy since the load started
 	Cleanup       Cleanup       `json:"cleanup"`
-	Interrupted   bool          `json:"interrupted,omitempty"` // a fact, not a verdict
+	Interrupted   bool          `json:"interrupted,omitempty"` // whether the run was interrupted, whatever the verdict
 	Stopped       *Stopped      `json:"stopped,omitempty"`     // set if a violation ended the run early
 }
 
 // Stopped records how quickly a run was stopped after the online checker found a violation.
 type Stopped struct {
-	Why       string `json:"why"`
-	Op        int64  `json:"op"`               // id of the operation that revealed the violation
-	Returned  int64  `json:"op_returned_ns"`   // return time of that operation
-	Found     int64  `json:"found_after_ns"`   // delay from that return to the detection
-	StoppedIn int64  `json:"stopped_after_ns"` // delay from that return until no operation or fault started
+	Why      string `json:"why"`
+	Op       int64  `json:"op"`             // id of the operation that revealed the violation
+	Returned int64  `json:"op_returned_ns"` // return time of that operation
+	Found    int64  `json:"found_after_ns"` // delay from that return to the detection
+	// delay from that return until the run stopped starting operations and faults
+	StoppedIn int64 `json:"stopped_after_ns"`
 }
 
 // A ClientError groups similar errors of operations that failed or have an unknown outcome.
@@ -96,8 +100,8 @@ type Phase struct {
 	Shards []Ops `json:"shards,omitempty"`
 }
 
-// A Period holds the metrics of all operations that were due during a fault, load entry or action. The repetitions of
-// an entry share one period.
+// A Period holds the metrics of all operations that were due during a fault, load entry or action. All repetitions of a
+// timeline entry share one period.
 type Period struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
@@ -115,10 +119,13 @@ type Ops struct {
 	// Mean replaces the quantiles if a load tool printed only interval summaries.
 	Mean int64 `json:"mean_ns,omitempty"`
 
-	Late   int64 `json:"late,omitempty"`   // those of OK that were not answered within the timeout of their due time
-	Queued int64 `json:"queued,omitempty"` // errors that only the wait for one of brownout's clients explains
+	// operations among OK whose reply came later than the timeout after their due time
+	Late int64 `json:"late,omitempty"`
+	// operations that are errors only because they waited for one of brownout's clients
+	Queued int64 `json:"queued,omitempty"`
 
-	// Resent counts the operations that were refused and repeated within their timeout, and ResentSends their sends.
+	// Resent counts the operations that were refused and repeated within their timeout. ResentSends is the total number
+	// of times that those operations were sent.
 	Resent      int64 `json:"resent,omitempty"`
 	ResentSends int64 `json:"resent_sends,omitempty"`
 
@@ -131,7 +138,7 @@ func (o Ops) All() int64 { return o.OK + o.Aborts + o.Fail + o.Unknown }
 // Errors returns the number of operations that did not succeed in time.
 func (o Ops) Errors() int64 { return o.Fail + o.Unknown + o.Late }
 
-// Quantiles are computed from a merged histogram, never from other quantiles.
+// Quantiles holds latency percentiles, in ns. They are computed from a merged histogram, never from other quantiles.
 type Quantiles struct {
 	P50  int64 `json:"p50_ns"`
 	P90  int64 `json:"p90_ns"`
@@ -149,32 +156,38 @@ type Fault struct {
 	Provider  string         `json:"provider"`
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured"`
-	Bit       Bit            `json:"bit"`
-	Why       string         `json:"why,omitempty"`
-	Remedy    string         `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused
-	Start     int64          `json:"start_ns"`
-	End       int64          `json:"end_ns"`
-	Healed    Healed         `json:"healed"`
-	Recovery  int64          `json:"recovery_ns"`        // time from healing back to baseline; -1 if never
-	NotBack   bool           `json:"not_back,omitempty"` // the store did not recover after it; Recovery is -1 then
-	RoleMoved string         `json:"role_moved,omitempty"`
-	Overlap   int            `json:"operations"`        // operations in flight while the fault was active
-	Answered  int            `json:"answered"`          // those that completed before it was healed
-	Trigger   *Trigger       `json:"trigger,omitempty"` // set for a fault with `when`
+	// Bit records whether a probe verified that the fault took effect.
+	Bit    Bit    `json:"bit"`
+	Why    string `json:"why,omitempty"`
+	Remedy string `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused
+	Start  int64  `json:"start_ns"`
+	End    int64  `json:"end_ns"`
+	Healed Healed `json:"healed"`
+	// time from healing until performance was back at baseline; -1 if it never was
+	Recovery int64 `json:"recovery_ns"`
+	// the store did not recover after the fault; Recovery is then -1
+	NotBack   bool   `json:"not_back,omitempty"`
+	RoleMoved string `json:"role_moved,omitempty"`
+	Overlap   int    `json:"operations"` // operations in flight while the fault was active
+	// operations among Overlap that completed before the fault was healed
+	Answered int      `json:"answered"`
+	Trigger  *Trigger `json:"trigger,omitempty"` // set for a fault with `when`
 
-	// Restart is the longest time from the start of a process that the fault restarted until it was ready.
+	// Restart is the longest time that a process restarted by the fault took from its start until it was ready.
 	Restart int64 `json:"restart_ns,omitempty"`
 
-	Selector string `json:"selector,omitempty"` // as in the scenario: "leader", "leader → followers", "n1 | n2,n3"
-	At       *int64 `json:"at_ns,omitempty"`    // planned start, from the end of the baseline; nil with a trigger
+	// the nodes as written in the scenario, such as "leader", "leader → followers" or "n1 | n2,n3"
+	Selector string `json:"selector,omitempty"`
+	// planned start, relative to the end of the baseline; nil if the fault has a trigger
+	At *int64 `json:"at_ns,omitempty"`
 }
 
 // NeverInjected is [Fault.Why] for a fault that did not start, if no reason is known. Stored results contain it.
 const NeverInjected = "it was never injected"
 
-// Explanation returns Why, or "" if that says only that the fault did not start.
+// Explanation returns Why, or "" if Why states only that the fault did not start.
 func (f Fault) Explanation() string {
-	if f.Why == NeverInjected || f.Why == "it never fired" { // the latter is in older results
+	if f.Why == NeverInjected || f.Why == "it never fired" { // older results use the second wording
 		return ""
 	}
 	return f.Why
@@ -191,21 +204,22 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
-	Caveat   string   `json:"caveat,omitempty"` // the end of Why: what may have caused the result instead of the store
+	// the last clause of Why: what other than the store may have caused the result
+	Caveat string `json:"caveat,omitempty"`
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.
 type Check struct {
 	Name    string   `json:"name"`
 	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command), inconclusive or not_checked
-	Reason  Reason   `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
-	Why     string   `json:"why"`              // a phrase that can stand alone as the run's reason
-	Code    string   `json:"code,omitempty"`   // refines Reason, such as needs_monitoring
-	Brief   string   `json:"brief,omitempty"`  // of a command that did not pass: Why without its name and output
+	Reason  Reason   `json:"reason,omitempty"` // empty for a pass; otherwise check_failed or undecided by default
+	Why     string   `json:"why"`              // a phrase that can stand alone as the explanation of the run's verdict
+	Code    string   `json:"code,omitempty"`   // a more specific code than Reason, such as needs_monitoring
+	Brief   string   `json:"brief,omitempty"`  // for a command that did not pass, Why without the name and the output
 	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
 	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
 
-	Violations []Conflict `json:"violations,omitempty"` // the first of each label, for a workload's check
+	Violations []Conflict `json:"violations,omitempty"` // for a workload's check, the first conflict with each label
 	Evidence   Evidence   `json:"evidence,omitzero"`
 
 	Strongest string `json:"strongest_level,omitempty"` // the strongest isolation level that held, or "none"
@@ -214,10 +228,10 @@ type Check struct {
 // Evidence counts the observations in which a check could have seen a violation. Older results have none.
 type Evidence struct {
 	N    int    `json:"n"`
-	Unit string `json:"unit"` // a plural, such as "reads"
+	Unit string `json:"unit"` // what N counts, as a plural such as "reads"
 }
 
-// Note returns the evidence as the end of a check's description.
+// Note returns the evidence as a clause to append to a check's description, or "" if there is no evidence.
 func (e Evidence) Note() string {
 	if e.N == 0 {
 		return ""
@@ -229,7 +243,7 @@ func (e Evidence) Note() string {
 type Consistency struct {
 	File       string     `json:"file,omitempty"`    // path of a history checked on its own
 	Format     string     `json:"format,omitempty"`  // format of that file
-	Untimed    bool       `json:"untimed,omitempty"` // the file has no timestamps; line numbers stand in
+	Untimed    bool       `json:"untimed,omitempty"` // the file has no timestamps, so line numbers serve as times
 	Model      string     `json:"model"`
 	Verdict    string     `json:"verdict"` // ok, illegal, unknown, not_checked
 	Engine     string     `json:"engine"`  // porcupine, blocks
@@ -238,14 +252,17 @@ type Consistency struct {
 	CPU        int64      `json:"cpu_ns"`
 	Why        string     `json:"why,omitempty"` // reason for a verdict other than ok
 	Violations []Conflict `json:"violations"`
-	Levels     []Level    `json:"levels,omitempty"` // weaker levels; set only if not linearizable
-	Counts     Counts     `json:"counts"`
-	NilReads   int        `json:"nil_reads,omitempty"` // reads of nil that were ignored, as this format requires
-	OldReads   int        `json:"old_reads,omitempty"` // reads of old revisions that were ignored
-	Evidence   Evidence   `json:"evidence,omitzero"`
-	Checks     []Check    `json:"checks,omitempty"` // of a history checked on its own, other than linearizability
+	// results for weaker consistency levels; set only if not linearizable
+	Levels   []Level  `json:"levels,omitempty"`
+	Counts   Counts   `json:"counts"`
+	NilReads int      `json:"nil_reads,omitempty"` // reads of nil that were ignored, as the file's format requires
+	OldReads int      `json:"old_reads,omitempty"` // reads of old revisions that were ignored
+	Evidence Evidence `json:"evidence,omitzero"`
+	// checks other than linearizability, for a history checked on its own
+	Checks []Check `json:"checks,omitempty"`
 
-	Conflicts   int `json:"conflicts,omitempty"`    // all that were found; Violations has the clearest of some keys
+	// Conflicts is the number of conflicts found. Violations holds only the clearest conflict of some of the keys.
+	Conflicts   int `json:"conflicts,omitempty"`
 	IllegalKeys int `json:"illegal_keys,omitempty"` // keys that are not linearizable
 }
 
@@ -256,7 +273,7 @@ type Counts struct {
 	Unknown       int     `json:"unknown"`
 	Failed        int     `json:"failed"`
 	ReadsPerWrite float64 `json:"reads_per_write"`
-	UnknownShare  float64 `json:"unknown_share"` // 0..1
+	UnknownShare  float64 `json:"unknown_share"` // fraction of operations with an unknown outcome, 0..1
 }
 
 // Level reports which consistency levels below linearizability the reads of one mode satisfied. All numbers are lower
@@ -282,29 +299,32 @@ type Guarantee struct {
 	First   int64  `json:"first_op,omitempty"` // id of the first operation that violated it
 }
 
-// Conflict explains one conflict on one key.
+// A Conflict explains one consistency violation on one key.
 type Conflict struct {
 	Key   string  `json:"key"`
 	Label string  `json:"label"` // stale read, lost update, ...
 	Ops   []int64 `json:"ops"`
 	Text  string  `json:"text"`
-	Brief string  `json:"brief,omitempty"` // Text with short names for the operations; "" if it has none to shorten
+	Brief string  `json:"brief,omitempty"` // Text with short names for the operations; "" if Text names no operation
 
 	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
 
-	At      int64             `json:"at_ns"`             // earliest time at which it was detectable
-	Untimed bool              `json:"untimed,omitempty"` // times are line numbers: the file has no timestamps
-	Arrows  []string          `json:"arrows,omitempty"`  // the steps of the contradiction, with raw times
-	Context []string          `json:"context,omitempty"` // active faults and leaders at that time
-	Again   string            `json:"again,omitempty"`   // the command that repeats the run
-	Core    []json.RawMessage `json:"core,omitempty"`    // Ops and the writes that they read, as in history.jsonl
-	Steps   []ConflictStep    `json:"steps,omitempty"`   // in place of Core, for a workload's check
+	At      int64    `json:"at_ns"`             // earliest time at which the conflict was detectable
+	Untimed bool     `json:"untimed,omitempty"` // times are line numbers: the file has no timestamps
+	Arrows  []string `json:"arrows,omitempty"`  // the steps of the contradiction, with raw times
+	Context []string `json:"context,omitempty"` // active faults and leaders at that time
+	Again   string   `json:"again,omitempty"`   // the command that repeats the run
+	// the operations in Ops and the writes that they read, as in history.jsonl
+	Core  []json.RawMessage `json:"core,omitempty"`
+	Steps []ConflictStep    `json:"steps,omitempty"` // replaces Core for a workload's check
 
-	Anomaly string       `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
-	Cycle   []Dependency `json:"cycle,omitempty"`   // one for each of Steps, if they form a cycle of transactions
+	Anomaly string `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
+	// one dependency for each of Steps, if those form a cycle of transactions
+	Cycle []Dependency `json:"cycle,omitempty"`
 }
 
-// Overtaken names an operation that saw an old state, and the write that had been acknowledged before its call.
+// Overtaken identifies an operation that saw a stale state, and the write that it missed although the write had been
+// acknowledged before the operation's call. Both fields are operation ids.
 type Overtaken struct {
 	Op    int64 `json:"op"`
 	Write int64 `json:"write"`
@@ -312,8 +332,8 @@ type Overtaken struct {
 
 // A Dependency is a transaction in a cycle, with the reason why it precedes the next one.
 type Dependency struct {
-	Name  string   `json:"name"`  // as in the texts, such as "T17"
-	Steps []string `json:"steps"` // its reads and appends
+	Name  string   `json:"name"`  // the transaction's name in explanations, such as "T17"
+	Steps []string `json:"steps"` // the transaction's reads and appends
 	Kind  string   `json:"kind"`  // ww, wr, rw or realtime
 	Key   string   `json:"key,omitempty"`
 }
@@ -329,14 +349,18 @@ type ConflictStep struct {
 type Durability struct {
 	Verdict      string      `json:"verdict"` // ok, lost, unknown, not_checked
 	Acknowledged int         `json:"acknowledged"`
-	Kept         int         `json:"kept,omitempty"` // those that an audit read or a final read returned
+	Kept         int         `json:"kept,omitempty"` // acknowledged writes that an audit read or a final read returned
 	Lost         []LostWrite `json:"lost"`
-	Unlisted     int         `json:"unlisted,omitempty"` // lost writes beyond the 50 000 in Lost
-	Losses       []Loss      `json:"losses,omitempty"`   // the load's writes in Lost by node, the largest group first
-	Evidence     Evidence    `json:"evidence,omitzero"`
-	Why          string      `json:"why,omitempty"`
-	Brief        string      `json:"brief,omitempty"`  // for ok: the start of Why, with the number of writes read back
-	Caveat       string      `json:"caveat,omitempty"` // for ok: the loss that the reads could not have shown
+	// number of lost writes beyond the 50 000 that Lost lists at most
+	Unlisted int `json:"unlisted,omitempty"`
+	// the load's writes in Lost, grouped by node, the largest group first
+	Losses   []Loss   `json:"losses,omitempty"`
+	Evidence Evidence `json:"evidence,omitzero"`
+	Why      string   `json:"why,omitempty"`
+	// for the verdict ok: the start of Why, with the number of writes read back
+	Brief string `json:"brief,omitempty"`
+	// for the verdict ok: a kind of loss that the reads could not have shown
+	Caveat string `json:"caveat,omitempty"`
 }
 
 // A Loss groups the lost writes that one node acknowledged.
@@ -352,7 +376,7 @@ type LostWrite struct {
 	Op    int64  `json:"op"`
 	Key   string `json:"key"`
 	Text  string `json:"text"`
-	Brief string `json:"brief,omitempty"` // as in [Conflict]; only the first lost write has it
+	Brief string `json:"brief,omitempty"` // short form of Text, as in [Conflict]; set only for the first lost write
 }
 
 // Replicas compares the nodes' states after the run.
@@ -372,9 +396,11 @@ type Replica struct {
 
 // Progress reports whether the target kept acknowledging writes.
 type Progress struct {
-	Verdict string `json:"verdict"` // ok, stalled (a fault was active), hang (none was), unknown, not_checked
+	// Verdict is ok, stalled (no progress while a fault was active), hang (no progress without an active fault),
+	// unknown or not_checked.
+	Verdict string `json:"verdict"`
 	Why     string `json:"why,omitempty"`
-	Reason  Reason `json:"reason,omitempty"` // for unknown: what may explain the silence
+	Reason  Reason `json:"reason,omitempty"` // for the verdict unknown: what may explain the lack of acknowledgements
 	Start   int64  `json:"start_ns"`         // start of the longest period in which writes were sent and none acknowledged
 	End     int64  `json:"end_ns"`
 	Tried   int    `json:"tried"`           // writes sent in that period
@@ -384,28 +410,29 @@ type Progress struct {
 // Diagnosis is the root-cause analysis of slowdowns. It uses only what an operator could have seen, not the plan or the
 // faults.
 type Diagnosis struct {
-	Answer   Answer     `json:"answer,omitempty"` // for the whole run; "" if no diagnosis was made
-	Text     string     `json:"text,omitempty"`   // one sentence
-	Suspects []Suspect  `json:"suspects"`         // by slowdown in time order, the strongest of each first
+	Answer   Answer     `json:"answer,omitempty"` // outcome for the whole run; "" if no diagnosis was made
+	Text     string     `json:"text,omitempty"`   // one-sentence summary
+	Suspects []Suspect  `json:"suspects"`         // ordered by the time of their slowdown, then the strongest first
 	Slow     []SlowTime `json:"slow,omitempty"`
-	BlackBox bool       `json:"blackbox,omitempty"` // made without the target's own metrics and traces
+	BlackBox bool       `json:"blackbox,omitempty"` // the diagnosis did not use the target's own metrics and traces
 	Missing  []string   `json:"missing,omitempty"`  // data sources that were unavailable
 
 	Bottleneck *Bottleneck `json:"bottleneck,omitempty"` // nil in older results, and if nothing was observed
-	Accounts   []Account   `json:"accounts,omitempty"`   // the bottleneck's window, then its baseline if it has one
+	// Accounts holds the latency breakdown of the bottleneck's window, followed by that of its baseline if it has one.
+	Accounts []Account `json:"accounts,omitempty"`
 
-	Method    Method     `json:"method,omitempty"`     // of the bottleneck and the accounts; "" in older results
-	MethodWhy string     `json:"method_why,omitempty"` // why it is not [ByRequests]
-	Graph     *CallGraph `json:"call_graph,omitempty"` // nil unless requests were followed
+	Method    Method     `json:"method,omitempty"`     // how Bottleneck and Accounts were computed; "" in older results
+	MethodWhy string     `json:"method_why,omitempty"` // why Method is not [ByRequests]
+	Graph     *CallGraph `json:"call_graph,omitempty"` // nil unless requests were traced
 }
 
 // An Answer is a stable, machine-readable code for the outcome of a diagnosis.
 type Answer string
 
-// Answers.
+// Values of [Answer].
 const (
 	Named   Answer = "named"   // one root cause explains the slowdown
-	Several Answer = "several" // several causes explain it, each with its share
+	Several Answer = "several" // several causes explain the slowdown, each with its share
 	None    Answer = "none"    // clients were not slowed down
 	Hidden  Answer = "hidden"  // a node is slow without client impact, such as one follower of three nodes
 	Unclear Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
@@ -416,16 +443,16 @@ type SlowTime struct {
 	Start    int64      `json:"start_ns"`
 	End      int64      `json:"end_ns"`
 	Answer   Answer     `json:"answer"`
-	Text     string     `json:"text"` // one sentence
+	Text     string     `json:"text"` // one-sentence summary
 	Felt     []Felt     `json:"felt"` // client impact
 	Suspects []Suspect  `json:"suspects"`
 	RuledOut []RuledOut `json:"ruled_out,omitempty"`
 	Method   Method     `json:"method,omitempty"`
 }
 
-// Felt is one client-side metric before and during a slowdown.
+// Felt is one measure of client impact: a client-side metric before and during a slowdown.
 type Felt struct {
-	What   string  `json:"what"` // for example "p50(put)" or "throughput"
+	What   string  `json:"what"` // the metric, for example "p50(put)" or "throughput"
 	Before float64 `json:"before"`
 	Now    float64 `json:"now"`
 	Unit   string  `json:"unit"` // ns, per_s
@@ -433,19 +460,20 @@ type Felt struct {
 
 // Suspect is one candidate root cause.
 type Suspect struct {
-	Culprit    string   `json:"culprit"` // one of [Culprits]
-	Node       string   `json:"node"`
-	Role       string   `json:"role"`
-	Peer       string   `json:"peer,omitempty"`   // as in [Bottleneck]
-	Shared     bool     `json:"shared,omitempty"` // as in [Bottleneck]
-	Confidence float64  `json:"confidence"`       // 0..1
-	Onset      int64    `json:"onset_ns"`
-	End        int64    `json:"end_ns,omitempty"`
-	Share      *float64 `json:"share,omitempty"` // fraction of the slowdown that it explains, 0..1; nil if unknown
-	Evidence   []string `json:"evidence"`        // each signal as a sentence
-	Signals    []Signal `json:"signals,omitempty"`
-	Remedy     string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
-	Command    string   `json:"command,omitempty"` // shows the same on a production host
+	Culprit    string  `json:"culprit"` // one of [Culprits]
+	Node       string  `json:"node"`
+	Role       string  `json:"role"`
+	Peer       string  `json:"peer,omitempty"`   // the other end, if one link is the cause
+	Shared     bool    `json:"shared,omitempty"` // the cause affects all nodes; see [Bottleneck]
+	Confidence float64 `json:"confidence"`       // 0..1
+	Onset      int64   `json:"onset_ns"`
+	End        int64   `json:"end_ns,omitempty"`
+	// fraction of the slowdown that this cause explains, 0..1; nil if unknown
+	Share    *float64 `json:"share,omitempty"`
+	Evidence []string `json:"evidence"` // each signal as a sentence
+	Signals  []Signal `json:"signals,omitempty"`
+	Remedy   string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
+	Command  string   `json:"command,omitempty"` // a command that shows the same cause on a production host
 }
 
 // A Signal is a metric that supports a suspect.
@@ -455,7 +483,7 @@ type Signal struct {
 	Before float64 `json:"baseline"`
 	Now    float64 `json:"now"`
 	Unit   string  `json:"unit"` // ns, share, per_s, bytes, count
-	Why    string  `json:"why"`  // why it points to the suspect
+	Why    string  `json:"why"`  // why the signal points to the suspect
 }
 
 // RuledOut is a root cause that the evidence excludes.
@@ -468,7 +496,7 @@ type RuledOut struct {
 type Load struct {
 	OfferedPerS float64   `json:"offered_per_s"`
 	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated maximum throughput
-	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, without waiting for a free client
+	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, excluding waits for a free client
 	Dropped     int64     `json:"dropped"`             // scheduled operations that were never sent
 	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy), starved, not_checked
 	Why         string    `json:"why,omitempty"`
@@ -496,15 +524,17 @@ type Noise struct {
 	Noise       string  `json:"noise"` // quiet, noisy, unknown
 	CPUPressure float64 `json:"cpu_pressure"`
 	ForeignCPU  float64 `json:"foreign_cpu"` // fraction of all CPU time used by other processes, 0..1
-	StolenCPU   float64 `json:"stolen_cpu"`  // steal per demanded CPU time, where no fault can cause it, 0..1
+	// StolenCPU is steal time as a fraction of the demanded CPU time, 0..1, in periods where no fault can cause steal.
+	StolenCPU   float64 `json:"stolen_cpu"`
 	FsyncP50    int64   `json:"fsync_p50_ns"`
 	FsyncMax    int64   `json:"fsync_max_ns"` // slowest fsync in phases where no fault can cause it
-	DiskStalled float64 `json:"disk_stalled"` // fraction of that time in which an fsync stalled, 0..1
+	DiskStalled float64 `json:"disk_stalled"` // fraction of the time of those phases in which an fsync stalled, 0..1
 	Why         string  `json:"why,omitempty"`
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
 	Cause      *NoiseCause `json:"cause,omitempty"`       // set if the host was noisy
-	Throttled  float64     `json:"throttled,omitempty"`   // share of the time that an outer CPU quota took
+	// fraction of the time in which an outer CPU quota throttled brownout
+	Throttled float64 `json:"throttled,omitempty"`
 }
 
 // Downstream sums the write-through metrics of all nodes, each since its process started.
@@ -525,10 +555,10 @@ type Wire struct {
 	LatenessMax int64  `json:"lateness_max_ns"`
 	Frames      int64  `json:"frames"`
 	Lost        int64  `json:"lost,omitempty"`       // packets dropped because the emulator was overloaded
-	Scheduling  string `json:"scheduling,omitempty"` // fifo, nice, other
+	Scheduling  string `json:"scheduling,omitempty"` // the emulator's scheduling policy: fifo, nice or other
 }
 
-// Cleanup lists what could not be undone.
+// Cleanup lists the changes to the host that the run could not revert.
 type Cleanup struct {
 	Residue []string `json:"residue"`
 }

@@ -1,12 +1,14 @@
 package run
 
-// SpaceShort is the event of a run directory whose file system runs out of space. It has Text and [SpaceData].
+// SpaceShort records that the file system of the run directory is running out of space. Text describes the shortage,
+// and Data is a [SpaceData].
 const SpaceShort EventType = "disk.short"
 
 // SpaceData is the data of a [SpaceShort] event.
 type SpaceData struct {
 	Within int64 `json:"within_ns"`  // time since the last check that found enough space
-	Free   int64 `json:"free_bytes"` // available to an unprivileged process
-	// Stopped means that the run was ended for it. Otherwise only a large allocation of a node may have failed.
+	Free   int64 `json:"free_bytes"` // space available to an unprivileged process
+	// Stopped is set if the run was ended because of the shortage. Otherwise the only possible effect is that a large
+	// allocation by a node failed.
 	Stopped bool `json:"stopped"`
 }

@@ -10,22 +10,24 @@ const (
 	StackFsync         = "fsync"         // makes written data durable
 	StackFile          = "file"          // reads, writes or opens files
 	StackNetwork       = "network"       // sends or receives
-	StackMemory        = "memory"        // page faults, swap, the kernel looking for free memory
+	StackMemory        = "memory"        // page faults, swapping and memory reclaim
 	StackIdle          = "idle"          // has nothing to do: waits for events, timers or work
 	StackOther         = "other"
 )
 
-// StackKind returns the category of a stack in a [StackSample]; on is true if the thread was on a CPU.
+// StackKind returns the category of a stack in a [StackSample]; onCPU is true if the thread was on a CPU.
 //
-// The innermost function in the table decides: an encoder that writes to a socket is network, one that assists the GC
-// is gc. Generic names, such as a condition wait, count only if nothing else matches. An unexplained futex wait is a
-// lock, since a stripped binary shows no other sign of one. A thread that holds a request is never idle.
+// The innermost function that matches a known pattern decides: an encoder that writes to a socket is network, and an
+// encoder that assists the GC is gc. Generic names, such as a condition wait, count only if nothing else matches. An
+// unexplained futex wait counts as a lock, since a stripped binary shows no other sign of a lock. A thread that holds a
+// request is never idle.
 func StackKind(frames string, on bool) string {
 	tiers := stacksOff
 	if on {
 		tiers = stacksOn
 	}
-	if _, kind, ok := strings.Cut(frames, "[other];["); ok { // those that were too short to be written one by one
+	// Stacks with too little time to be listed separately are merged as "[other];[kind]".
+	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
 		return strings.TrimSuffix(kind, "]")
 	}
 	frames = ";" + frames + ";"
@@ -34,7 +36,8 @@ func StackKind(frames string, on bool) string {
 		innermost := -1
 		for _, h := range tier {
 			for _, name := range h.names {
-				if strings.Contains(frames, name) { // much quicker than LastIndex, and most are not
+				// Contains is much faster than LastIndex, and most names do not match
+				if strings.Contains(frames, name) {
 					if at := strings.LastIndex(frames, name); at > innermost {
 						kind = h.kind
 						innermost = at
@@ -52,14 +55,14 @@ func StackKind(frames string, on bool) string {
 	return StackOther
 }
 
-// A stackHint lists parts of names of functions that tell a kind. A ";" stands for
-// the beginning or the end of a name.
+// A stackPatterns lists substrings of function names that indicate one category of stack. A ";" matches the beginning
+// or the end of a name.
 type stackHint struct {
 	kind  string
 	names []string
 }
 
-// Functions of the kernel that tell the same on and off the CPU.
+// Kernel functions that indicate the same category in on-CPU and off-CPU stacks.
 var (
 	kernelFsync = stackHint{StackFsync, []string{
 		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;", "_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
@@ -81,8 +84,8 @@ var (
 	}}
 )
 
-// Collectors. Those of Go have one prefix, those of the JVM a class or, where its
-// library has no symbols, the name of their thread.
+// Functions of garbage collectors. Those of Go have a common prefix. Those of the JVM are matched by class or, if its
+// library has no symbols, by the name of their thread.
 var (
 	collectors = []string{
 		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock", ";runtime.scanstack", ";runtime.scanSpan", ";runtime.greyobject", ";runtime.markroot",
@@ -93,23 +96,25 @@ var (
 		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow", ";ConcurrentMark",
 		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
 	}
-	stopped = []string{ // waits for a collector
+	stopped = []string{ // functions in which a thread waits for the GC
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
 		";SafepointSynchronize::block", ";SafepointMechanism::", ";CollectedHeap::collect", "::mem_allocate_work", ";MemAllocator::mem_allocate_slow", "CollectForAllocation::", ";GCLocker::stall",
 	}
 )
 
+// codecFrames matches the functions of well-known serialization libraries.
 var codecs = []string{
 	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf", "protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
 	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo", "ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
 	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize", "::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
 }
 
-// codecWords are how programs without a known library call such functions.
+// codecWords matches typical names of encoding and decoding functions, for programs that use no known library.
 var codecWords = []string{
 	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode", "_decode", ";decode", "::decode",
 }
 
+// lockFrames matches the functions that acquire a lock or spin on it.
 var spinning = []string{
 	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow", ";internal/sync.(*Mutex).Lock", ";sync.(*RWMutex)", ";sync.runtime_doSpin", ";runtime.lock2",
 	"queued_spin_lock_slowpath", ";rwsem_", ";__mutex_lock", ";mutex_spin", ";osq_lock",
@@ -118,9 +123,10 @@ var spinning = []string{
 	"Monitor::lock", "Mutex::lock",
 }
 
-// stacksOn and stacksOff are tried one tier after the other.
+// onCPUTiers and offCPUTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
+// first tier that has a match.
 var stacksOn = [][]stackHint{
-	{kernelFsync, kernelMemory}, // whatever the file system does for them
+	{kernelFsync, kernelMemory}, // these outrank the file system functions that they call
 	{
 		kernelNetwork, kernelFile,
 		{StackGC, collectors},
@@ -138,8 +144,10 @@ var stacksOn = [][]stackHint{
 var stacksOff = [][]stackHint{
 	{
 		kernelFsync, kernelMemory,
-		{StackGC, []string{";runtime.stopTheWorldWithSema;"}}, // which sleeps as those do that are idle
-		{StackIdle, []string{";[condition];"}},                // the kernel told this of the wait itself; the frames before it are a guess
+		// this function sleeps in the same calls as an idle thread
+		{StackGC, []string{";runtime.stopTheWorldWithSema;"}},
+		// This marker comes from the kernel's record of the wait itself, whereas the frames before it are only a guess.
+		{StackIdle, []string{";[condition];"}},
 	},
 	{
 		kernelFile,

@@ -9,7 +9,7 @@ func TestStackKind(t *testing.T) {
 		frames string
 		want   string
 	}{
-		// Go
+		// Stacks of Go programs.
 		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.gcBgMarkWorker.func2;runtime.gcDrain;runtime.scanobject", StackGC},
 		{true, "main.run;encoding/xml.(*Encoder).Encode;runtime.mallocgc;runtime.gcAssistAlloc;runtime.systemstack", StackGC},
 		{true, "main.run;encoding/xml.(*Encoder).Encode;runtime.mallocgc;asm_exc_page_fault;handle_mm_fault", StackSerialization},
@@ -24,7 +24,7 @@ func TestStackKind(t *testing.T) {
 		{false, "runtime.lock2;runtime.futexsleep;runtime.futex" + futex, StackLock},
 		{false, "runtime.gcStart;runtime.systemstack;runtime.stopTheWorldWithSema;runtime.notetsleep;runtime.futexsleep;runtime.futex" + futex, StackGC},
 		{false, "runtime.findRunnable;runtime.netpoll;do_epoll_wait;ep_poll;schedule_hrtimeout_range", StackIdle},
-		// C, C++ and Rust
+		// Stacks of C, C++ and Rust programs.
 		{false, RequestFrame + ";ProcSleep;WaitLatch;epoll_wait;do_epoll_wait;ep_poll", StackOther},
 		{false, "main;work;pthread_mutex_lock;__lll_lock_wait" + futex, StackLock},
 		{false, "main;pool::next;pthread_cond_wait" + futex, StackIdle},
@@ -39,7 +39,7 @@ func TestStackKind(t *testing.T) {
 		{false, "main;asm_exc_page_fault;handle_mm_fault;do_swap_page;folio_wait_bit", StackMemory},
 		{true, "main;memset;asm_exc_page_fault;handle_mm_fault;clear_page_erms", StackMemory},
 		{true, "main;vfs_read;filemap_read;try_to_free_mem_cgroup_pages;shrink_lruvec", StackMemory},
-		// the JVM
+		// Stacks of the JVM.
 		{true, "GC Thread#0;[libjvm.so]", StackGC},
 		{false, "db.Store.put;ObjectMonitor::enter;PlatformEvent::park;pthread_cond_wait" + futex, StackLock},
 		{false, "db.Store.put;java.util.concurrent.locks.AbstractQueuedSynchronizer.acquire;java.util.concurrent.locks.LockSupport.park;Unsafe_Park;pthread_cond_wait" + futex, StackLock},

@@ -1,13 +1,13 @@
 package run
 
-// StepDone is the event of a setup step that succeeded on one node: Node, Kind = the step's name, Text.
+// StepDone records that a setup step succeeded on Node. Kind is the step's name, and Text describes the step.
 const StepDone EventType = "step.done"
 
-// StepFailed is the event of an init or setup step that failed: Node, Kind, Text and Tail.
+// StepFailed records that an init or setup step failed on Node. It also sets Kind, Text and Tail.
 const StepFailed EventType = "step.failed"
 
-// ProbeStep is the Kind of a [StepFailed] event for nodes that answered, but not as their probe expects.
+// ProbeStep is the Kind of a [StepFailed] event for nodes that replied, but not as their probe expects.
 const ProbeStep = "probe"
 
-// NonReplica is the event that declares a node of the scenario to be no replica: Node, Group.
+// NonReplica records that Node is part of the scenario but is not a replica of the store. It also sets Group.
 const NonReplica EventType = "node.non_replica"

@@ -20,8 +20,8 @@ const StoreDir = "runs"
 // latestLink is the symbolic link to the newest run of a store.
 const latestLink = "latest"
 
-// NewID returns a run id: a sortable timestamp, the scenario, and a short suffix that separates runs of the same
-// second.
+// NewID returns a run id: a sortable timestamp, the scenario, and a short suffix that distinguishes runs started in the
+// same second.
 func NewID(now time.Time, scenario, suffix string) string {
 	return now.UTC().Format("2006-01-02T15-04-05") + "_" + scenario + "_" + suffix
 }
@@ -53,14 +53,14 @@ func Register(store, dir, id string) error {
 		return err
 	}
 	forget(store)
-	to, err := filepath.Rel(store, dir) // survives a move of the folder that holds both
+	to, err := filepath.Rel(store, dir) // a relative link survives a move of the directory that holds both
 	if err != nil {
 		to = dir
 	}
 	return owner.Symlink(to, filepath.Join(store, id))
 }
 
-// forget removes a store's links to runs that are gone.
+// removeDanglingLinks removes a store's links to runs that have been deleted.
 func forget(store string) {
 	entries, _ := os.ReadDir(store)
 	for _, e := range entries {
@@ -74,7 +74,8 @@ func forget(store string) {
 	}
 }
 
-// place is where the run called id lies: in the store, or where its link points.
+// resolveRunDir returns the directory of the run with the given id: its directory in the store, or the target of its
+// link.
 func place(store, id string) string {
 	path := filepath.Join(store, id)
 	to, err := os.Readlink(path)
@@ -92,7 +93,7 @@ func place(store, id string) string {
 func Number(dir, scenario string) int {
 	folder := filepath.Dir(dir)
 	n := 0
-	entries, _ := os.ReadDir(folder) // none that can be read: it is the first
+	entries, _ := os.ReadDir(folder) // if the directory is unreadable, this run counts as the first
 	for _, e := range entries {
 		if !e.IsDir() || e.Name() == filepath.Base(dir) {
 			continue
@@ -127,7 +128,8 @@ func isRun(dir string) bool { return Is(FS(dir)) }
 
 // Is reports whether fsys is a run directory, judging by file names.
 func Is(fsys fs.FS) bool {
-	for _, name := range []string{ManifestFile, ResultFile, HistoryFile} { // a standing cluster has a plan, and is no run
+	// PlanFile is left out: a long-running cluster's directory has a plan too, but is not a run.
+	for _, name := range []string{ManifestFile, ResultFile, HistoryFile} {
 		if _, err := fs.Lstat(fsys, name); err == nil {
 			return true
 		}
@@ -135,8 +137,8 @@ func Is(fsys fs.FS) bool {
 	return false
 }
 
-// Find returns the directory of the run that word names: "latest", "latest~2",
-// an id, a prefix of one (or of its suffix after the last "_"), or a path.
+// Find returns the directory of the run that ref names. ref is "latest", "latest~2", an id, a prefix of an id or of the
+// id's suffix after the last "_", or a path.
 func Find(store, word string) (string, error) {
 	if word == "" {
 		return "", errors.New(`run "": empty name (want latest, latest~1, an id, a prefix of one, or a path)`)
@@ -160,7 +162,7 @@ func Find(store, word string) (string, error) {
 			hits = append(hits, id)
 		}
 	}
-	if isRun(word) { // a name such as "a" may also begin the random part of an id
+	if isRun(word) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
 		return word, nil
 	}
 	switch len(hits) {
@@ -176,6 +178,8 @@ func Find(store, word string) (string, error) {
 	return "", fmt.Errorf("run %q: %d runs match: %s", word, len(hits), strings.Join(hits, ", "))
 }
 
+// nthLatest returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be ordered
+// oldest first.
 func nth(store string, ids []string, word string) (string, error) {
 	back := 0
 	if n, ok := strings.CutPrefix(word, latestLink+"~"); ok {
@@ -190,6 +194,7 @@ func nth(store string, ids []string, word string) (string, error) {
 	return place(store, ids[len(ids)-1-back]), nil
 }
 
+// checkRunPath returns path if it is a run directory or an existing file, and an error otherwise.
 func existing(path string) (string, error) {
 	st, err := os.Stat(path)
 	if err != nil {

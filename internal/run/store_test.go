@@ -27,7 +27,7 @@ func TestFind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	up := filepath.Join(store, NewID(time.Unix(4000, 0), "up", "cc44")) // a standing cluster's
+	up := filepath.Join(store, NewID(time.Unix(4000, 0), "up", "cc44")) // the directory of a long-running cluster
 	if err := os.MkdirAll(up, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// TestRegister: runs made elsewhere are known to the store until they are removed.
+// TestRegister checks that the store finds runs in other directories until those runs are removed.
 func TestRegister(t *testing.T) {
 	base := t.TempDir()
 	store, out := filepath.Join(base, StoreDir), filepath.Join(base, "out")

@@ -1,11 +1,10 @@
 package run
 
-// What events tell beside their common fields. The live half writes these structs
-// and the judging half reads them, so that a number can neither be lost on the way
-// nor be taken for 0; see [Unpack]. Their JSON names are those of events.jsonl.
-// Fields that may be missing are marked with omitempty or omitzero.
+// This file defines the structs that events carry in [Event.Data]. The code that records a run writes them and the code
+// that judges it reads them, so that a number cannot be dropped or mistaken for 0; see [Unpack]. Their JSON names are
+// those of events.jsonl. Fields that may be missing are marked with omitempty or omitzero.
 
-// A Still is the interval of a stall, in ns of run time.
+// A Still is a time interval, usually that of a stall, in ns of run time.
 type Still struct {
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
@@ -13,8 +12,8 @@ type Still struct {
 
 // LoadStartData is the data of a [LoadStarted] event.
 type LoadStartData struct {
-	RatePerS float64 `json:"rate_per_s"` // offered; 0 in a closed loop
-	MaxPerS  float64 `json:"max_per_s"`  // calibrated maximum; 0 if not calibrated
+	RatePerS float64 `json:"rate_per_s"` // offered rate; 0 in a closed loop
+	MaxPerS  float64 `json:"max_per_s"`  // calibrated maximum rate; 0 if not calibrated
 	Clients  int     `json:"clients"`
 	Zero     int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's time zero
 	ZeroTime string  `json:"zero_time,omitempty"`         // wall-clock time at that instant, in RFC 3339
@@ -24,14 +23,15 @@ type LoadStartData struct {
 	Compression float64 `json:"value_compression,omitempty"`
 	// Audits is set if the load reads a key before it overwrites it after a crash or a failover.
 	Audits bool `json:"audits,omitempty"`
-	// StaleReads is set if stale reads are no violation, and the final reads wait until they converge.
+	// StaleReads is set if stale reads do not count as violations. The final reads then wait until their results
+	// converge.
 	StaleReads bool `json:"stale_reads,omitempty"`
 }
 
 // TrialData is the data of a [TrialStarted] event.
 type TrialData struct {
-	Trial int   `json:"trial"`    // from 0, in the order of the scenario; a run may skip some
-	Start int64 `json:"start_ns"` // when its first entry is due
+	Trial int   `json:"trial"`    // index from 0, in the order of the scenario; a run may skip trials
+	Start int64 `json:"start_ns"` // time when the trial's first timeline entry is due
 }
 
 // ViolatedData is the data of a [Violated] event.
@@ -54,14 +54,16 @@ type CacheData struct {
 
 // LeaderData is the data of a [LeaderChanged] event.
 type LeaderData struct {
-	Term  uint64 `json:"term"`
-	Shard *int   `json:"shard,omitempty"` // set if there are several; those of further replica sets count on
-	Set   string `json:"set,omitempty"`   // "east" or "shard 1 of east", if there are several replica sets
+	Term uint64 `json:"term"`
+	// Shard is the index of the shard, and is set only if there are several. The numbering continues across replica
+	// sets.
+	Shard *int   `json:"shard,omitempty"`
+	Set   string `json:"set,omitempty"` // "east" or "shard 1 of east", if there are several replica sets
 }
 
 // ExitData is the data of a [NodeExited] event.
 type ExitData struct {
-	Expected bool   `json:"expected"` // a fault or the testbed ended it
+	Expected bool   `json:"expected"` // a fault or the testbed ended the process
 	Code     int    `json:"code"`
 	Signal   string `json:"signal,omitempty"`
 	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit is expected
@@ -69,11 +71,12 @@ type ExitData struct {
 	Restarted bool `json:"restarted,omitempty"`
 
 	Cause       string `json:"cause,omitempty"`     // such as "exit code 1" or "killed by SIGKILL"
-	LogError    string `json:"log_error,omitempty"` // the line of its log that most likely explains an unexpected exit
+	LogError    string `json:"log_error,omitempty"` // the log line that most likely explains an unexpected exit
 	OutOfMemory bool   `json:"out_of_memory,omitempty"`
 }
 
-// Crashed reports whether the process ended itself: with an exit code, or by a signal such as SIGSEGV or SIGABRT.
+// Crashed reports whether the process ended unexpectedly and by itself: with an exit code, or by a signal such as
+// SIGSEGV or SIGABRT.
 func (d ExitData) Crashed() bool {
 	switch d.Signal {
 	case "", "SIGABRT", "SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS":
@@ -84,12 +87,15 @@ func (d ExitData) Crashed() bool {
 
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {
-	Severity *float64 `json:"severity,omitempty"` // 0..1 of the requested intensity; nil if the fault only moved
+	// fraction of the requested intensity, 0..1; nil if the fault only moved
+	Severity *float64 `json:"severity,omitempty"`
 }
 
 // HealData is the data of a [FaultHealed] event.
 type HealData struct {
-	Overran bool `json:"overran,omitempty"` // it was active well past its planned end, as after a slow shutdown or start
+	// Overran is set if the fault was active well past its planned end, for example because a shutdown or start was
+	// slow.
+	Overran bool `json:"overran,omitempty"`
 }
 
 // FixData is the data of a [FixApplied] event.
@@ -99,7 +105,7 @@ type FixData struct {
 
 // MeasureData is the data of a [FaultMeasured] event.
 type MeasureData struct {
-	Final *bool `json:"final,omitempty"` // false for the first sighting; the final measurement follows
+	Final *bool `json:"final,omitempty"` // false for a preliminary measurement, which the final one follows
 }
 
 // ReplicaData is the data of a [ReplicaState] event; it is empty if the state is
@@ -113,7 +119,7 @@ type ReplicaData struct {
 // LoadData is the data of a [LoadEnded] event: operation counts and the generator's own scheduling delay.
 type LoadData struct {
 	Offered     int64   `json:"offered"`       // operations that were due (open loop) or begun (closed loop)
-	OfferedPerS float64 `json:"offered_per_s"` // by their due times
+	OfferedPerS float64 `json:"offered_per_s"` // rate of those operations, counted at their due times
 	Sent        int64   `json:"sent"`
 	OK          int64   `json:"ok"`
 	Fail        int64   `json:"fail"`
@@ -124,20 +130,20 @@ type LoadData struct {
 	// Unsent counts operations that still waited for a client when the load ended. The history records them as failed.
 	Unsent int64 `json:"unsent"`
 	Lateness
-	MaxInFlight int64 `json:"max_in_flight"` // operations sent and unanswered
-	MaxQueued   int64 `json:"max_queued"`    // operations waiting for a free client
+	MaxInFlight int64 `json:"max_in_flight"` // peak number of operations that were sent and unanswered
+	MaxQueued   int64 `json:"max_queued"`    // peak number of operations waiting for a free client
 	SpoolBytes  int64 `json:"spool_bytes"`
 	// Still lists the generator's own stalls, in order; nil if not recorded.
 	Still []Still `json:"still,omitzero"`
-	// StillLeast is the shortest stall that is recorded. In older runs it is 0: they have only long stalls, and
-	// lateness only for the whole run.
+	// StillLeast is the minimum length of a stall that Still records. It is 0 in older runs, which recorded only long
+	// stalls, and lateness only for the whole run.
 	StillLeast int64 `json:"still_least_ns,omitempty"`
-	// Pool is the use of the clients over time; nil if not recorded.
+	// Pool is the utilization of the clients over time; nil if not recorded.
 	Pool *PoolData `json:"pool,omitempty"`
 }
 
-// Lateness is the load generator's scheduling delay: from due time to call if a client was free, else until the
-// operation was queued. It excludes waiting for a free client, which the target causes.
+// Lateness is the load generator's scheduling delay: the time from an operation's due time until its call if a client
+// was free, or else until it was queued. It excludes waiting for a free client, which the target causes.
 type Lateness struct {
 	P50  int64 `json:"lateness_p50_ns"`
 	P90  int64 `json:"lateness_p90_ns"`
@@ -156,8 +162,8 @@ type HostData struct {
 	FsyncMax    *int64   `json:"fsync_max_ns,omitempty"`
 	DiskStalled *float64 `json:"disk_stalled,omitempty"`
 
-	// Parts split the phase's CPU use into short intervals, and DiskStill lists when an fsync took far longer than
-	// usual; both are nil in older runs.
+	// Parts splits the phase's CPU use into short intervals, and DiskStill lists the intervals in which an fsync took
+	// far longer than usual. Both are nil in older runs.
 	Parts     []HostPart `json:"parts,omitempty"`
 	DiskStill []Still    `json:"disk_still,omitempty"`
 }
@@ -168,12 +174,12 @@ type HostPart struct {
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
-	// Confined is the use of the CPU time to which the testbed is confined: its own CPUs, or an outer quota that
-	// throttled it. It is nil if the testbed could use all CPUs, and in older runs.
+	// Confined is like Use, but covers only the CPU time that the testbed is restricted to: its own CPUs, or an outer
+	// quota that throttled it. It is nil if the testbed could use all CPUs, and in older runs.
 	Confined *CPUUse `json:"confined_cpu_use,omitempty"`
 
 	Throttled float64 `json:"throttled,omitempty"` // share of the interval in which an outer CPU quota stalled brownout
-	Quota     string  `json:"quota,omitempty"`     // that quota in words
+	Quota     string  `json:"quota,omitempty"`     // description of that quota
 }
 
 // WireData is the data of a [WireReport] event.
@@ -184,32 +190,32 @@ type WireData struct {
 	Frames      int64  `json:"frames"`
 	Overruns    uint64 `json:"overruns"`
 	Lost        uint64 `json:"lost"`                 // packets dropped because the emulator was overloaded
-	Scheduling  string `json:"scheduling,omitempty"` // fifo, nice, other
+	Scheduling  string `json:"scheduling,omitempty"` // the emulator's scheduling policy: fifo, nice or other
 	FIFO        bool   `json:"fifo,omitempty"`       // older runs have this in place of Scheduling
 	CPU         int64  `json:"cpu_ns"`
-	Links       any    `json:"links,omitempty"` // counters by "n1>n2"
-	// Still lists the stalls in which packets were due and not delivered. StillLeast is the shortest stall that is
-	// recorded; 0 in older runs, which recorded none.
+	Links       any    `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
+	// Still lists the stalls in which packets were due and not delivered. StillLeast is the minimum length of a
+	// recorded stall; it is 0 in older runs, which recorded no stalls.
 	Still      []Still `json:"still,omitempty"`
 	StillLeast int64   `json:"still_least_ns,omitempty"`
 }
 
-// StoodData is the data of a [NodeStood] event.
+// StoodData is the data of a [NodeStood] event: the interval and the kind of a stall.
 type StoodData struct {
 	Still
 	How Standstill `json:"how"`
 }
 
-// A Standstill is the way in which a node, or the supervisor, was stalled.
+// A Standstill is the kind of stall of a node or of the supervisor.
 type Standstill string
 
 // Kinds of stall.
 const (
-	NodeStopped     Standstill = "stopped"     // a signal or a debugger stopped its processes
-	NodeFrozen      Standstill = "frozen"      // its cgroup was frozen
-	NodeThrottled   Standstill = "throttled"   // its cgroup's CPU quota was used up
-	NodeUnreachable Standstill = "unreachable" // it had no route to the others: its address or its link was gone
-	NodeDown        Standstill = "down"        // it had no processes
+	NodeStopped     Standstill = "stopped"     // a signal or a debugger stopped the node's processes
+	NodeFrozen      Standstill = "frozen"      // the node's cgroup was frozen
+	NodeThrottled   Standstill = "throttled"   // the node's CPU quota was used up
+	NodeUnreachable Standstill = "unreachable" // the node's address or link was gone, so it had no route to the others
+	NodeDown        Standstill = "down"        // the node had no processes
 	NodesUnwatched  Standstill = "unwatched"   // the supervisor stalled, so the nodes' state is unknown
 )
 

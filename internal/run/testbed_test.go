@@ -21,14 +21,15 @@ func TestDataOfEventsComesBack(t *testing.T) {
 		t.Error("a share that was not measured is there")
 	}
 	load := Pack(LoadData{Lateness: Lateness{P99: 7}, Still: []Still{{3, 4}}})
-	for _, key := range []string{"offered", "lateness_p99_ns", "still", "max_in_flight", "spool_bytes"} { // as runs have always had them
+	// keys that stored runs depend on
+	for _, key := range []string{"offered", "lateness_p99_ns", "still", "max_in_flight", "spool_bytes"} {
 		if _, ok := load[key]; !ok {
 			t.Errorf("load.ended has no %s", key)
 		}
 	}
 }
 
-// Whatever is wrong with the data of an event is an error, not a number that is 0.
+// Malformed event data must cause an error, and must not be read as 0.
 func TestDataOfEventsThatAreNotWhole(t *testing.T) {
 	with := func(data map[string]any, change func(map[string]any)) map[string]any {
 		change(data)
@@ -40,7 +41,7 @@ func TestDataOfEventsThatAreNotWhole(t *testing.T) {
 		name string
 		of   EventType
 		data map[string]any
-		want string // "": nothing is wrong
+		want string // expected error text; "" if the data is valid
 	}{
 		{"whole", LoadEnded, load(func(map[string]any) {}), ""},
 		{"a word for a number", LoadEnded, load(func(d map[string]any) { d["sent"] = "many" }), "data of load.ended: json: cannot unmarshal string"},

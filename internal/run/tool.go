@@ -5,22 +5,25 @@ const LoadLogFile = "load.log"
 
 // Event types of load tools and check commands.
 const (
-	ToolExited EventType = "tool.exited" // Text, Data: [ToolExitData]: the load tool exited early and is restarted
-	ToolFailed EventType = "tool.failed" // Text, Tail: the load tool never worked
-	ToolReport EventType = "tool.report" // Data: [Tool]
-	CheckRan   EventType = "check.ran"   // Node if it ran on one, Text, Data: [CheckData]
+	// ToolExited records that the load tool exited early and is restarted. It sets Text, and Data is a [ToolExitData].
+	ToolExited EventType = "tool.exited"
+	ToolFailed EventType = "tool.failed" // ToolFailed records that the load tool never worked. It sets Text and Tail.
+	ToolReport EventType = "tool.report" // ToolReport records a summary of the load tool's run. Data is a [Tool].
+	// CheckRan records the result of a check command. It sets Text, and Node if the command ran on a node. Data is a
+	// [CheckData].
+	CheckRan EventType = "check.ran"
 )
 
 // ToolExitData is the data of a [ToolExited] event.
 type ToolExitData struct {
-	Code   int    `json:"code"`             // 128 plus the number of a fatal signal
-	Output string `json:"output,omitempty"` // the last lines, if Code is not 0
+	Code   int    `json:"code"`             // exit code, or 128 plus the number of a fatal signal
+	Output string `json:"output,omitempty"` // the last lines of output, if Code is not 0
 }
 
-// A Source is where the latency and throughput of a load tool come from.
+// A Source identifies where the latency and throughput measurements of a load tool come from.
 type Source string
 
-// Sources.
+// Values of [Source].
 const (
 	FromLink      Source = "link"      // requests and replies on the clients' link
 	FromRequests  Source = "output"    // one line of output for each request
@@ -40,27 +43,28 @@ func (s Source) String() string {
 
 // Tool describes the run of a load tool.
 type Tool struct {
-	Command  string `json:"command"` // of the first start, with placeholders replaced
+	Command  string `json:"command"` // command line of the first start, with placeholders replaced
 	Source   Source `json:"source"`
 	Restarts int    `json:"restarts"`
 	Failures int    `json:"failures"`              // restarts after a non-zero exit code
 	Interval int64  `json:"interval_ns,omitempty"` // median length of a summary's interval
-	Packets  int64  `json:"packets,omitempty"`     // captured on the link
+	Packets  int64  `json:"packets,omitempty"`     // packets captured on the clients' link
 	Dropped  int64  `json:"dropped_packets,omitempty"`
 	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
-	// LinkLatency is set if the history has the link's round trips beside the summaries, in the phase background.
-	// Percentiles come from them. LinkMean is set if the summaries had no mean latency, so that it does too.
+	// LinkLatency is set if the history holds the link's round trips, in the background phase, in addition to the
+	// summaries. Percentiles then come from the round trips. LinkMean is set if the mean latency does too, because the
+	// summaries had none.
 	LinkLatency bool `json:"link_latency,omitempty"`
 	LinkMean    bool `json:"link_mean,omitempty"`
 }
 
 // CheckData is the data of a [CheckRan] event.
 type CheckData struct {
-	Index  int    `json:"index"` // in the plan's checks
+	Index  int    `json:"index"` // index in the plan's checks
 	Code   int    `json:"code"`
 	Error  string `json:"error,omitempty"`  // why the command has no exit code of its own
-	Output string `json:"output,omitempty"` // the last lines
+	Output string `json:"output,omitempty"` // the last lines of the command's output
 	Took   int64  `json:"took_ns"`
 }
 

@@ -45,6 +45,7 @@ func upgradeTail(e *Event) {
 	}
 }
 
+// upgradeExit fills the tail and the [ExitData] of an older [NodeExited] event from its text.
 func upgradeExit(e *Event) {
 	d, err := Unpack[ExitData](*e)
 	if err != nil || d.Cause != "" || e.Text == "" {
@@ -60,6 +61,7 @@ func upgradeExit(e *Event) {
 	e.Data = Pack(d)
 }
 
+// upgradeFailure fills [FailureData.RequestError] of an older [StoreFailed] event from the state of its first node.
 func upgradeFailure(e *Event) {
 	d, err := Unpack[FailureData](*e)
 	if err != nil || d.RequestError != "" || len(d.Nodes) == 0 || !strings.HasPrefix(d.Nodes[0].State, "serves no ") {
@@ -69,6 +71,7 @@ func upgradeFailure(e *Event) {
 	e.Data = Pack(d)
 }
 
+// nodeAndIndexPattern matches a node name and the log index that may follow it.
 var nodeAndIndex = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
 
 // upgradeUnsettled sets Node to the node that was furthest behind, and Text to its state.
@@ -78,7 +81,8 @@ func upgradeUnsettled(e *Event) {
 	if len(named) == 0 {
 		return
 	}
-	e.Node = slices.MinFunc(named, func(a, b []string) int { // the first that has no index, or the lowest
+	// pick the first node without an index, or else the lowest index
+	e.Node = slices.MinFunc(named, func(a, b []string) int {
 		x, _ := strconv.Atoi(a[2])
 		y, _ := strconv.Atoi(b[2])
 		return cmp.Compare(x, y)
@@ -90,6 +94,7 @@ func upgradeUnsettled(e *Event) {
 	e.Text = state
 }
 
+// remedyPattern matches a clause of advice, such as ": use 1MiB or more", and captures the advice.
 var remedyClause = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
 })
@@ -134,7 +139,8 @@ func (r *Result) Upgrade() {
 	r.Durability.upgrade()
 }
 
-// reasonOfOldResult returns the reason of a result from before reasons had codes, as far as advice depends on it.
+// reasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons on
+// which advice depends, and returns "" for the others.
 func reasonOfOldResult(r *Result) Reason {
 	switch {
 	case r.Verdict != Inconclusive:
@@ -151,12 +157,13 @@ func reasonOfOldResult(r *Result) Reason {
 	return ""
 }
 
-// mention matches an operation in the checker's explanation: its kind, id, node, call and return.
+// opDescriptionPattern matches an operation in the checker's explanation. It captures the operation's kind, id, node,
+// call time and return time.
 var mention = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`client \d+'s (\w+) \(op (\d+)(?:, ([^,()]+))?, (-?[\d.]+) to (-?[\d.]+ s|unknown)\)`)
 })
 
-// briefOf returns an explanation with short names for its operations; "" if it names none.
+// shortenOpDescriptions returns an explanation with short names for its operations, or "" if it names no operation.
 func briefOf(text string) string {
 	brief := mention().ReplaceAllStringFunc(text, func(found string) string {
 		m := mention().FindStringSubmatch(found)
@@ -170,7 +177,7 @@ func briefOf(text string) string {
 
 func (c *Consistency) upgrade() {
 	if keys, _, ok := strings.Cut(c.Why, " of "); ok && c.Verdict == "illegal" && c.IllegalKeys == 0 {
-		c.IllegalKeys, _ = strconv.Atoi(keys) // 0 for another wording
+		c.IllegalKeys, _ = strconv.Atoi(keys) // stays 0 if Why has another wording
 	}
 	for i := range c.Violations {
 		v := &c.Violations[i]

@@ -38,7 +38,7 @@ func TestUpgradeEventFillsTheFieldsOfOlderRuns(t *testing.T) {
 			Event{Type: Note, Text: "cluster    3 nodes up", Kind: ClusterNote},
 		},
 	} {
-		for range 2 { // an event that has the fields stays as it is
+		for range 2 { // the second upgrade must leave the event unchanged
 			upgradeEvent(&tt.old)
 			if diff := cmp.Diff(tt.want, tt.old); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)

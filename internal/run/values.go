@@ -58,28 +58,31 @@ func EachValue(fsys fs.FS, take func(Value)) error {
 	})
 }
 
-// A seriesReader decodes a line with encoding/json only if it has a new name or another spelling than brownout's.
+// A seriesReader decodes the lines of telemetry.jsonl. It falls back to encoding/json only for a line that has a new
+// metric name, or is not formatted exactly as brownout writes it.
 type seriesReader struct {
 	subscribe func(Series) Sink
-	layouts   map[string]*layout // by the text between a line's time and its values
-	line      []*field
+	layouts   map[string]*layout // keyed by the raw text between a line's time and its values
+	// lineFields holds the fields of the line that tryFastPath is parsing. It is reused for each line.
+	line []*field
 }
 
-// A layout holds the names that a source's lines have had.
+// A sourceLayout holds the metric names seen so far in the lines of one node and source, and their order.
 type layout struct {
-	fields map[string]*field // by key
-	start  field             // precedes the first field of a line
+	fields map[string]*field // keyed by seriesField.key
+	start  field             // sentinel that precedes the first field of a line
 }
 
-// A field is one name of a source.
+// A seriesField is one metric of a [sourceLayout], with the sink that receives its values.
 type field struct {
-	name, key string // key is as in the file: `"name":`
+	name, key string // key is the name as written in the file: `"name":`
 	sink      Sink
-	next      *field // the field that followed it last time
+	next      *field // the field that followed this one last time; it is tried first
 	value     float64
 }
 
-// split cuts a line in brownout's own spelling into its time, its source and its values.
+// splitSampleLine splits a line into its time, the raw text that identifies its source, and its values. ok is false if
+// the line does not start as brownout formats it.
 func split(line []byte) (t int64, source, values []byte, ok bool) {
 	rest, ok := bytes.CutPrefix(line, []byte(`{"t_ns":`))
 	t, n := integer(rest)
@@ -90,7 +93,8 @@ func split(line []byte) (t int64, source, values []byte, ok bool) {
 	return t, rest[n:end], rest[end+1:], true
 }
 
-// fast delivers a line of known names in ascending order, and reports whether it did.
+// tryFastPath parses a line without encoding/json and passes its values to their sinks. It returns false, and delivers
+// nothing, unless the line is in brownout's format and all its names are known and in ascending order.
 func (r *seriesReader) fast(line []byte) bool {
 	t, source, b, ok := split(line)
 	l := r.layouts[string(source)]
@@ -133,7 +137,8 @@ func (r *seriesReader) fast(line []byte) bool {
 	return true
 }
 
-// slow delivers any valid line, and learns its names.
+// decodeSlowPath decodes any valid line with encoding/json and passes its values to their sinks. It records new names
+// for tryFastPath.
 func (r *seriesReader) slow(line []byte) error {
 	var s Sample
 	if err := decodeLine(line, &s); err != nil {
@@ -161,11 +166,12 @@ func (r *seriesReader) slow(line []byte) error {
 }
 
 func quoted(s string) string {
-	b, _ := json.Marshal(s) // a string always encodes
+	b, _ := json.Marshal(s) // encoding a string cannot fail
 	return string(b)
 }
 
-// integer parses a JSON integer of at most 18 digits at the start of b, and returns its length; 0 if there is none.
+// parseInteger parses a JSON integer of at most 18 digits at the start of b. It returns the value and its length in
+// bytes, which is 0 if there is no such integer.
 func integer(b []byte) (v int64, n int) {
 	first := 0
 	if len(b) > 0 && b[0] == '-' {
@@ -183,7 +189,8 @@ func integer(b []byte) (v int64, n int) {
 	return v, n
 }
 
-// number parses the JSON number before the next comma or brace, and returns its length; 0 if there is none.
+// parseNumber parses the JSON number before the next comma or closing brace. It returns the value and its length in
+// bytes, which is 0 if there is no such number.
 func number(b []byte) (float64, int) {
 	if v, n := integer(b); n > 0 && n < len(b) && (b[n] == ',' || b[n] == '}') {
 		return float64(v), n

@@ -9,7 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestEachValueAgreesWithSamples reads lines both ways, those that it knows and others.
+// TestEachValueAgreesWithSamples compares both readers on lines that the fast path accepts and on lines that it does
+// not.
 func TestEachValueAgreesWithSamples(t *testing.T) {
 	for _, line := range []string{
 		`{"t_ns":1200000000,"node":"n1","source":"sched","values":{"run_ns":81000000,"wait_ns":4.5e-3}}`,
@@ -32,7 +33,8 @@ func TestEachValueAgreesWithSamples(t *testing.T) {
 	}
 }
 
-// agree reads a line twice behind one that teaches the reader a layout.
+// checkReadersAgree checks that [EachValue] and [Samples] return the same values and errors for line. The file holds
+// line twice, after a first line from which the fast path learns a layout.
 func agree(t *testing.T, line string) {
 	t.Helper()
 	const first = `{"t_ns":1,"node":"n1","source":"sched","values":{"a":7}}`
