@@ -13,14 +13,14 @@ import (
 // a time field, and only one that lies within the run; every other line has no time.
 type Clock struct {
 	Zero     time.Time     // wall-clock time at the run's zero
-	From, To time.Duration // the run's extent, relative to Zero
+	From, To time.Duration // start and end of the run, relative to Zero
 
 	offset time.Duration // UTC offset of the timestamps without a zone
 	zoned  bool          // whether offset is known
 }
 
-// ClockOf returns the clock for a run that lasted until end or its last event. Its Zero is unset if the run did not
-// record it.
+// ClockOf returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
+// Zero is unset if the run did not record it.
 func ClockOf(events []run.Event, end int64) Clock {
 	const slack = 5 * time.Second // how far a timestamp may lie outside the recorded events
 	var c Clock
@@ -32,7 +32,8 @@ func ClockOf(events []run.Event, end int64) Clock {
 			continue
 		}
 		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
-			c.Zero, _ = time.Parse(time.RFC3339Nano, d.ZeroTime) // older runs have none
+			// Zero stays unset for older runs, which have no ZeroTime
+			c.Zero, _ = time.Parse(time.RFC3339Nano, d.ZeroTime)
 		}
 	}
 	c.From, c.To = time.Duration(first)-slack, time.Duration(end)+slack
@@ -40,17 +41,18 @@ func ClockOf(events []run.Event, end int64) Clock {
 }
 
 var (
-	// stampOf matches a timestamp after an optional process id and log level. Its groups are the date, the time of day
-	// and the zone. The dates are those of RFC 3339 and Go's log package, Redis, syslog and glog.
+	// timestampPattern matches a timestamp after an optional process id and log level. Its groups are the date, the
+	// time of day and the zone. It accepts the date formats of RFC 3339, Go's log package, Redis, syslog and glog.
 	stampOf = pattern(`^(?:\[\d+\] |\d+:[MSCX] )?(?:\[?(?i:` + levelWords + `)\]?:? +)?\[?` +
 		`(\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d? [A-Z][a-z]{2} \d{4} |[A-Z][a-z]{2} [ \d]\d |[IWEF]\d{4} )?` +
 		`(\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)( ?(?:Z|UTC|[-+]\d\d:?\d\d)\b)?`)
+	// epochPattern matches a Unix time in seconds or milliseconds.
 	epochOf     = pattern(`^(\d{10}(?:\.\d+)?|\d{13})\b`)
 	timeFields  = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
 	dateLayouts = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
 )
 
-// Time returns the run time of a line and whether it has one. coarse means that its timestamp has whole seconds.
+// Time returns the run time of a line and whether it has one. coarse is true if the timestamp has only whole seconds.
 // Lines must be passed in order: the first timestamp without a zone fixes the file's UTC offset.
 func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 	text, field := timeField(line)
@@ -58,7 +60,7 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 		return 0, false, false
 	}
 	if m := epochOf().FindString(text[:min(len(text), 24)]); field && m != "" {
-		v, _ := strconv.ParseFloat(m, 64) // m is a number
+		v, _ := strconv.ParseFloat(m, 64) // the pattern matches only valid numbers
 		if v > 1e12 {
 			v /= 1e3
 		}
@@ -82,7 +84,7 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 		t, ok = c.resolve(date, clock, c.offset)
 		return t, coarse, ok
 	}
-	// Try UTC, then the only other zone that puts the timestamp inside the run.
+	// Try UTC first. Otherwise accept another zone only if it is the only one that puts the timestamp inside the run.
 	if t, ok = c.resolve(date, clock, 0); ok {
 		c.zoned = true
 		return t, coarse, true
@@ -104,7 +106,8 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 
 func (c *Clock) within(t time.Duration) bool { return c.From <= t && t <= c.To }
 
-// resolve returns the only time inside the run that has a time of day and, if there is one, a date.
+// resolve returns the run time that matches timeOfDay and, unless it is empty, date, in the zone with the given UTC
+// offset. ok is false unless exactly one time inside the run matches.
 func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Duration, ok bool) {
 	day, err := time.Parse("15:04:05", clock)
 	if err != nil {
@@ -128,6 +131,7 @@ func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Durati
 	}
 }
 
+// matchesDate reports whether date is the date of t in one of dateLayouts.
 func isDate(date string, t time.Time) bool {
 	for _, layout := range dateLayouts {
 		if t.Format(layout) == date || layout[0] == '2' && "0"+t.Format(layout) == date {
@@ -143,7 +147,8 @@ func utcOffset(zone string) time.Duration {
 	return time.Duration(n/100)*time.Hour + time.Duration(n%100)*time.Minute
 }
 
-// timeField returns the text from the value of a JSON or logfmt line's time field on, or else the whole line.
+// timeField returns the rest of a JSON or logfmt line, starting at the value of its time field. If the line has no such
+// field, it returns the whole line and false.
 func timeField(line string) (text string, found bool) {
 	if strings.HasPrefix(line, "{") {
 		for _, name := range timeFields {

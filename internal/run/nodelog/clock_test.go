@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// clock is that of a run of 30 s that crosses midnight after 10 s.
+// midnightClock returns the clock of a 30 s run that crosses midnight after 10 s.
 func clock() *Clock {
 	return &Clock{Zero: time.Date(2026, 2, 6, 23, 59, 50, 0, time.UTC), From: -2 * time.Second, To: 30 * time.Second}
 }

@@ -11,13 +11,13 @@ import (
 	"brownout/internal/run"
 )
 
-// files are a node's logs, below its directory.
+// logFileNames are the names of the log files in a node's directory.
 var files = [2]string{"stderr.log", "stdout.log"}
 
 // Bounds on what is read and reported.
 const (
-	maxRead   = 4 << 20 // bytes of each file between two marks
-	maxLine   = 300     // bytes
+	maxRead   = 4 << 20 // per file, between two marks
+	maxLine   = 300     // per reported line
 	tailLines = 20
 	tailBytes = 16 << 10
 )
@@ -45,8 +45,8 @@ func (l Log) End() (m Mark) {
 }
 
 // Failed describes a node that runs but does not work. marks are the log positions at the start of each fault, in
-// order; without any, the whole log is searched. It picks the most severe kind of error, and of those the first after
-// the latest fault that has any.
+// order; without any, the whole log is searched. Failed reports an error of the most severe rank found: the first such
+// line after the latest mark that is followed by one.
 func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	if len(marks) == 0 {
 		marks = []Mark{{}}
@@ -65,7 +65,7 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	return l.describe(node, state, best)
 }
 
-// Exited describes a node whose process ended for the given reason, which [Log.ExitReason] had found.
+// Exited describes a node whose process exited. reason is the line that [Log.ExitReason] returned.
 func (l Log) Exited(node, state, reason string) run.FailedNode {
 	found := line{text: reason}
 	end := l.End()
@@ -76,10 +76,10 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 	return l.describe(node, state, found)
 }
 
-// ExitReason returns the log line that explains the exit of a process started at a mark, or "". gaveUp means that the
-// process exited with an error code and was not killed.
+// ExitReason returns the log line that explains the exit of a process, or "". started is the log position at which the
+// process started. exitedWithError is true if the process exited with an error code and was not killed.
 func (l Log) ExitReason(started Mark, gaveUp bool) string {
-	const few = 100 // an earlier error is likely one that it survived
+	const few = 100 // the process probably survived any error before these lines
 	end := l.End()
 	lines := l.lines(Mark{max(end[0]-maxRead, started[0]), max(end[1]-maxRead, started[1])}, end)
 	if found := gravest(lines, fatal); found.rank == fatal {
@@ -103,6 +103,8 @@ func (l Log) ExitReason(started Mark, gaveUp bool) string {
 	return stderr[len(stderr)-1].shown()
 }
 
+// describe returns the [run.FailedNode] that quotes found as the first error, with the tail of the file that holds that
+// line. If the file is unknown, it uses the first file that has any lines.
 func (l Log) describe(node, state string, found line) run.FailedNode {
 	out := run.FailedNode{Node: node, State: state, FirstError: found.shown()}
 	end := l.End()
@@ -122,7 +124,7 @@ func (l Log) describe(node, state string, found line) run.FailedNode {
 	return out
 }
 
-// lines returns the lines between two marks that are not blank, file by file.
+// lines returns the non-blank lines between two marks, file by file.
 func (l Log) lines(from, to Mark) (out []line) {
 	for i, name := range files {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
@@ -134,7 +136,7 @@ func (l Log) lines(from, to Mark) (out []line) {
 			b, _ = io.ReadAll(io.NewSectionReader(at, from[i], min(max(to[i]-from[i], 0), maxRead)))
 		}
 		f.Close()
-		head := -1 // the last line that is no frame
+		head := -1 // index in out of the last line that is not a stack frame
 		for text := range strings.Lines(string(b)) {
 			text = strings.TrimRight(text, " \t\r\n")
 			if text == "" {
@@ -152,7 +154,7 @@ func (l Log) lines(from, to Mark) (out []line) {
 	return out
 }
 
-// gravest returns the first of the lines with the highest rank. Ranks above top count as top.
+// mostSevere returns the first of the lines with the highest rank. Ranks above maxRank count as maxRank.
 func gravest(lines []line, top rank) (best line) {
 	for _, l := range lines {
 		l.rank = min(rankOf(l.whole()), top)
@@ -166,4 +168,5 @@ func gravest(lines []line, top rank) (best line) {
 	return best
 }
 
+// truncateLine cuts s to maxLineBytes and removes invalid UTF-8.
 func cut(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLine)], "") }

@@ -122,7 +122,7 @@ java.net.ConnectException: Connection refused
 func TestFirstErrorIsSinceTheFault(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		parts []string // a fault begins between two of them
+		parts []string // pieces of the log; a fault begins between each two
 		want  string
 	}{
 		{"before any fault", []string{"ERROR early\n", "INFO well\n"}, ""},
@@ -147,7 +147,7 @@ func TestFirstErrorIsSinceTheFault(t *testing.T) {
 	}
 }
 
-// Whatever a log holds, a result gets short lines of valid UTF-8.
+// FuzzFailed checks that Failed reports only short, single lines of valid UTF-8, whatever the log holds.
 func FuzzFailed(f *testing.F) {
 	f.Add("ERROR \xff\n", int64(0))
 	f.Add(`{"level":"fatal","msg":"a\nb"}`, int64(-3))

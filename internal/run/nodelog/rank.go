@@ -8,19 +8,19 @@ import (
 	"sync"
 )
 
-// A line is one line of a log.
+// A logLine is one line of a node's log.
 type line struct {
 	file, text string
-	thrown     string // the exception that the following lines report for it
+	thrown     string // the exception that the following lines report for this line, if any
 	rank       rank
 }
 
-// A rank says how well a line explains a failure.
+// A rank is a measure of how well a log line explains a failure. Higher ranks explain it better.
 type rank int
 
 const (
 	harmless rank = iota
-	chatter       // what every node logs while it starts or a peer is away
+	chatter       // an error that every node logs while it starts or a peer is down
 	remark        // a warning that names no error
 	warning
 	failure
@@ -28,9 +28,10 @@ const (
 	fatal
 )
 
-// maxRanked is how much of a line is matched: the rest is usually a stack.
+// maxRankedBytes is the length of the prefix of a line that rankOf examines. The rest is usually a stack trace.
 const maxRanked = 1 << 10
 
+// lazyRegexp returns a function that compiles expr at its first call and returns the result.
 func pattern(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
@@ -38,8 +39,8 @@ func pattern(expr string) func() *regexp.Regexp {
 const levelWords = `trace|debug|info|notice|warn|warning|error|crit|critical|alert|emerg|fatal|panic|dpanic`
 
 var (
-	// levelOf has one group for each way to write a level: as a field, in brackets, in capitals, as a prefix,
-	// as glog's letter and as Redis' sign.
+	// levelPattern has one group for each way to write a log level: as a field, in brackets, in capitals, as a prefix,
+	// as glog's letter and as Redis' symbol.
 	levelOf = pattern(`(?i:\b(?:level|severity)"?[=:] ?"?(` + levelWords + `)\b)` +
 		`|(?i:\[(` + levelWords + `|trc|dbg|inf|wrn|err|ftl) *\])` +
 		`|\b(` + strings.ToUpper(levelWords) + `|SEVERE)\b` +
@@ -48,7 +49,7 @@ var (
 		`|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ ([-.*#]) `)
 	crashes = pattern(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
 		`|BUG REPORT START|\bpanicked at\b`)
-	// sessionEnds is PostgreSQL's FATAL, which ends one session and not the server.
+	// sessionFatalPattern matches PostgreSQL's FATAL, which ends one session and not the server.
 	sessionEnds = pattern(`\bFATAL:  `)
 	causes      = pattern(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +
 		`|read-only file system|permission denied|too many open files|out of (memory|resources)|cannot allocate` +
@@ -56,7 +57,8 @@ var (
 	errorWords = pattern(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
 		`|not found|no such|not a tty|in use|read-only file|no space left|stalled)\b|\w(Exception|Error)\b`)
 	errorField = pattern(`\b(error|err)"?[=:]`)
-	routine    = pattern(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
+	// routinePattern matches the messages that healthy nodes log while they start or a peer is down.
+	routine = pattern(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
 		`|closed the connection|socket (is )?closed|broken pipe|i/o timeout|deadline exceeded|context canceled` +
 		`|\bEOF|EndOfStream|no route to host|unreachable|\bdial tcp|\broute\b|\b(Socket|Connect)\w*Exception` +
 		`|interrupted|(cannot|could not|failed to|unable to) (connect|contact|reach|heartbeat|open channel)` +
@@ -65,11 +67,12 @@ var (
 		`|invalid record length|overcommit|transparent huge|tcp backlog|took too long|server (closed|not running)` +
 		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
 		`|could not register|\brout(er|ing)\b|established contact`)
-	// settings are in the warnings that a node prints about its configuration at every start.
+	// settingsPattern matches the warnings that a node prints about its configuration at every start.
 	settings  = pattern(`(?i)not configured|using (the )?default|deprecated|not recommended`)
 	exception = pattern(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
+// rankOf ranks a line by its log level and its wording.
 func rankOf(text string) rank {
 	text = text[:min(len(text), maxRanked)]
 	var level string
@@ -96,7 +99,7 @@ func rankOf(text string) rank {
 			r = failure
 		} else if errorWords().MatchString(text) {
 			r = warning
-		} else if level != "#" && !settings().MatchString(text) { // Redis greets at that level
+		} else if level != "#" && !settings().MatchString(text) { // Redis prints its startup messages at level "#"
 			r = remark
 		}
 	}
@@ -111,10 +114,10 @@ func rankOf(text string) rank {
 	return r
 }
 
-// isFrame reports whether a line continues the one before, as the frames of a stack do.
+// isFrame reports whether a line is indented, and so continues the previous line as the frames of a stack trace do.
 func isFrame(text string) bool { return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ") }
 
-// whole returns the line with its exception.
+// withException returns the text of the line, followed by its exception if it has one.
 func (l line) whole() string {
 	if l.thrown == "" {
 		return l.text
@@ -122,7 +125,7 @@ func (l line) whole() string {
 	return strings.TrimSuffix(l.text, ":") + ": " + l.thrown
 }
 
-// shown returns the line for a verdict: of a JSON line, its message and its error.
+// displayText returns the line as a result quotes it, truncated. A JSON line is reduced to its message and its error.
 func (l line) shown() string {
 	text := strings.TrimSpace(l.whole())
 	var j struct{ Msg, Message, Error, Err string }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxScanned is how many bytes of a line [Log.Scan] passes on.
+// maxScannedBytes is the length to which [Scan] truncates a line.
 const maxScanned = 32 << 10
 
 // An Entry is one line of a log file.
@@ -23,7 +23,7 @@ func (l Log) Files() []string {
 	return []string{path.Join(l.Dir, files[0]), path.Join(l.Dir, files[1])}
 }
 
-// Scan calls each for every line of a file that is not blank, in constant memory. Very long lines are truncated.
+// Scan calls visit for every non-blank line of a file, in constant memory. Very long lines are truncated.
 func Scan(fsys fs.FS, name string, each func(Entry)) error {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -68,7 +68,7 @@ func (e Entry) Severity() Severity {
 
 // Is reports whether the entry is the line that a result quotes as a failed node's first error.
 func (e Entry) Is(firstError string) bool {
-	// The quote of a JSON line is decoded, so only its first word is sure to be in the raw text.
+	// firstError holds the decoded text of a JSON line, so only its first word is certain to appear in the raw text.
 	word := firstError[:strings.IndexAny(firstError+" ", " :\"\\<>&")]
 	if firstError == "" || !strings.Contains(e.Text, word) {
 		return false
