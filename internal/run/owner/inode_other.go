@@ -4,7 +4,7 @@ package owner
 
 import "io/fs"
 
-// inodeOf is never reached: no process is root on this system.
+// inodeOf is never called on non-Unix systems, because no process runs as root there.
 func inodeOf(fs.FileInfo) inode { return inode{} }
 
 func uidOf(fs.FileInfo) int { return -1 }

@@ -1,7 +1,9 @@
-// Package owner gives a command's output to the user who ran it with sudo. Without sudo it changes no owner.
+// Package owner makes the user who ran a command with sudo the owner of the command's output. Without sudo it changes
+// no ownership.
 //
-// A file or directory changes its owner when it is created, so what existed before keeps its own. A directory in which
-// nodes write is adopted while it is empty, and released with all its contents after the nodes have stopped.
+// A file or directory changes its owner when it is created, so existing files keep their owners. A directory in which
+// nodes write is registered with [Adopt] while it is empty. After the nodes have stopped, [Release] changes the owner
+// of all its contents.
 package owner
 
 import (
@@ -16,7 +18,7 @@ import (
 
 type user struct{ uid, gid int }
 
-// invoker returns the user who ran sudo, if this process is root on that user's behalf.
+// sudoUser returns the user who ran sudo. It returns false unless this process runs as root on that user's behalf.
 func invoker() (user, bool) {
 	uid, badUID := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
 	gid, badGID := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
@@ -24,23 +26,26 @@ func invoker() (user, bool) {
 	return user{int(uid), int(gid)}, valid && os.Geteuid() == 0
 }
 
-// Give hands over a file that the caller has just created. A file system without owners is no error.
+// Give makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
+// some file systems have no owners.
 func Give(f *os.File) {
 	if u, ok := invoker(); ok {
 		_ = f.Chown(u.uid, u.gid)
 	}
 }
 
+// chownToSudoUser is like [Give] for a path. It does not follow a symbolic link.
 func giveName(path string) {
 	if u, ok := invoker(); ok {
-		_ = os.Lchown(path, u.uid, u.gid) // see Give
+		_ = os.Lchown(path, u.uid, u.gid) // some file systems have no owners
 	}
 }
 
-// OpenFile is [os.OpenFile] with O_CREATE. It hands the file over only if it is new.
+// OpenFile is [os.OpenFile] with O_CREATE. If the file is new, the user who ran sudo becomes its owner.
 //
 // In a sticky directory such as /tmp, fs.protected_regular, fs.protected_fifos and fs.protected_symlinks keep root from
-// using a name that another user has planted. OpenFile makes one exception: a file of the user who ran sudo.
+// opening a file that another user has created there. OpenFile makes one exception: it opens a file of the user who ran
+// sudo.
 func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|os.O_CREATE|os.O_EXCL, perm)
 	if err == nil {
@@ -63,7 +68,7 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 		"sysctls guard even against root; remove it, or choose another path", err, uidOf(file))
 }
 
-// Symlink is [os.Symlink], and hands over the link.
+// Symlink is [os.Symlink], and makes the user who ran sudo the owner of the link.
 func Symlink(to, path string) error {
 	err := os.Symlink(to, path)
 	if err == nil {
@@ -72,7 +77,7 @@ func Symlink(to, path string) error {
 	return err
 }
 
-// MkdirAll is [os.MkdirAll], and hands over each directory that it creates.
+// MkdirAll is [os.MkdirAll], and makes the user who ran sudo the owner of each directory that it creates.
 func MkdirAll(dir string, perm fs.FileMode) error {
 	for end := 1; end <= len(dir); end++ {
 		if end < len(dir) && !os.IsPathSeparator(dir[end]) {
@@ -82,5 +87,5 @@ func MkdirAll(dir string, perm fs.FileMode) error {
 			giveName(dir[:end])
 		}
 	}
-	return os.MkdirAll(dir, perm) // reports what failed above
+	return os.MkdirAll(dir, perm) // returns any error that the loop above ignored
 }

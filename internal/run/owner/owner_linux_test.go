@@ -38,7 +38,7 @@ func TestOnlyNewOutputChangesItsOwner(t *testing.T) {
 	for _, tt := range []struct {
 		path string
 		uid  uint32
-		mode fs.FileMode // 0 for any
+		mode fs.FileMode // expected mode; 0 if any mode is accepted
 	}{
 		{"old", 0, 0},
 		{"old/file", 0, 0o600},

@@ -11,11 +11,12 @@ import (
 	"syscall"
 )
 
-// adopted maps absolute paths to their *os.Root. The open directory is what gets released, even if its path has come
-// to name another one. Whoever deletes an entry closes it.
+// adoptedDirs maps the absolute path of each directory passed to [Adopt] to its *os.Root. [Release] works on the open
+// directory, even if the path has since come to name another one. The code that removes an entry must close its root.
 var adopted sync.Map
 
-// Adopt declares that everything in dir is this command's output.
+// Adopt declares that everything in dir is this command's output, so that [Release] later gives it to the user who ran
+// sudo.
 func Adopt(dir string) error {
 	if _, ok := invoker(); !ok {
 		return nil
@@ -34,7 +35,7 @@ func Adopt(dir string) error {
 	return nil
 }
 
-// Pending returns the directories that are adopted and not released.
+// Pending returns the directories that were passed to [Adopt] and not yet to [Release].
 func Pending() (dirs []string) {
 	for dir := range adopted.Range {
 		dirs = append(dirs, dir.(string))
@@ -42,11 +43,11 @@ func Pending() (dirs []string) {
 	return dirs
 }
 
-// Release hands over the contents of dir, if it was adopted. Call it after the nodes have stopped. It clears setuid
-// and setgid bits, and lets the user read and delete everything. It follows no link, and skips devices, other file
-// systems, and files that also have a name outside dir.
+// Release makes the user who ran sudo the owner of the contents of dir, if dir was passed to [Adopt]. Call it after the
+// nodes have stopped. It clears setuid and setgid bits, and lets the user read and delete everything. It follows no
+// symbolic link, and skips devices, other file systems, and files that also have a hard link outside dir.
 func Release(dir string) error {
-	path, _ := filepath.Abs(dir) // if that fails, so did Adopt
+	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
 	held, ok := adopted.LoadAndDelete(path)
 	if !ok {
 		return nil
@@ -67,14 +68,14 @@ func Release(dir string) error {
 
 type inode struct{ device, number, links uint64 }
 
-// A walk hands over one tree.
+// A chownWalker changes the owner of the files in one directory tree.
 type walk struct {
 	user
 	device uint64
-	names  map[inode]uint64 // how many names of a file with hard links were seen
+	names  map[inode]uint64 // number of links seen so far, for each file with several hard links
 }
 
-// contents continues after an error, and returns the first.
+// chownContents changes the owner of everything in dir. It continues after an error, and returns the first error.
 func (w *walk) contents(dir *os.Root) error {
 	entries, first := fs.ReadDir(dir.FS(), ".")
 	for _, e := range entries {
@@ -85,6 +86,8 @@ func (w *walk) contents(dir *os.Root) error {
 	return first
 }
 
+// chownEntry changes the owner of one entry of dir, and of its contents if it is a directory. A file with several hard
+// links is changed only once all of its links have been seen in the tree.
 func (w *walk) entry(dir *os.Root, name string) error {
 	st, err := dir.Lstat(name)
 	if err != nil {
@@ -114,13 +117,14 @@ func (w *walk) entry(dir *os.Root, name string) error {
 	switch {
 	case st.Mode().IsRegular():
 		return w.give(dir, name, st, 0o400)
-	case st.Mode()&fs.ModeDevice != 0: // its owner could open the device
+	case st.Mode()&fs.ModeDevice != 0: // owning a device file would give the user access to the device
 		return nil
 	}
 	return dir.Lchown(name, w.uid, w.gid)
 }
 
-// give hands over the file that st describes, with at least the permissions in access.
+// chmodAndChown changes the owner of the file that st describes, clears its setuid and setgid bits, and adds the
+// permissions in access. It fails if name has come to refer to another file.
 func (w *walk) give(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
