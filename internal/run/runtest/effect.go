@@ -2,9 +2,9 @@ package runtest
 
 import "brownout/internal/run"
 
-// Overshot reports whether a probe measured at least the requested delay, pause or downtime. A mechanism guarantees
-// only that lower bound: a busy host adds to it, and the probe then rightly does not verify the fault. A test that has
-// one reading accepts this; `brownout calibrate` checks the tolerance.
+// Overshot reports whether a probe measured at least the requested delay, pause or downtime. A fault mechanism
+// guarantees only that lower bound: a busy host adds to it, and the probe then correctly does not verify the fault. A
+// test that takes a single reading accepts such an overshoot; `brownout calibrate` checks the tolerance.
 func Overshot(requested, measured map[string]any) bool {
 	least := max(nanoseconds(requested["add_ns"]), nanoseconds(requested["length_ns"]))
 	return measured[run.OnlyLate] == true || least > 0 && nanoseconds(measured["p50_ns"]) >= least

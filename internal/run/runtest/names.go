@@ -10,13 +10,14 @@ import (
 
 var (
 	number = regexp.MustCompile(`\d+`)
-	owned  = regexp.MustCompile(`^\w+: `) // begins the meaning of numbers that one kind of target alone has
+	owned  = regexp.MustCompile(`^\w+: `) // matches a prefix such as "etcd: " in the Doc of a target-specific metric
 )
 
-// Names fails a test unless values, all metrics of one source, has exactly the names that [run.Metrics] lists.
+// Names fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
+// lists for that source. Target-specific metrics may be absent.
 func Names(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
-	written := map[string]bool{run.ReadingsFailed: true} // by the sampler, for every source
+	written := map[string]bool{run.ReadingsFailed: true} // the sampler writes this metric for every source
 	for name := range values {
 		if _, ok := run.MetricNamed(source, name); !ok {
 			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)
