@@ -15,14 +15,14 @@ import (
 // FS returns a file system for the directory of a run or a campaign, whose content is untrusted. It opens only regular
 // files and directories, and follows no symbolic link that leads out of dir. dir itself may be a link, as runs/latest
 // is.
-func FS(dir string) fs.FS { return confined(dir) }
+func FS(dir string) fs.FS { return confinedFS(dir) }
 
 // A confinedFS is the path of a directory, and implements the file system that [FS] returns.
-type confined string
+type confinedFS string
 
 // inRoot opens dir as an [os.Root], calls use with it, and closes it. Opening the directory for each call means that an
 // FS needs no Close method.
-func inRoot[T any](dir confined, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
+func inRoot[T any](dir confinedFS, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
 	if !fs.ValidPath(name) || dir == "" {
 		return v, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
@@ -34,7 +34,7 @@ func inRoot[T any](dir confined, name string, use func(*os.Root, string) (T, err
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		cause := e.Err
 		if cause.Error() == "path escapes from parent" { // package os does not export this error
-			cause = errLeaves
+			cause = errLinkLeavesDir
 		}
 		err = &fs.PathError{Op: "open", Path: name, Err: cause}
 	}
@@ -42,13 +42,13 @@ func inRoot[T any](dir confined, name string, use func(*os.Root, string) (T, err
 }
 
 var (
-	errLeaves  = errors.New("a symbolic link leads out of the directory; replace the link with a copy")
-	errSpecial = errors.New("not a regular file or directory")
+	errLinkLeavesDir = errors.New("a symbolic link leads out of the directory; replace the link with a copy")
+	errSpecialFile   = errors.New("not a regular file or directory")
 )
 
-func (dir confined) Open(name string) (fs.File, error) {
+func (dir confinedFS) Open(name string) (fs.File, error) {
 	return inRoot(dir, name, func(root *os.Root, name string) (fs.File, error) {
-		if _, err := statPlain(root, name); err != nil { // even opening a device can have an effect
+		if _, err := statFileOrDir(root, name); err != nil { // even opening a device can have an effect
 			return nil, err
 		}
 		f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -59,21 +59,21 @@ func (dir confined) Open(name string) (fs.File, error) {
 	})
 }
 
-func (dir confined) Stat(name string) (fs.FileInfo, error) { return inRoot(dir, name, statPlain) }
+func (dir confinedFS) Stat(name string) (fs.FileInfo, error) { return inRoot(dir, name, statFileOrDir) }
 
-func (dir confined) Lstat(name string) (fs.FileInfo, error) {
+func (dir confinedFS) Lstat(name string) (fs.FileInfo, error) {
 	return inRoot(dir, name, (*os.Root).Lstat)
 }
 
-func (dir confined) ReadLink(name string) (string, error) {
+func (dir confinedFS) ReadLink(name string) (string, error) {
 	return inRoot(dir, name, (*os.Root).Readlink)
 }
 
 // statFileOrDir is [os.Root.Stat], but returns an error for anything other than a regular file or a directory.
-func statPlain(root *os.Root, name string) (fs.FileInfo, error) {
+func statFileOrDir(root *os.Root, name string) (fs.FileInfo, error) {
 	st, err := root.Stat(name)
 	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
-		return nil, &fs.PathError{Op: "open", Path: name, Err: errSpecial}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: errSpecialFile}
 	}
 	return st, err
 }

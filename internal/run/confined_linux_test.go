@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestFilesStayInsideTheDirectory(t *testing.T) {
+func TestFSAndWriteFileDoNotFollowLinksOutOfTheDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := errors.Join(os.Mkdir("run", 0o755), os.WriteFile("outside", []byte("theirs"), 0o644),
 		os.WriteFile("run/own", nil, 0o644), os.Symlink("own", "run/alias"), os.Symlink("run", "latest"),
@@ -19,7 +19,7 @@ func TestFilesStayInsideTheDirectory(t *testing.T) {
 	}
 	for name, want := range map[string]error{
 		"own": nil, "alias": nil, "missing": fs.ErrNotExist, "../outside": fs.ErrInvalid,
-		"file": errLeaves, "up/outside": errLeaves, "dangling": errLeaves, "fifo": errSpecial,
+		"file": errLinkLeavesDir, "up/outside": errLinkLeavesDir, "dangling": errLinkLeavesDir, "fifo": errSpecialFile,
 		"fifo/below": syscall.ENOTDIR,
 	} {
 		if _, err := fs.ReadFile(FS("latest"), name); !errors.Is(err, want) {

@@ -9,7 +9,7 @@ import (
 )
 
 // eventDataTypes maps each event type to the struct type of its data. Event types that are not listed have no data.
-var dataOf = map[EventType]reflect.Type{
+var eventDataTypes = map[EventType]reflect.Type{
 	SliceStarted: reflect.TypeFor[SliceData](),
 	NodeOOM:      reflect.TypeFor[OOMData](),
 	SpaceShort:   reflect.TypeFor[SpaceData](),
@@ -46,7 +46,7 @@ func Pack(v any) map[string]any {
 // Unpack decodes an event's data into the struct of its type. Unknown fields and missing required fields are errors.
 func Unpack[T any](e Event) (T, error) {
 	var v T
-	if want := reflect.TypeFor[T](); dataOf[e.Type] != want {
+	if want := reflect.TypeFor[T](); eventDataTypes[e.Type] != want {
 		return v, fmt.Errorf("data of a %s event cannot be read as %s", e.Type, want.Name())
 	}
 	if err := decodeData(e, &v); err != nil {
@@ -58,7 +58,7 @@ func Unpack[T any](e Event) (T, error) {
 // checkData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data although
 // its type has none.
 func checkData(e Event) error {
-	t, ok := dataOf[e.Type]
+	t, ok := eventDataTypes[e.Type]
 	switch {
 	case ok:
 		return decodeData(e, reflect.New(t).Interface())
@@ -70,8 +70,8 @@ func checkData(e Event) error {
 
 // decodeData decodes an event's data into the struct that v points to.
 func decodeData(e Event, v any) error {
-	if missing := missing(reflect.TypeOf(v).Elem(), e.Data); missing != "" {
-		return fmt.Errorf("data of %s: %s is missing", e.Type, missing)
+	if name := firstMissingField(reflect.TypeOf(v).Elem(), e.Data); name != "" {
+		return fmt.Errorf("data of %s: %s is missing", e.Type, name)
 	}
 	if len(e.Data) == 0 {
 		return nil
@@ -91,14 +91,14 @@ func decodeData(e Event, v any) error {
 // firstMissingField returns the JSON name of the first required field of type t that the decoded JSON value lacks, or
 // "" if none is missing. It also searches nested lists and structs. A field is required unless it is tagged omitempty
 // or omitzero.
-func missing(t reflect.Type, value any) string {
+func firstMissingField(t reflect.Type, value any) string {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return missing(t.Elem(), value)
+		return firstMissingField(t.Elem(), value)
 	case reflect.Slice:
 		list, _ := value.([]any)
 		for _, v := range list {
-			if name := missing(t.Elem(), v); name != "" {
+			if name := firstMissingField(t.Elem(), v); name != "" {
 				return name
 			}
 		}
@@ -106,12 +106,12 @@ func missing(t reflect.Type, value any) string {
 		object, _ := value.(map[string]any)
 		for f := range t.Fields() {
 			name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-			v, there := object[name]
+			v, present := object[name]
 			switch {
 			case f.Anonymous:
-				name = missing(f.Type, value)
-			case there:
-				name = missing(f.Type, v)
+				name = firstMissingField(f.Type, value)
+			case present:
+				name = firstMissingField(f.Type, v)
 			case strings.HasPrefix(options, "omit"):
 				continue
 			}

@@ -14,10 +14,10 @@ import (
 )
 
 // maxLineBytes is the maximum length of a line of events.jsonl or telemetry.jsonl.
-const maxLine = 4 << 20
+const maxLineBytes = 4 << 20
 
 // maxDocumentBytes is the maximum size of a JSON document of a run.
-const maxDocument = 256 << 20
+const maxDocumentBytes = 256 << 20
 
 // ReadJSON decodes the file called name into v. Unknown fields and trailing data are errors, which name the file and,
 // if possible, the line.
@@ -27,27 +27,27 @@ func ReadJSON(fsys fs.FS, name string, v any) error {
 		return err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxDocument+1))
+	b, err := io.ReadAll(io.LimitReader(f, maxDocumentBytes+1))
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
-	if len(b) > maxDocument {
-		return fmt.Errorf("read %s: larger than %d MiB", name, maxDocument>>20)
+	if len(b) > maxDocumentBytes {
+		return fmt.Errorf("read %s: larger than %d MiB", name, maxDocumentBytes>>20)
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
-		return fmt.Errorf("%s:%d: %w", name, lineOf(b, dec.InputOffset(), err), plain(err))
+		return fmt.Errorf("%s:%d: %w", name, errorLine(b, dec.InputOffset(), err), explainTruncatedFile(err))
 	}
 	if rest := bytes.TrimSpace(b[dec.InputOffset():]); len(rest) > 0 {
-		return fmt.Errorf("%s:%d: trailing data after the document", name, lineOf(b, dec.InputOffset(), nil))
+		return fmt.Errorf("%s:%d: trailing data after the document", name, errorLine(b, dec.InputOffset(), nil))
 	}
 	return nil
 }
 
 // explainTruncatedFile replaces an EOF error with one that says that the file is truncated. It returns other errors
 // unchanged.
-func plain(err error) error {
+func explainTruncatedFile(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the file is truncated")
 	}
@@ -55,17 +55,17 @@ func plain(err error) error {
 }
 
 // errorLine returns the line number in b of a JSON decoding error. It uses offset if err has no position of its own.
-func lineOf(b []byte, at int64, err error) int {
+func errorLine(b []byte, offset int64, err error) int {
 	if s, ok := errors.AsType[*json.SyntaxError](err); ok {
-		at = s.Offset
+		offset = s.Offset
 	}
 	if u, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		at = u.Offset
+		offset = u.Offset
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		at = int64(len(b))
+		offset = int64(len(b))
 	}
-	return 1 + bytes.Count(b[:min(max(at, 0), int64(len(b)))], []byte("\n"))
+	return 1 + bytes.Count(b[:min(max(offset, 0), int64(len(b)))], []byte("\n"))
 }
 
 // ReadManifest reads manifest.json.
@@ -156,20 +156,20 @@ type Change struct {
 // Residue lists the changes to the host that a run's journal, cleanup.json, does not record as reverted. The changes of
 // a killed run may have been removed since. A run without a journal changed nothing.
 func Residue(fsys fs.FS) []string {
-	left := []string{}
+	residue := []string{}
 	for c, err := range readLines[Change](fsys, CleanupFile) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist), err == nil && c.State == "undone":
 		case err != nil:
-			left = append(left, err.Error())
+			residue = append(residue, err.Error())
 		case c.Error != "":
-			left = append(left, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Error))
+			residue = append(residue, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Error))
 		default:
-			left = append(left, fmt.Sprintf("%s %s: not recorded as undone; "+
+			residue = append(residue, fmt.Sprintf("%s %s: not recorded as undone; "+
 				"brownout clean removes it if it still exists", c.Kind, c.Name))
 		}
 	}
-	return left
+	return residue
 }
 
 // Samples returns an iterator over the samples in telemetry.jsonl.
@@ -184,21 +184,21 @@ func Stacks(fsys fs.FS) iter.Seq2[StackSample, error] {
 // line.
 func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		var none T
+		var zero T
 		f, err := fsys.Open(name)
 		if err != nil {
-			yield(none, err)
+			yield(zero, err)
 			return
 		}
 		defer f.Close()
 		sc := bufio.NewScanner(f)
-		sc.Buffer(make([]byte, 64<<10), maxLine)
+		sc.Buffer(make([]byte, 64<<10), maxLineBytes)
 		n := 0
 		for sc.Scan() {
 			n++
 			var v T
 			if err := decodeLine(sc.Bytes(), &v); err != nil {
-				yield(none, fmt.Errorf("%s:%d: %w", name, n, err))
+				yield(zero, fmt.Errorf("%s:%d: %w", name, n, err))
 				return
 			}
 			if !yield(v, nil) {
@@ -206,7 +206,7 @@ func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 			}
 		}
 		if err := sc.Err(); err != nil {
-			yield(none, fmt.Errorf("%s:%d: %w", name, n+1, err))
+			yield(zero, fmt.Errorf("%s:%d: %w", name, n+1, err))
 		}
 	}
 }
@@ -216,7 +216,7 @@ func decodeLine(line []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
-		return cutLine(err)
+		return explainTruncatedLine(err)
 	}
 	if len(bytes.TrimSpace(line[dec.InputOffset():])) > 0 {
 		return errors.New("trailing data after the object")
@@ -228,7 +228,7 @@ func decodeLine(line []byte, v any) error {
 var ErrTruncated = errors.New("the line is truncated")
 
 // explainTruncatedLine replaces an EOF error with [ErrTruncated]. It returns other errors unchanged.
-func cutLine(err error) error {
+func explainTruncatedLine(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrTruncated
 	}

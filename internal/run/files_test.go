@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func file(name, text string) fs.FS { return fstest.MapFS{name: {Data: []byte(text)}} }
+func fsWithFile(name, text string) fs.FS { return fstest.MapFS{name: {Data: []byte(text)}} }
 
 func TestReadEvents(t *testing.T) {
 	good := `{"t_ns":-5,"type":"node.started","node":"n1"}` + "\n" + `{"t_ns":7,"type":"fault.measured","fault":"f1","measured":{"p50_ns":20100000},"bit":"yes"}` + "\n"
@@ -28,10 +28,10 @@ func TestReadEvents(t *testing.T) {
 			"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`,
 			"events.jsonl:1: trailing data after the object",
 		},
-		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLine) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
+		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLineBytes) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			events, err := ReadEvents(file(EventsFile, tt.in))
+			events, err := ReadEvents(fsWithFile(EventsFile, tt.in))
 			if tt.want == "" && err != nil || tt.want != "" && (err == nil || err.Error() != tt.want) {
 				t.Fatalf("ReadEvents = %v, want %q", err, tt.want)
 			}
@@ -45,7 +45,7 @@ func TestReadEvents(t *testing.T) {
 	}
 }
 
-func TestReadJSONNamesFileAndLine(t *testing.T) {
+func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 	type doc struct{ A, B int }
 	for _, tt := range []struct{ name, in, want string }{
 		{"good", "{\"A\":1,\n\"B\":2}\n", ""},
@@ -58,7 +58,7 @@ func TestReadJSONNamesFileAndLine(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc
-			err := ReadJSON(file("d.json", tt.in), "d.json", &d)
+			err := ReadJSON(fsWithFile("d.json", tt.in), "d.json", &d)
 			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("ReadJSON = %v, want %q", err, tt.want)
 			}
@@ -66,10 +66,10 @@ func TestReadJSONNamesFileAndLine(t *testing.T) {
 	}
 }
 
-func TestSamplesAreReadOneByOne(t *testing.T) {
+func TestSamplesYieldsValidLinesBeforeATruncatedOne(t *testing.T) {
 	in := `{"t_ns":1,"node":"n1","source":"io","values":{"a":1}}` + "\n" + `{"t_ns":2,"node":"n1","source":"io","values":{"a":2}}` + "\n{"
 	n := 0
-	for s, err := range Samples(file(TelemetryFile, in)) {
+	for s, err := range Samples(fsWithFile(TelemetryFile, in)) {
 		if n++; n == 2 && (err != nil || s.Values["a"] != 2) {
 			t.Errorf("second sample = %+v, %v", s, err)
 		}
@@ -82,7 +82,7 @@ func TestSamplesAreReadOneByOne(t *testing.T) {
 	}
 }
 
-func TestResultAndManifestComeBackAsWritten(t *testing.T) {
+func TestResultAndManifestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	observed := 1.07
 	r := Result{Schema: ResultSchema, Run: "r", Verdict: Fail, ExitCode: 1, Why: "<&>", Expectations: []Expectation{{Text: "p99", Verdict: Fail, Observed: &observed}}}
@@ -103,7 +103,7 @@ func TestResultAndManifestComeBackAsWritten(t *testing.T) {
 	if got, err := ReadManifest(os.DirFS(dir)); err != nil || cmp.Diff(m, got) != "" {
 		t.Errorf("ReadManifest = %v\n%s", err, cmp.Diff(m, got))
 	}
-	if _, err := ReadResult(file(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil || !strings.Contains(err.Error(), `schema "brownout.result/2", this program reads`) {
+	if _, err := ReadResult(fsWithFile(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil || !strings.Contains(err.Error(), `schema "brownout.result/2", this program reads`) {
 		t.Errorf("ReadResult of another version = %v", err)
 	}
 	if err := WriteResult(dir+"/none", r); err == nil {
@@ -111,7 +111,7 @@ func TestResultAndManifestComeBackAsWritten(t *testing.T) {
 	}
 }
 
-func TestAFailedWriteLeavesNoTemporaryFile(t *testing.T) {
+func TestFailedWriteResultLeavesNoTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, ResultFile), 0o755); err != nil {
 		t.Fatal(err)

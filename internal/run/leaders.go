@@ -11,11 +11,11 @@ const ClaimsLeadership = "claims to be the leader"
 // RivalClaims returns a sentence saying that the given nodes, two or more, all claim to be the leader.
 func RivalClaims(nodes []string) string {
 	last := len(nodes) - 1
-	each := "all"
+	quantifier := "all"
 	if len(nodes) == 2 {
-		each = "both"
+		quantifier = "both"
 	}
-	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], each)
+	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], quantifier)
 }
 
 // Rivals returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in another

@@ -353,25 +353,25 @@ func MetricNamed(source, name string) (Metric, bool) {
 	index := metricIndex()
 	m, ok := index[metricKey{source, name}]
 	if !ok {
-		m, ok = index[metricKey{source, anyNumber(name)}]
+		m, ok = index[metricKey{source, maskNumbers(name)}]
 	}
 	return m, ok
 }
 
 // maskNumbers replaces each run of digits in name with #, which gives the form that [Metric.Names] returns.
-func anyNumber(name string) string {
+func maskNumbers(name string) string {
 	if !strings.ContainsAny(name, "0123456789") {
 		return name
 	}
 	var b strings.Builder
-	digits := false
+	isDigit := false
 	for _, r := range name {
-		was := digits
-		digits = '0' <= r && r <= '9'
+		prevWasDigit := isDigit
+		isDigit = '0' <= r && r <= '9'
 		switch {
-		case !digits:
+		case !isDigit:
 			b.WriteRune(r)
-		case !was:
+		case !prevWasDigit:
 			b.WriteByte('#')
 		}
 	}

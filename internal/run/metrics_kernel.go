@@ -86,7 +86,7 @@ func kernelMetrics() []Metric {
 		time(KernelLock, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
 		time(KernelFault, "time asleep in page faults and, with PSI, in other memory stalls"),
 		time(KernelReclaim, "time in direct and cgroup memory reclaim"),
-		count(ReadingsFailed, failedDoc),
+		count(ReadingsFailed, readingsFailedDoc),
 
 		sched(SchedBusiestRun, "on-CPU time of the busiest thread of each interval"),
 		sched(SchedBusiestWait, "run-queue wait of that thread"),

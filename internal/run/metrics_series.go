@@ -70,7 +70,7 @@ func ParseSeries(name string) (metric string, labels map[string]string, ok bool)
 // EachFilledValue is like [EachValue], but calls visit only for the values that want accepts, and fills in unchanged
 // series. A sample of [PrometheusSource] stores only the series that changed; visit also receives the unchanged series
 // at each successful scrape.
-func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(Value)) error {
+func EachFilledValue(fsys fs.FS, want func(source, name string) bool, visit func(Value)) error {
 	known := map[string]map[string]float64{} // latest value of each series, by node
 	var scrape Value                         // identifies the sample that is being read
 	changed := map[string]float64{}
@@ -80,15 +80,15 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(
 		if full || known[scrape.Node] == nil {
 			known[scrape.Node] = map[string]float64{}
 		}
-		give := changed
+		values := changed
 		if up {
-			give = known[scrape.Node]
-			maps.Copy(give, changed)
+			values = known[scrape.Node]
+			maps.Copy(values, changed)
 		}
-		for _, name := range slices.Sorted(maps.Keys(give)) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
 			scrape.Name = name
-			scrape.V = give[name]
-			take(scrape)
+			scrape.V = values[name]
+			visit(scrape)
 		}
 		clear(changed)
 		scrape = Value{}
@@ -108,7 +108,7 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(
 				changed[v.Name] = v.V
 			}
 		case want(v.Source, v.Name):
-			take(v)
+			visit(v)
 		}
 	})
 	if err == nil && scrape.Source != "" {

@@ -43,7 +43,7 @@ var MetricParts = []MetricPart{
 	},
 }
 
-const failedDoc = "failed readings so far; the sample of a failed reading has no other value"
+const readingsFailedDoc = "failed readings so far; the sample of a failed reading has no other value"
 
 // Metrics lists the metrics by source. docs/reference/metrics.md is generated from it.
 var Metrics = []Metric{
@@ -88,7 +88,7 @@ var Metrics = []Metric{
 		HostSource, HostForeignCPU, Share, Gauge, FromTestbed,
 		"fraction of all CPU time that other processes used since sampling began",
 	},
-	{HostSource, ReadingsFailed, Count, Counter, FromHost, failedDoc},
+	{HostSource, ReadingsFailed, Count, Counter, FromHost, readingsFailedDoc},
 
 	{CgroupSource, CgroupCPU, Nanoseconds, Counter, FromNode, "CPU time"},
 	{CgroupSource, CgroupCPUUser, Nanoseconds, Counter, FromNode, "user CPU time, as estimated by the kernel"},
@@ -128,7 +128,7 @@ var Metrics = []Metric{
 	},
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
 	{CgroupSource, CgroupFrozenTime, Nanoseconds, Counter, FromNode, "time in which it was frozen; Linux 6.18 or later"},
-	{CgroupSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{CgroupSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{IOSource, IOProcesses, Count, Gauge, FromNode, "processes of the target"},
 	{
@@ -141,7 +141,7 @@ var Metrics = []Metric{
 	{IOSource, ReadBytes, Bytes, Counter, FromNode, "bytes read from storage"},
 	{IOSource, WriteBytes, Bytes, Counter, FromNode, "bytes written to storage"},
 	{IOSource, MajorFaults, Count, Counter, FromNode, "major page faults"},
-	{IOSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{IOSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{SchedSource, SchedRun, Nanoseconds, Counter, FromNode, "on-CPU time of all threads"},
 	{
@@ -151,7 +151,7 @@ var Metrics = []Metric{
 	{SchedSource, SchedSlices, Count, Counter, FromNode, "time slices that threads ran"},
 	{SchedSource, SchedStopped, Count, Gauge, FromNode, "processes stopped by a signal or a debugger"},
 	{SchedSource, SchedCPUs, Count, Gauge, FromNode, "CPUs in the processes' affinity mask"},
-	{SchedSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{SchedSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{ThreadsSource, Threads, Count, Gauge, FromNode, "threads of the target's processes"},
 	{ThreadsSource, ThreadsRunning, Count, Gauge, FromNode, "running or runnable threads"},
@@ -181,7 +181,7 @@ var Metrics = []Metric{
 		ThreadsSource, ThreadsStopped, Count, Gauge, FromNode,
 		"threads stopped by a signal or a debugger, or frozen; counted in no other state",
 	},
-	{ThreadsSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{ThreadsSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{DeviceSource, DeviceSyncs, Count, Counter, FromNode, "fsyncs of the target"},
 	{
@@ -192,7 +192,7 @@ var Metrics = []Metric{
 		DeviceSource, DeviceFsyncBucket, Count, Gauge, FromNode,
 		"fsyncs with such a latency that completed since the last sample; missing if there are none",
 	},
-	{DeviceSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{DeviceSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{
 		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
@@ -216,7 +216,7 @@ var Metrics = []Metric{
 	},
 	{LinkSource, LinkSent, Count, Counter, FromProbe, "probe packets sent"},
 	{LinkSource, LinkArrived, Count, Counter, FromProbe, "probe packets that arrived, duplicates included"},
-	{LinkSource, ReadingsFailed, Count, Counter, FromProbe, failedDoc},
+	{LinkSource, ReadingsFailed, Count, Counter, FromProbe, readingsFailedDoc},
 
 	{TCPSource, TCPConns, Count, Gauge, FromNode, "connections"},
 	{TCPSource, TCPMaxRTT, Nanoseconds, Gauge, FromNode, "highest smoothed RTT of any connection"},
@@ -231,7 +231,7 @@ var Metrics = []Metric{
 		TCPSource, TCPPeerRTT, Nanoseconds, Gauge, FromNode,
 		"highest RTT of a connection to this node; missing if there is none",
 	},
-	{TCPSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+	{TCPSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{RuntimeSource, KVClients, Count, Gauge, FromTarget, "connected clients"},
 	{RuntimeSource, KVCommands, Count, Counter, FromTarget, "commands received from clients"},
@@ -325,7 +325,7 @@ var Metrics = []Metric{
 		"Redis: duration of the last fork, which blocks all requests",
 	},
 
-	{RuntimeSource, ReadingsFailed, Count, Counter, FromTarget, failedDoc},
+	{RuntimeSource, ReadingsFailed, Count, Counter, FromTarget, readingsFailedDoc},
 
 	{DiskSource, DiskWaiting, Count, Gauge, FromTestbed, "operations that a fault is delaying now"},
 	{DiskSource, DiskCount, Count, Counter, FromTestbed, "operations, those of probes included"},
@@ -339,7 +339,7 @@ var Metrics = []Metric{
 		DiskSource, DiskOwnErrors, Count, Counter, FromTestbed,
 		"failed operations of the node's own processes, for any reason",
 	},
-	{DiskSource, ReadingsFailed, Count, Counter, FromTestbed, failedDoc},
+	{DiskSource, ReadingsFailed, Count, Counter, FromTestbed, readingsFailedDoc},
 }
 
 // ZooKeeperMetrics are the additional [RuntimeSource] metrics of ZooKeeper and its JVM.

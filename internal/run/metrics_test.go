@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestMetricsAreWhole(t *testing.T) {
+func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	seen := map[metricKey]bool{}
 	for _, m := range AllMetrics() {
 		if m.Doc == "" || m.Unit == "" || m.Kind == "" || m.Origin == "" {
@@ -25,7 +25,7 @@ func TestMetricsAreWhole(t *testing.T) {
 	}
 }
 
-func TestADiagnosisDoesNotSeeTheInjectorsAccount(t *testing.T) {
+func TestObservedDropsInternalAndUnknownMetrics(t *testing.T) {
 	for _, tt := range []struct {
 		source string
 		names  string

@@ -21,10 +21,10 @@ const (
 // encoder that assists the GC is gc. Generic names, such as a condition wait, count only if nothing else matches. An
 // unexplained futex wait counts as a lock, since a stripped binary shows no other sign of a lock. A thread that holds a
 // request is never idle.
-func StackKind(frames string, on bool) string {
-	tiers := stacksOff
-	if on {
-		tiers = stacksOn
+func StackKind(frames string, onCPU bool) string {
+	tiers := offCPUTiers
+	if onCPU {
+		tiers = onCPUTiers
 	}
 	// Stacks with too little time to be listed separately are merged as "[other];[kind]".
 	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
@@ -57,29 +57,29 @@ func StackKind(frames string, on bool) string {
 
 // A stackPatterns lists substrings of function names that indicate one category of stack. A ";" matches the beginning
 // or the end of a name.
-type stackHint struct {
+type stackPatterns struct {
 	kind  string
 	names []string
 }
 
 // Kernel functions that indicate the same category in on-CPU and off-CPU stacks.
 var (
-	kernelFsync = stackHint{StackFsync, []string{
+	kernelFsyncPatterns = stackPatterns{StackFsync, []string{
 		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;", "_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
 	}}
-	kernelFile = stackHint{StackFile, []string{
+	kernelFilePatterns = stackPatterns{StackFile, []string{
 		";vfs_", ";do_sys_open", ";do_filp_open", ";path_openat", ";do_unlinkat", ";do_renameat", ";do_mkdirat", ";iterate_dir", ";io_write;", ";io_read;", ";generic_file_",
 		";ext4_", ";xfs_", ";btrfs_", ";fuse_", ";ovl_", ";nfs_", ";f2fs_", ";blkdev_", ";do_writepages", ";balance_dirty_pages", ";filemap_",
 	}}
-	kernelNetwork = stackHint{StackNetwork, []string{
+	kernelNetworkPatterns = stackPatterns{StackNetwork, []string{
 		";sock_", ";__sock_", ";sk_", ";tcp_", ";__tcp_", ";udp_", ";unix_", ";inet_", ";inet6_", ";ip_", ";ip6_", ";__sys_send", ";__sys_recv", ";___sys_send", ";___sys_recv",
 		";net_rx_action", ";net_tx_action", ";__dev_queue_xmit", ";__netif_receive_skb", ";process_backlog", ";tun_", ";veth_", ";tap_",
 	}}
-	kernelMemory = stackHint{StackMemory, []string{
+	kernelMemoryPatterns = stackPatterns{StackMemory, []string{
 		";try_to_free_", ";do_try_to_free_", ";shrink_", ";do_swap_page", ";swap_read", ";swapin_", ";throttle_direct_reclaim", ";mem_cgroup_oom", ";mem_cgroup_handle_over_high",
 		";__mem_cgroup_handle_over_high", ";reclaim_high", ";out_of_memory", ";try_to_compact", ";compact_zone", ";__alloc_pages_slowpath", ";memory_reclaim",
 	}}
-	faults = stackHint{StackMemory, []string{
+	pageFaultPatterns = stackPatterns{StackMemory, []string{
 		"exc_page_fault", ";do_user_addr_fault", ";handle_mm_fault", ";do_page_fault", ";do_mem_abort", ";do_madvise", "_sys_madvise", "_sys_mmap", "_sys_munmap", "_sys_brk",
 	}}
 )
@@ -87,7 +87,7 @@ var (
 // Functions of garbage collectors. Those of Go have a common prefix. Those of the JVM are matched by class or, if its
 // library has no symbols, by the name of their thread.
 var (
-	collectors = []string{
+	gcFrames = []string{
 		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock", ";runtime.scanstack", ";runtime.scanSpan", ";runtime.greyobject", ";runtime.markroot",
 		";runtime.bgsweep", ";runtime.sweepone", ";runtime.(*sweepLock", ";runtime.(*mspan).sweep", ";runtime.bgscavenge", ";runtime.wbBufFlush", ";runtime.(*gcWork)", ";runtime.(*gcControllerState)",
 		";runtime.deductAssistCredit", ";runtime.deductSweepCredit", ";runtime.tryDeferToSpanScan", ";runtime.(*spanInlineMarkBits)", ";runtime.(*spanQueue)",
@@ -96,14 +96,14 @@ var (
 		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow", ";ConcurrentMark",
 		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
 	}
-	stopped = []string{ // functions in which a thread waits for the GC
+	gcWaitFrames = []string{ // functions in which a thread waits for the GC
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
 		";SafepointSynchronize::block", ";SafepointMechanism::", ";CollectedHeap::collect", "::mem_allocate_work", ";MemAllocator::mem_allocate_slow", "CollectForAllocation::", ";GCLocker::stall",
 	}
 )
 
 // codecFrames matches the functions of well-known serialization libraries.
-var codecs = []string{
+var codecFrames = []string{
 	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf", "protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
 	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo", "ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
 	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize", "::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
@@ -115,7 +115,7 @@ var codecWords = []string{
 }
 
 // lockFrames matches the functions that acquire a lock or spin on it.
-var spinning = []string{
+var lockFrames = []string{
 	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow", ";internal/sync.(*Mutex).Lock", ";sync.(*RWMutex)", ";sync.runtime_doSpin", ";runtime.lock2",
 	"queued_spin_lock_slowpath", ";rwsem_", ";__mutex_lock", ";mutex_spin", ";osq_lock",
 	"pthread_mutex_lock", "pthread_rwlock_", "pthread_spin_lock", "_lll_lock_", "lll_mutex_lock", "parking_lot", "std::sys::sync::mutex", "std::sys::sync::rwlock", "std::sync::mutex", "std::mutex::lock", "folly::SharedMutex",
@@ -125,35 +125,35 @@ var spinning = []string{
 
 // onCPUTiers and offCPUTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
 // first tier that has a match.
-var stacksOn = [][]stackHint{
-	{kernelFsync, kernelMemory}, // these outrank the file system functions that they call
+var onCPUTiers = [][]stackPatterns{
+	{kernelFsyncPatterns, kernelMemoryPatterns}, // these outrank the file system functions that they call
 	{
-		kernelNetwork, kernelFile,
-		{StackGC, collectors},
-		{StackSerialization, codecs},
-		{StackLock, spinning},
+		kernelNetworkPatterns, kernelFilePatterns,
+		{StackGC, gcFrames},
+		{StackSerialization, codecFrames},
+		{StackLock, lockFrames},
 	},
 	{
 		{StackSerialization, codecWords},
 		{StackNetwork, []string{";net.(*", ";internal/poll.(*FD).Write", ";internal/poll.(*FD).Read", ";crypto/tls.", "SocketChannelImpl", "SocketDispatcher"}},
 		{StackIdle, []string{";runtime.findRunnable", ";runtime.schedule;", ";runtime.mcall;runtime.park_m", ";runtime.sysmon", ";do_epoll_wait", ";ep_poll", ";schedule;", ";do_futex"}},
 	},
-	{faults},
+	{pageFaultPatterns},
 }
 
-var stacksOff = [][]stackHint{
+var offCPUTiers = [][]stackPatterns{
 	{
-		kernelFsync, kernelMemory,
+		kernelFsyncPatterns, kernelMemoryPatterns,
 		// this function sleeps in the same calls as an idle thread
 		{StackGC, []string{";runtime.stopTheWorldWithSema;"}},
 		// This marker comes from the kernel's record of the wait itself, whereas the frames before it are only a guess.
 		{StackIdle, []string{";[condition];"}},
 	},
 	{
-		kernelFile,
+		kernelFilePatterns,
 		{StackNetwork, []string{";tcp_", ";sk_wait_data", ";sk_stream_wait", ";sock_alloc_send", ";unix_stream_", ";unix_dgram_", ";udp_", ";__skb_wait_for_more_packets", ";inet_stream_connect", ";inet_csk_accept"}},
-		{StackGC, stopped},
-		{StackLock, append([]string{";runtime.semacquire", ";rt_mutex", ";down_read", ";down_write", ";futex_lock_pi", ";locks_lock_inode_wait", ";fcntl_setlk", "[mutex]"}, spinning...)},
+		{StackGC, gcWaitFrames},
+		{StackLock, append([]string{";runtime.semacquire", ";rt_mutex", ";down_read", ";down_write", ";futex_lock_pi", ";locks_lock_inode_wait", ";fcntl_setlk", "[mutex]"}, lockFrames...)},
 		{StackIdle, []string{
 			";[idle];", ";ep_poll", ";do_epoll_", ";do_poll", ";do_sys_poll", ";do_select", "nanosleep", ";do_wait;", ";do_sigtimedwait", "_sys_pause", ";io_cqring_wait", ";read_events", ";pipe_read", ";anon_pipe_read", ";eventfd_read",
 			";signalfd_", ";timerfd_read", ";inotify_read", ";do_signal_stop", ";do_freezer_trap", ";ptrace_stop",
@@ -166,5 +166,5 @@ var stacksOff = [][]stackHint{
 	{{StackIdle, []string{
 		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar", "Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
 	}}},
-	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, faults},
+	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, pageFaultPatterns},
 }

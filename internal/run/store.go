@@ -52,7 +52,7 @@ func Register(store, dir, id string) error {
 	if err := owner.MkdirAll(store, 0o755); err != nil {
 		return err
 	}
-	forget(store)
+	removeDanglingLinks(store)
 	to, err := filepath.Rel(store, dir) // a relative link survives a move of the directory that holds both
 	if err != nil {
 		to = dir
@@ -61,7 +61,7 @@ func Register(store, dir, id string) error {
 }
 
 // removeDanglingLinks removes a store's links to runs that have been deleted.
-func forget(store string) {
+func removeDanglingLinks(store string) {
 	entries, _ := os.ReadDir(store)
 	for _, e := range entries {
 		path := filepath.Join(store, e.Name())
@@ -76,7 +76,7 @@ func forget(store string) {
 
 // resolveRunDir returns the directory of the run with the given id: its directory in the store, or the target of its
 // link.
-func place(store, id string) string {
+func resolveRunDir(store, id string) string {
 	path := filepath.Join(store, id)
 	to, err := os.Readlink(path)
 	switch {
@@ -91,14 +91,14 @@ func place(store, id string) string {
 // Number returns the sequence number of the run in dir among its scenario's runs in the same parent directory: 1, or
 // one more than the highest.
 func Number(dir, scenario string) int {
-	folder := filepath.Dir(dir)
+	parent := filepath.Dir(dir)
 	n := 0
-	entries, _ := os.ReadDir(folder) // if the directory is unreadable, this run counts as the first
+	entries, _ := os.ReadDir(parent) // if the directory is unreadable, this run counts as the first
 	for _, e := range entries {
 		if !e.IsDir() || e.Name() == filepath.Base(dir) {
 			continue
 		}
-		if m, err := ReadManifest(FS(filepath.Join(folder, e.Name()))); err == nil && m.Scenario == scenario {
+		if m, err := ReadManifest(FS(filepath.Join(parent, e.Name()))); err == nil && m.Scenario == scenario {
 			n = max(n, m.Number, 1)
 		}
 	}
@@ -139,63 +139,63 @@ func Is(fsys fs.FS) bool {
 
 // Find returns the directory of the run that ref names. ref is "latest", "latest~2", an id, a prefix of an id or of the
 // id's suffix after the last "_", or a path.
-func Find(store, word string) (string, error) {
-	if word == "" {
+func Find(store, ref string) (string, error) {
+	if ref == "" {
 		return "", errors.New(`run "": empty name (want latest, latest~1, an id, a prefix of one, or a path)`)
 	}
-	if strings.ContainsRune(word, filepath.Separator) || word == "." || word == ".." {
-		return existing(word)
+	if strings.ContainsRune(ref, filepath.Separator) || ref == "." || ref == ".." {
+		return checkRunPath(ref)
 	}
 	ids, err := List(store)
 	if err != nil {
 		return "", fmt.Errorf("list runs: %w", err)
 	}
-	if word == latestLink || strings.HasPrefix(word, latestLink+"~") {
-		return nth(store, ids, word)
+	if ref == latestLink || strings.HasPrefix(ref, latestLink+"~") {
+		return nthLatest(store, ids, ref)
 	}
-	var hits []string
+	var matches []string
 	for _, id := range ids {
-		if id == word {
-			return place(store, id), nil
+		if id == ref {
+			return resolveRunDir(store, id), nil
 		}
-		if strings.HasPrefix(id, word) || strings.HasPrefix(id[strings.LastIndex(id, "_")+1:], word) {
-			hits = append(hits, id)
+		if strings.HasPrefix(id, ref) || strings.HasPrefix(id[strings.LastIndex(id, "_")+1:], ref) {
+			matches = append(matches, id)
 		}
 	}
-	if isRun(word) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
-		return word, nil
+	if isRun(ref) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
+		return ref, nil
 	}
-	switch len(hits) {
+	switch len(matches) {
 	case 1:
-		return place(store, hits[0]), nil
+		return resolveRunDir(store, matches[0]), nil
 	case 0:
-		if dir, err := existing(word); err == nil {
+		if dir, err := checkRunPath(ref); err == nil {
 			return dir, nil
 		}
-		return "", fmt.Errorf("run %q: none of the %d runs in %s has this name (see brownout ls)", word, len(ids),
+		return "", fmt.Errorf("run %q: none of the %d runs in %s has this name (see brownout ls)", ref, len(ids),
 			store)
 	}
-	return "", fmt.Errorf("run %q: %d runs match: %s", word, len(hits), strings.Join(hits, ", "))
+	return "", fmt.Errorf("run %q: %d runs match: %s", ref, len(matches), strings.Join(matches, ", "))
 }
 
 // nthLatest returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be ordered
 // oldest first.
-func nth(store string, ids []string, word string) (string, error) {
+func nthLatest(store string, ids []string, ref string) (string, error) {
 	back := 0
-	if n, ok := strings.CutPrefix(word, latestLink+"~"); ok {
+	if n, ok := strings.CutPrefix(ref, latestLink+"~"); ok {
 		var err error
 		if back, err = strconv.Atoi(n); err != nil || back < 0 {
-			return "", fmt.Errorf("run %q: %q is not a number (want latest~1, latest~2, ...)", word, n)
+			return "", fmt.Errorf("run %q: %q is not a number (want latest~1, latest~2, ...)", ref, n)
 		}
 	}
 	if back >= len(ids) {
-		return "", fmt.Errorf("run %q: %s holds %d runs", word, store, len(ids))
+		return "", fmt.Errorf("run %q: %s holds %d runs", ref, store, len(ids))
 	}
-	return place(store, ids[len(ids)-1-back]), nil
+	return resolveRunDir(store, ids[len(ids)-1-back]), nil
 }
 
 // checkRunPath returns path if it is a run directory or an existing file, and an error otherwise.
-func existing(path string) (string, error) {
+func checkRunPath(path string) (string, error) {
 	st, err := os.Stat(path)
 	if err != nil {
 		return "", fmt.Errorf("run %q: %w", path, errors.Unwrap(err))

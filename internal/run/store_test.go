@@ -27,11 +27,11 @@ func TestFind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	up := filepath.Join(store, NewID(time.Unix(4000, 0), "up", "cc44")) // the directory of a long-running cluster
-	if err := os.MkdirAll(up, 0o755); err != nil {
+	clusterDir := filepath.Join(store, NewID(time.Unix(4000, 0), "up", "cc44")) // the directory of a long-running cluster
+	if err := os.MkdirAll(clusterDir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(up, PlanFile), []byte("{}"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(clusterDir, PlanFile), []byte("{}"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if to, err := os.Readlink(filepath.Join(store, "latest")); err != nil || to != ids[2] {
@@ -52,7 +52,7 @@ func TestFind(t *testing.T) {
 		{"nothing", "zz", "", "none of the 3"},
 		{"a path", filepath.Join(store, ids[0]), ids[0], ""},
 		{"a path to something else", store, "", "not a run directory"},
-		{"a standing cluster's directory", up, "", "not a run directory"},
+		{"a standing cluster's directory", clusterDir, "", "not a run directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Find(store, tt.word)
@@ -116,36 +116,36 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-func TestNumber(t *testing.T) {
-	folder := t.TempDir()
-	for i, one := range []struct {
+func TestNumberCountsRunsPerScenario(t *testing.T) {
+	parent := t.TempDir()
+	for i, tt := range []struct {
 		scenario string
 		want     int
 	}{{"a", 1}, {"a", 2}, {"b", 1}, {"a", 3}, {"b", 2}} {
-		dir := filepath.Join(folder, string(rune('p'+i)))
+		dir := filepath.Join(parent, string(rune('p'+i)))
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		n := Number(dir, one.scenario)
-		if n != one.want {
-			t.Errorf("run %d of %s has number %d, want %d", i, one.scenario, n, one.want)
+		n := Number(dir, tt.scenario)
+		if n != tt.want {
+			t.Errorf("run %d of %s has number %d, want %d", i, tt.scenario, n, tt.want)
 		}
-		if err := WriteManifest(dir, Manifest{Schema: ManifestSchema, Scenario: one.scenario, Number: n}); err != nil {
+		if err := WriteManifest(dir, Manifest{Schema: ManifestSchema, Scenario: tt.scenario, Number: n}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := os.RemoveAll(filepath.Join(folder, "p")); err != nil {
+	if err := os.RemoveAll(filepath.Join(parent, "p")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Mkdir(filepath.Join(folder, "z"), 0o755); err != nil {
+	if err := os.Mkdir(filepath.Join(parent, "z"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if n := Number(filepath.Join(folder, "z"), "a"); n != 4 {
+	if n := Number(filepath.Join(parent, "z"), "a"); n != 4 {
 		t.Errorf("after the first was removed, the next has number %d, want 4: 3 is taken", n)
 	}
 }
 
-func TestFindPrefersADirectoryToAPrefix(t *testing.T) {
+func TestFindPrefersRunDirectoryToIDPrefix(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"a", filepath.Join(StoreDir, NewID(time.Unix(1000, 0), "quickstart", "aa11"))} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {

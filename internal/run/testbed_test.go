@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestDataOfEventsComesBack(t *testing.T) {
+func TestPackAndUnpackRoundTripEventData(t *testing.T) {
 	foreign := 0.0
 	want := HostData{ForeignCPU: &foreign, Parts: []HostPart{{Still: Still{1, 2}, StolenCPU: 0.5}}}
 	got, err := Unpack[HostData](Event{Type: HostNoise, Data: Pack(want)})
@@ -30,18 +30,18 @@ func TestDataOfEventsComesBack(t *testing.T) {
 }
 
 // Malformed event data must cause an error, and must not be read as 0.
-func TestDataOfEventsThatAreNotWhole(t *testing.T) {
-	with := func(data map[string]any, change func(map[string]any)) map[string]any {
+func TestReadEventsRejectsMalformedEventData(t *testing.T) {
+	modified := func(data map[string]any, change func(map[string]any)) map[string]any {
 		change(data)
 		return data
 	}
-	load := func(change func(map[string]any)) map[string]any { return with(Pack(LoadData{}), change) }
+	load := func(change func(map[string]any)) map[string]any { return modified(Pack(LoadData{}), change) }
 	parts := HostData{Parts: []HostPart{{ForeignCPU: 0.9}}}
 	for _, tt := range []struct {
-		name string
-		of   EventType
-		data map[string]any
-		want string // expected error text; "" if the data is valid
+		name      string
+		eventType EventType
+		data      map[string]any
+		want      string // expected error text; "" if the data is valid
 	}{
 		{"whole", LoadEnded, load(func(map[string]any) {}), ""},
 		{"a word for a number", LoadEnded, load(func(d map[string]any) { d["sent"] = "many" }), "data of load.ended: json: cannot unmarshal string"},
@@ -49,14 +49,14 @@ func TestDataOfEventsThatAreNotWhole(t *testing.T) {
 		{"one is missing", LoadEnded, load(func(d map[string]any) { delete(d, "lateness_p99_ns") }), "data of load.ended: lateness_p99_ns is missing"},
 		{"all are missing", LoadEnded, nil, "data of load.ended: offered is missing"},
 		{"what older runs lack", LoadEnded, load(func(d map[string]any) { delete(d, "still_least_ns"); delete(d, "still") }), ""},
-		{"one is missing in a list", HostNoise, with(Pack(parts), func(d map[string]any) {
+		{"one is missing in a list", HostNoise, modified(Pack(parts), func(d map[string]any) {
 			delete(d["parts"].([]any)[0].(map[string]any), "foreign_cpu")
 		}), "data of host.noise: foreign_cpu is missing"},
 		{"a measurement that was not made", HostNoise, nil, ""},
 		{"data of what has none", Note, map[string]any{"term": 3}, "data of note: this event type has no data"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			line, err := json.Marshal(Event{Type: tt.of, Data: tt.data})
+			line, err := json.Marshal(Event{Type: tt.eventType, Data: tt.data})
 			if err != nil {
 				t.Fatal(err)
 			}

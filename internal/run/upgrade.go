@@ -28,7 +28,7 @@ func upgradeEvent(e *Event) {
 		}
 	}
 	if e.Type == FaultFailed && e.Remedy == "" {
-		e.Remedy = remedyIn(e.Text)
+		e.Remedy = extractRemedy(e.Text)
 	}
 	if e.Type == TestbedFailed && e.Kind == Unsettled {
 		upgradeUnsettled(e)
@@ -72,17 +72,17 @@ func upgradeFailure(e *Event) {
 }
 
 // nodeAndIndexPattern matches a node name and the log index that may follow it.
-var nodeAndIndex = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
+var nodeAndIndexPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
 
 // upgradeUnsettled sets Node to the node that was furthest behind, and Text to its state.
 func upgradeUnsettled(e *Event) {
 	text := strings.TrimPrefix(FirstLine(e.Text), "the nodes did not settle after the run: ")
-	named := nodeAndIndex().FindAllStringSubmatch(text, -1)
-	if len(named) == 0 {
+	matches := nodeAndIndexPattern().FindAllStringSubmatch(text, -1)
+	if len(matches) == 0 {
 		return
 	}
 	// pick the first node without an index, or else the lowest index
-	e.Node = slices.MinFunc(named, func(a, b []string) int {
+	e.Node = slices.MinFunc(matches, func(a, b []string) int {
 		x, _ := strconv.Atoi(a[2])
 		y, _ := strconv.Atoi(b[2])
 		return cmp.Compare(x, y)
@@ -95,13 +95,13 @@ func upgradeUnsettled(e *Event) {
 }
 
 // remedyPattern matches a clause of advice, such as ": use 1MiB or more", and captures the advice.
-var remedyClause = sync.OnceValue(func() *regexp.Regexp {
+var remedyPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
 })
 
-// remedyIn returns the remedy in the message with which a provider refused a fault, or "".
-func remedyIn(why string) string {
-	if m := remedyClause().FindStringSubmatch(why); m != nil {
+// extractRemedy returns the remedy in the message with which a provider refused a fault, or "".
+func extractRemedy(why string) string {
+	if m := remedyPattern().FindStringSubmatch(why); m != nil {
 		return m[1]
 	}
 	return ""
@@ -118,7 +118,7 @@ func (r *Result) Upgrade() {
 	}
 	for i := range r.Faults {
 		if f := &r.Faults[i]; f.Provider == "" && f.Remedy == "" {
-			f.Remedy = remedyIn(f.Why)
+			f.Remedy = extractRemedy(f.Why)
 		}
 	}
 	for i := range r.Expectations {
@@ -159,14 +159,14 @@ func reasonOfOldResult(r *Result) Reason {
 
 // opDescriptionPattern matches an operation in the checker's explanation. It captures the operation's kind, id, node,
 // call time and return time.
-var mention = sync.OnceValue(func() *regexp.Regexp {
+var opDescriptionPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`client \d+'s (\w+) \(op (\d+)(?:, ([^,()]+))?, (-?[\d.]+) to (-?[\d.]+ s|unknown)\)`)
 })
 
 // shortenOpDescriptions returns an explanation with short names for its operations, or "" if it names no operation.
-func briefOf(text string) string {
-	brief := mention().ReplaceAllStringFunc(text, func(found string) string {
-		m := mention().FindStringSubmatch(found)
+func shortenOpDescriptions(text string) string {
+	brief := opDescriptionPattern().ReplaceAllStringFunc(text, func(found string) string {
+		m := opDescriptionPattern().FindStringSubmatch(found)
 		return fmt.Sprintf("%s %s (%s)", m[1], m[2], strings.TrimPrefix(m[3]+", "+m[4]+"s", ", "))
 	})
 	if brief == text {
@@ -184,12 +184,12 @@ func (c *Consistency) upgrade() {
 		if v.Brief != "" {
 			continue
 		}
-		v.Brief = briefOf(v.Text)
-		named := mention().FindAllStringSubmatch(v.Text, 2)
-		if len(named) == 2 && strings.Contains(v.Text, " had been acknowledged; ") {
+		v.Brief = shortenOpDescriptions(v.Text)
+		matches := opDescriptionPattern().FindAllStringSubmatch(v.Text, 2)
+		if len(matches) == 2 && strings.Contains(v.Text, " had been acknowledged; ") {
 			v.Overtaken = new(Overtaken)
-			v.Overtaken.Op, _ = strconv.ParseInt(named[0][2], 10, 64) // the pattern allows only digits
-			v.Overtaken.Write, _ = strconv.ParseInt(named[1][2], 10, 64)
+			v.Overtaken.Op, _ = strconv.ParseInt(matches[0][2], 10, 64) // the pattern allows only digits
+			v.Overtaken.Write, _ = strconv.ParseInt(matches[1][2], 10, 64)
 		}
 	}
 }
@@ -202,6 +202,6 @@ func (d *Durability) upgrade() {
 		}
 	}
 	if len(d.Lost) > 0 && d.Lost[0].Brief == "" {
-		d.Lost[0].Brief = briefOf(d.Lost[0].Text)
+		d.Lost[0].Brief = shortenOpDescriptions(d.Lost[0].Text)
 	}
 }

@@ -26,13 +26,13 @@ func ReadSeries(fsys fs.FS, subscribe func(Series) Sink) error {
 	}
 	defer f.Close()
 	sc := bufio.NewScanner(f)
-	sc.Buffer(make([]byte, 256<<10), maxLine)
-	r := seriesReader{subscribe: subscribe, layouts: map[string]*layout{}}
+	sc.Buffer(make([]byte, 256<<10), maxLineBytes)
+	r := seriesReader{subscribe: subscribe, layouts: map[string]*sourceLayout{}}
 	for n := 1; sc.Scan(); n++ {
-		if r.fast(sc.Bytes()) {
+		if r.tryFastPath(sc.Bytes()) {
 			continue
 		}
-		if err := r.slow(sc.Bytes()); err != nil {
+		if err := r.decodeSlowPath(sc.Bytes()); err != nil {
 			return fmt.Errorf("%s:%d: %w", TelemetryFile, n, err)
 		}
 	}
@@ -52,9 +52,9 @@ type Value struct {
 }
 
 // EachValue calls take for every value in telemetry.jsonl, in file order.
-func EachValue(fsys fs.FS, take func(Value)) error {
+func EachValue(fsys fs.FS, visit func(Value)) error {
 	return ReadSeries(fsys, func(s Series) Sink {
-		return func(t int64, v float64) { take(Value{t, s.Node, s.Source, s.Name, v, s.Group}) }
+		return func(t int64, v float64) { visit(Value{t, s.Node, s.Source, s.Name, v, s.Group}) }
 	})
 }
 
@@ -62,30 +62,30 @@ func EachValue(fsys fs.FS, take func(Value)) error {
 // metric name, or is not formatted exactly as brownout writes it.
 type seriesReader struct {
 	subscribe func(Series) Sink
-	layouts   map[string]*layout // keyed by the raw text between a line's time and its values
+	layouts   map[string]*sourceLayout // keyed by the raw text between a line's time and its values
 	// lineFields holds the fields of the line that tryFastPath is parsing. It is reused for each line.
-	line []*field
+	lineFields []*seriesField
 }
 
 // A sourceLayout holds the metric names seen so far in the lines of one node and source, and their order.
-type layout struct {
-	fields map[string]*field // keyed by seriesField.key
-	start  field             // sentinel that precedes the first field of a line
+type sourceLayout struct {
+	fields map[string]*seriesField // keyed by seriesField.key
+	start  seriesField             // sentinel that precedes the first field of a line
 }
 
 // A seriesField is one metric of a [sourceLayout], with the sink that receives its values.
-type field struct {
+type seriesField struct {
 	name, key string // key is the name as written in the file: `"name":`
 	sink      Sink
-	next      *field // the field that followed this one last time; it is tried first
+	next      *seriesField // the field that followed this one last time; it is tried first
 	value     float64
 }
 
 // splitSampleLine splits a line into its time, the raw text that identifies its source, and its values. ok is false if
 // the line does not start as brownout formats it.
-func split(line []byte) (t int64, source, values []byte, ok bool) {
+func splitSampleLine(line []byte) (t int64, source, values []byte, ok bool) {
 	rest, ok := bytes.CutPrefix(line, []byte(`{"t_ns":`))
-	t, n := integer(rest)
+	t, n := parseInteger(rest)
 	end := bytes.IndexByte(rest, '{')
 	if !ok || n == 0 || end < n || rest[n] != ',' {
 		return 0, nil, nil, false
@@ -95,13 +95,13 @@ func split(line []byte) (t int64, source, values []byte, ok bool) {
 
 // tryFastPath parses a line without encoding/json and passes its values to their sinks. It returns false, and delivers
 // nothing, unless the line is in brownout's format and all its names are known and in ascending order.
-func (r *seriesReader) fast(line []byte) bool {
-	t, source, b, ok := split(line)
+func (r *seriesReader) tryFastPath(line []byte) bool {
+	t, source, b, ok := splitSampleLine(line)
 	l := r.layouts[string(source)]
 	if !ok || l == nil {
 		return false
 	}
-	r.line = r.line[:0]
+	r.lineFields = r.lineFields[:0]
 	for last := &l.start; ; {
 		f := last.next
 		n := 0
@@ -114,11 +114,11 @@ func (r *seriesReader) fast(line []byte) bool {
 			last.next = f
 		}
 		b = b[len(f.key):]
-		f.value, n = number(b)
+		f.value, n = parseNumber(b)
 		if n == 0 {
 			return false
 		}
-		r.line = append(r.line, f)
+		r.lineFields = append(r.lineFields, f)
 		last = f
 		b = b[n:]
 		if b[0] != ',' {
@@ -129,7 +129,7 @@ func (r *seriesReader) fast(line []byte) bool {
 	if string(b) != "}}" {
 		return false
 	}
-	for _, f := range r.line {
+	for _, f := range r.lineFields {
 		if f.sink != nil {
 			f.sink(t, f.value)
 		}
@@ -139,24 +139,24 @@ func (r *seriesReader) fast(line []byte) bool {
 
 // decodeSlowPath decodes any valid line with encoding/json and passes its values to their sinks. It records new names
 // for tryFastPath.
-func (r *seriesReader) slow(line []byte) error {
+func (r *seriesReader) decodeSlowPath(line []byte) error {
 	var s Sample
 	if err := decodeLine(line, &s); err != nil {
 		return err
 	}
-	source := `,"node":` + quoted(s.Node) + `,"source":` + quoted(s.Source)
+	source := `,"node":` + jsonQuote(s.Node) + `,"source":` + jsonQuote(s.Source)
 	if s.Group != "" {
-		source += `,"group":` + quoted(s.Group)
+		source += `,"group":` + jsonQuote(s.Group)
 	}
 	source += `,"values":`
 	if r.layouts[source] == nil {
-		r.layouts[source] = &layout{fields: map[string]*field{}}
+		r.layouts[source] = &sourceLayout{fields: map[string]*seriesField{}}
 	}
 	fields := r.layouts[source].fields
 	for _, name := range slices.Sorted(maps.Keys(s.Values)) {
-		key := quoted(name) + ":"
+		key := jsonQuote(name) + ":"
 		if fields[key] == nil {
-			fields[key] = &field{name: name, key: key, sink: r.subscribe(Series{s.Node, s.Source, s.Group, name})}
+			fields[key] = &seriesField{name: name, key: key, sink: r.subscribe(Series{s.Node, s.Source, s.Group, name})}
 		}
 		if sink := fields[key].sink; sink != nil {
 			sink(s.T, s.Values[name])
@@ -165,14 +165,14 @@ func (r *seriesReader) slow(line []byte) error {
 	return nil
 }
 
-func quoted(s string) string {
+func jsonQuote(s string) string {
 	b, _ := json.Marshal(s) // encoding a string cannot fail
 	return string(b)
 }
 
 // parseInteger parses a JSON integer of at most 18 digits at the start of b. It returns the value and its length in
 // bytes, which is 0 if there is no such integer.
-func integer(b []byte) (v int64, n int) {
+func parseInteger(b []byte) (v int64, n int) {
 	first := 0
 	if len(b) > 0 && b[0] == '-' {
 		first = 1
@@ -191,8 +191,8 @@ func integer(b []byte) (v int64, n int) {
 
 // parseNumber parses the JSON number before the next comma or closing brace. It returns the value and its length in
 // bytes, which is 0 if there is no such number.
-func number(b []byte) (float64, int) {
-	if v, n := integer(b); n > 0 && n < len(b) && (b[n] == ',' || b[n] == '}') {
+func parseNumber(b []byte) (float64, int) {
+	if v, n := parseInteger(b); n > 0 && n < len(b) && (b[n] == ',' || b[n] == '}') {
 		return float64(v), n
 	}
 	n := bytes.IndexAny(b, ",}")

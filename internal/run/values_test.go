@@ -29,13 +29,13 @@ func TestEachValueAgreesWithSamples(t *testing.T) {
 		`{"t_ns":5,"node":"n1","source":"sched","values":{"a":1,"b":-2.5}}`,
 		`{"t_ns":1.5,"node":"n1","source":"sched","values":{"a":1}}`,
 	} {
-		agree(t, line)
+		checkReadersAgree(t, line)
 	}
 }
 
 // checkReadersAgree checks that [EachValue] and [Samples] return the same values and errors for line. The file holds
 // line twice, after a first line from which the fast path learns a layout.
-func agree(t *testing.T, line string) {
+func checkReadersAgree(t *testing.T, line string) {
 	t.Helper()
 	const first = `{"t_ns":1,"node":"n1","source":"sched","values":{"a":7}}`
 	fsys := fstest.MapFS{TelemetryFile: {Data: []byte(first + "\n" + line + "\n" + line + "\n")}}
@@ -58,5 +58,5 @@ func agree(t *testing.T, line string) {
 
 func FuzzEachValue(f *testing.F) {
 	f.Add(`{"t_ns":12,"node":"n1","source":"sched","values":{"run_ns":8,"wait_ns":4.5e-3}}`)
-	f.Fuzz(agree)
+	f.Fuzz(checkReadersAgree)
 }
