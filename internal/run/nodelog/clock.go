@@ -15,8 +15,8 @@ type Clock struct {
 	Zero     time.Time     // wall-clock time at the run's zero
 	From, To time.Duration // start and end of the run, relative to Zero
 
-	offset time.Duration // UTC offset of the timestamps without a zone
-	zoned  bool          // whether offset is known
+	offset      time.Duration // UTC offset of the timestamps without a zone
+	offsetKnown bool          // whether offset is known
 }
 
 // ClockOf returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
@@ -43,55 +43,55 @@ func ClockOf(events []run.Event, end int64) Clock {
 var (
 	// timestampPattern matches a timestamp after an optional process id and log level. Its groups are the date, the
 	// time of day and the zone. It accepts the date formats of RFC 3339, Go's log package, Redis, syslog and glog.
-	stampOf = pattern(`^(?:\[\d+\] |\d+:[MSCX] )?(?:\[?(?i:` + levelWords + `)\]?:? +)?\[?` +
+	timestampPattern = lazyRegexp(`^(?:\[\d+\] |\d+:[MSCX] )?(?:\[?(?i:` + levelWords + `)\]?:? +)?\[?` +
 		`(\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d? [A-Z][a-z]{2} \d{4} |[A-Z][a-z]{2} [ \d]\d |[IWEF]\d{4} )?` +
 		`(\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)( ?(?:Z|UTC|[-+]\d\d:?\d\d)\b)?`)
 	// epochPattern matches a Unix time in seconds or milliseconds.
-	epochOf     = pattern(`^(\d{10}(?:\.\d+)?|\d{13})\b`)
-	timeFields  = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
-	dateLayouts = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
+	epochPattern = lazyRegexp(`^(\d{10}(?:\.\d+)?|\d{13})\b`)
+	timeFields   = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
+	dateLayouts  = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
 )
 
 // Time returns the run time of a line and whether it has one. coarse is true if the timestamp has only whole seconds.
 // Lines must be passed in order: the first timestamp without a zone fixes the file's UTC offset.
 func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
-	text, field := timeField(line)
+	text, inTimeField := timeField(line)
 	if c.Zero.IsZero() {
 		return 0, false, false
 	}
-	if m := epochOf().FindString(text[:min(len(text), 24)]); field && m != "" {
+	if m := epochPattern().FindString(text[:min(len(text), 24)]); inTimeField && m != "" {
 		v, _ := strconv.ParseFloat(m, 64) // the pattern matches only valid numbers
 		if v > 1e12 {
 			v /= 1e3
 		}
 		t = time.UnixMicro(int64(math.Round(v * 1e6))).Sub(c.Zero)
-		return t, len(m) == 10, c.within(t)
+		return t, len(m) == 10, c.isInRun(t)
 	}
-	m := stampOf().FindStringSubmatch(text[:min(len(text), 64)])
+	m := timestampPattern().FindStringSubmatch(text[:min(len(text), 64)])
 	if m == nil {
 		return 0, false, false
 	}
-	date, clock, zone := strings.TrimRight(strings.TrimLeft(m[1], "IWE"), "T "), m[2], strings.TrimSpace(m[3])
+	date, timeOfDay, zone := strings.TrimRight(strings.TrimLeft(m[1], "IWE"), "T "), m[2], strings.TrimSpace(m[3])
 	if len(date) == len("F0102") {
 		date = date[1:]
 	}
-	coarse = len(clock) == len("15:04:05")
+	coarse = len(timeOfDay) == len("15:04:05")
 	switch {
 	case zone != "":
-		t, ok = c.resolve(date, clock, utcOffset(zone))
+		t, ok = c.resolve(date, timeOfDay, utcOffset(zone))
 		return t, coarse, ok
-	case c.zoned:
-		t, ok = c.resolve(date, clock, c.offset)
+	case c.offsetKnown:
+		t, ok = c.resolve(date, timeOfDay, c.offset)
 		return t, coarse, ok
 	}
 	// Try UTC first. Otherwise accept another zone only if it is the only one that puts the timestamp inside the run.
-	if t, ok = c.resolve(date, clock, 0); ok {
-		c.zoned = true
+	if t, ok = c.resolve(date, timeOfDay, 0); ok {
+		c.offsetKnown = true
 		return t, coarse, true
 	}
 	var fits []time.Duration
 	for offset := -12 * time.Hour; offset <= 14*time.Hour; offset += 15 * time.Minute {
-		if at, fit := c.resolve(date, clock, offset); fit && (fits == nil || at != t) {
+		if at, fit := c.resolve(date, timeOfDay, offset); fit && (fits == nil || at != t) {
 			t = at
 			fits = append(fits, offset)
 		}
@@ -100,28 +100,28 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 		return 0, false, false
 	}
 	c.offset = fits[0]
-	c.zoned = true
+	c.offsetKnown = true
 	return t, coarse, true
 }
 
-func (c *Clock) within(t time.Duration) bool { return c.From <= t && t <= c.To }
+func (c *Clock) isInRun(t time.Duration) bool { return c.From <= t && t <= c.To }
 
 // resolve returns the run time that matches timeOfDay and, unless it is empty, date, in the zone with the given UTC
 // offset. ok is false unless exactly one time inside the run matches.
-func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Duration, ok bool) {
-	day, err := time.Parse("15:04:05", clock)
+func (c *Clock) resolve(date, timeOfDay string, offset time.Duration) (t time.Duration, ok bool) {
+	parsed, err := time.Parse("15:04:05", timeOfDay)
 	if err != nil {
 		return 0, false
 	}
-	const whole = 24 * time.Hour
+	const day = 24 * time.Hour
 	first := c.Zero.Add(c.From + offset).UTC()
-	sinceMidnight := day.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
-	for local := first.Truncate(whole).Add(sinceMidnight); ; local = local.Add(whole) {
+	sinceMidnight := parsed.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
+	for local := first.Truncate(day).Add(sinceMidnight); ; local = local.Add(day) {
 		at := local.Sub(c.Zero) - offset
 		if at > c.To {
 			return t, ok
 		}
-		if at >= c.From && (date == "" || isDate(date, local)) {
+		if at >= c.From && (date == "" || matchesDate(date, local)) {
 			if ok {
 				return 0, false
 			}
@@ -132,7 +132,7 @@ func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Durati
 }
 
 // matchesDate reports whether date is the date of t in one of dateLayouts.
-func isDate(date string, t time.Time) bool {
+func matchesDate(date string, t time.Time) bool {
 	for _, layout := range dateLayouts {
 		if t.Format(layout) == date || layout[0] == '2' && "0"+t.Format(layout) == date {
 			return true

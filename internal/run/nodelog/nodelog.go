@@ -12,18 +12,18 @@ import (
 )
 
 // logFileNames are the names of the log files in a node's directory.
-var files = [2]string{"stderr.log", "stdout.log"}
+var logFileNames = [2]string{"stderr.log", "stdout.log"}
 
 // Bounds on what is read and reported.
 const (
-	maxRead   = 4 << 20 // per file, between two marks
-	maxLine   = 300     // per reported line
-	tailLines = 20
-	tailBytes = 16 << 10
+	maxReadBytes = 4 << 20 // per file, between two marks
+	maxLineBytes = 300     // per reported line
+	tailLines    = 20
+	tailBytes    = 16 << 10
 )
 
 // A Mark is a position in a node's logs: the size of each file at some time.
-type Mark = [len(files)]int64
+type Mark = [len(logFileNames)]int64
 
 // A Log is the output of one node.
 type Log struct {
@@ -36,7 +36,7 @@ func Of(runDir fs.FS, node string) Log { return Log{runDir, path.Join(run.NodesD
 
 // End returns the current end of the log.
 func (l Log) End() (m Mark) {
-	for i, name := range files {
+	for i, name := range logFileNames {
 		if st, err := fs.Stat(l.FS, path.Join(l.Dir, name)); err == nil {
 			m[i] = st.Size()
 		}
@@ -51,26 +51,26 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	if len(marks) == 0 {
 		marks = []Mark{{}}
 	}
-	var best line
+	var best logLine
 	end := l.End()
 	for _, from := range slices.Backward(marks) {
-		if found := gravest(l.lines(from, end), cause); found.rank > best.rank {
+		if found := mostSevere(l.lines(from, end), rankRootCause); found.rank > best.rank {
 			best = found
 		}
 		end = from
 	}
-	if best.rank <= chatter {
-		best = line{}
+	if best.rank <= rankRoutineError {
+		best = logLine{}
 	}
 	return l.describe(node, state, best)
 }
 
 // Exited describes a node whose process exited. reason is the line that [Log.ExitReason] returned.
 func (l Log) Exited(node, state, reason string) run.FailedNode {
-	found := line{text: reason}
+	found := logLine{text: reason}
 	end := l.End()
-	lines := l.lines(Mark{max(end[0]-maxRead, 0), max(end[1]-maxRead, 0)}, end)
-	if i := slices.IndexFunc(lines, func(l line) bool { return reason != "" && l.shown() == reason }); i >= 0 {
+	lines := l.lines(Mark{max(end[0]-maxReadBytes, 0), max(end[1]-maxReadBytes, 0)}, end)
+	if i := slices.IndexFunc(lines, func(l logLine) bool { return reason != "" && l.displayText() == reason }); i >= 0 {
 		found = lines[i]
 	}
 	return l.describe(node, state, found)
@@ -78,35 +78,35 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 
 // ExitReason returns the log line that explains the exit of a process, or "". started is the log position at which the
 // process started. exitedWithError is true if the process exited with an error code and was not killed.
-func (l Log) ExitReason(started Mark, gaveUp bool) string {
-	const few = 100 // the process probably survived any error before these lines
+func (l Log) ExitReason(started Mark, exitedWithError bool) string {
+	const maxRecentLines = 100 // the process probably survived any error before these lines
 	end := l.End()
-	lines := l.lines(Mark{max(end[0]-maxRead, started[0]), max(end[1]-maxRead, started[1])}, end)
-	if found := gravest(lines, fatal); found.rank == fatal {
-		return found.shown()
+	lines := l.lines(Mark{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
+	if found := mostSevere(lines, rankFatal); found.rank == rankFatal {
+		return found.displayText()
 	}
-	if !gaveUp {
+	if !exitedWithError {
 		return ""
 	}
-	var last []line
-	for _, name := range files {
-		own := slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.file != name || isFrame(l.text) })
-		last = append(last, own[max(len(own)-few, 0):]...)
+	var recent []logLine
+	for _, name := range logFileNames {
+		fileLines := slices.DeleteFunc(slices.Clone(lines), func(l logLine) bool { return l.file != name || isFrame(l.text) })
+		recent = append(recent, fileLines[max(len(fileLines)-maxRecentLines, 0):]...)
 	}
-	if found := gravest(last, fatal); found.rank > harmless && found.rank != remark {
-		return found.shown()
+	if found := mostSevere(recent, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {
+		return found.displayText()
 	}
-	stderr := slices.DeleteFunc(last, func(l line) bool { return l.file != files[0] })
-	if len(stderr) == 0 || len(lines) > few {
+	stderr := slices.DeleteFunc(recent, func(l logLine) bool { return l.file != logFileNames[0] })
+	if len(stderr) == 0 || len(lines) > maxRecentLines {
 		return ""
 	}
-	return stderr[len(stderr)-1].shown()
+	return stderr[len(stderr)-1].displayText()
 }
 
 // describe returns the [run.FailedNode] that quotes found as the first error, with the tail of the file that holds that
 // line. If the file is unknown, it uses the first file that has any lines.
-func (l Log) describe(node, state string, found line) run.FailedNode {
-	out := run.FailedNode{Node: node, State: state, FirstError: found.shown()}
+func (l Log) describe(node, state string, found logLine) run.FailedNode {
+	out := run.FailedNode{Node: node, State: state, FirstError: found.displayText()}
 	end := l.End()
 	tail := l.lines(Mark{max(end[0]-tailBytes, 0), max(end[1]-tailBytes, 0)}, end)
 	if len(tail) == 0 {
@@ -117,23 +117,23 @@ func (l Log) describe(node, state string, found line) run.FailedNode {
 		file = tail[0].file
 	}
 	out.Log = path.Join(l.Dir, file)
-	tail = slices.DeleteFunc(tail, func(l line) bool { return l.file != file })
+	tail = slices.DeleteFunc(tail, func(l logLine) bool { return l.file != file })
 	for _, l := range tail[max(len(tail)-tailLines, 0):] {
-		out.LogTail = append(out.LogTail, cut(l.text))
+		out.LogTail = append(out.LogTail, truncateLine(l.text))
 	}
 	return out
 }
 
 // lines returns the non-blank lines between two marks, file by file.
-func (l Log) lines(from, to Mark) (out []line) {
-	for i, name := range files {
+func (l Log) lines(from, to Mark) (out []logLine) {
+	for i, name := range logFileNames {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
 		if err != nil {
 			continue // the node never wrote, or the run was copied without its logs
 		}
 		var b []byte
 		if at, ok := f.(io.ReaderAt); ok {
-			b, _ = io.ReadAll(io.NewSectionReader(at, from[i], min(max(to[i]-from[i], 0), maxRead)))
+			b, _ = io.ReadAll(io.NewSectionReader(at, from[i], min(max(to[i]-from[i], 0), maxReadBytes)))
 		}
 		f.Close()
 		head := -1 // index in out of the last line that is not a stack frame
@@ -142,26 +142,26 @@ func (l Log) lines(from, to Mark) (out []line) {
 			if text == "" {
 				continue
 			}
-			if head >= 0 && exception().MatchString(text) {
-				out[head].thrown = text
+			if head >= 0 && exceptionPattern().MatchString(text) {
+				out[head].exception = text
 			}
 			if !isFrame(text) {
 				head = len(out)
 			}
-			out = append(out, line{file: name, text: text})
+			out = append(out, logLine{file: name, text: text})
 		}
 	}
 	return out
 }
 
 // mostSevere returns the first of the lines with the highest rank. Ranks above maxRank count as maxRank.
-func gravest(lines []line, top rank) (best line) {
+func mostSevere(lines []logLine, maxRank rank) (best logLine) {
 	for _, l := range lines {
-		l.rank = min(rankOf(l.whole()), top)
+		l.rank = min(rankOf(l.withException()), maxRank)
 		if l.rank > best.rank {
 			best = l
 		}
-		if best.rank == top {
+		if best.rank == maxRank {
 			break
 		}
 	}
@@ -169,4 +169,4 @@ func gravest(lines []line, top rank) (best line) {
 }
 
 // truncateLine cuts s to maxLineBytes and removes invalid UTF-8.
-func cut(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLine)], "") }
+func truncateLine(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLineBytes)], "") }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-func logOf(stderr, stdout string) Log {
+func newTestLog(stderr, stdout string) Log {
 	return Of(fstest.MapFS{
 		"nodes/n1/stderr.log": {Data: []byte(stderr)},
 		"nodes/n1/stdout.log": {Data: []byte(stdout)},
@@ -18,7 +18,7 @@ func TestExitReason(t *testing.T) {
 	const tty = "stty: 'standard input': Inappropriate ioctl for device"
 	for _, tt := range []struct {
 		name, stderr, stdout string
-		gaveUp               bool
+		exitedWithError      bool
 		want                 string
 	}{
 		{"a panic after an error", "error: retrying\npanic: no log\ngoroutine 1\n", "", true, "panic: no log"},
@@ -52,15 +52,15 @@ func TestExitReason(t *testing.T) {
 		},
 		{"not a word", "", "", true, ""},
 	} {
-		if got := logOf(tt.stderr, tt.stdout).ExitReason(Mark{}, tt.gaveUp); got != tt.want {
+		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Mark{}, tt.exitedWithError); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestFirstErrorSkipsChatter(t *testing.T) {
+func TestFailedIgnoresRoutineLogMessages(t *testing.T) {
 	for _, tt := range []struct {
-		store, chatter, cause, shown string
+		store, routineLines, cause, want string
 	}{
 		{
 			"etcd",
@@ -106,20 +106,20 @@ java.net.ConnectException: Connection refused
 			`2026-01-02T03:04:06.000Z [WARN]  n1: barrier: term=3 error="leadership transfer in progress"`, "",
 		},
 	} {
-		if got := logOf("", tt.chatter).Failed("n1", "", nil); got.FirstError != "" || got.LogTail == nil {
+		if got := newTestLog("", tt.routineLines).Failed("n1", "", nil); got.FirstError != "" || got.LogTail == nil {
 			t.Errorf("%s, chatter alone: %+v", tt.store, got)
 		}
-		got := logOf("", tt.chatter+"\n"+tt.cause+"\n"+tt.chatter).Failed("n1", "", nil)
-		if tt.shown == "" {
-			tt.shown = tt.cause
+		got := newTestLog("", tt.routineLines+"\n"+tt.cause+"\n"+tt.routineLines).Failed("n1", "", nil)
+		if tt.want == "" {
+			tt.want = tt.cause
 		}
-		if got.FirstError != tt.shown || got.Log != "nodes/n1/stdout.log" {
-			t.Errorf("%s: %q in %s, want %q", tt.store, got.FirstError, got.Log, tt.shown)
+		if got.FirstError != tt.want || got.Log != "nodes/n1/stdout.log" {
+			t.Errorf("%s: %q in %s, want %q", tt.store, got.FirstError, got.Log, tt.want)
 		}
 	}
 }
 
-func TestFirstErrorIsSinceTheFault(t *testing.T) {
+func TestFailedPicksMostSevereErrorAfterAFault(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		parts []string // pieces of the log; a fault begins between each two
@@ -141,7 +141,7 @@ func TestFirstErrorIsSinceTheFault(t *testing.T) {
 		for _, part := range tt.parts {
 			marks, text = append(marks, Mark{int64(len(text))}), text+part
 		}
-		if got := logOf(text, "").Failed("n1", "", marks[1:]).FirstError; got != tt.want {
+		if got := newTestLog(text, "").Failed("n1", "", marks[1:]).FirstError; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -152,9 +152,9 @@ func FuzzFailed(f *testing.F) {
 	f.Add("ERROR \xff\n", int64(0))
 	f.Add(`{"level":"fatal","msg":"a\nb"}`, int64(-3))
 	f.Fuzz(func(t *testing.T, text string, from int64) {
-		n := logOf(text, "").Failed("n1", "", []Mark{{from}})
+		n := newTestLog(text, "").Failed("n1", "", []Mark{{from}})
 		for _, line := range append(n.LogTail, n.FirstError) {
-			if len(line) > maxLine || !utf8.ValidString(line) || strings.Contains(line, "\n") {
+			if len(line) > maxLineBytes || !utf8.ValidString(line) || strings.Contains(line, "\n") {
 				t.Errorf("line %q", line)
 			}
 		}

@@ -9,9 +9,9 @@ import (
 )
 
 // A logLine is one line of a node's log.
-type line struct {
+type logLine struct {
 	file, text string
-	thrown     string // the exception that the following lines report for this line, if any
+	exception  string // the exception that the following lines report for this line, if any
 	rank       rank
 }
 
@@ -19,20 +19,20 @@ type line struct {
 type rank int
 
 const (
-	harmless rank = iota
-	chatter       // an error that every node logs while it starts or a peer is down
-	remark        // a warning that names no error
-	warning
-	failure
-	cause // names a broken disk, damaged data or an exhausted resource
-	fatal
+	rankHarmless     rank = iota
+	rankRoutineError      // an error that every node logs while it starts or a peer is down
+	rankPlainWarning      // a warning that names no error
+	rankWarning
+	rankError
+	rankRootCause // names a broken disk, damaged data or an exhausted resource
+	rankFatal
 )
 
 // maxRankedBytes is the length of the prefix of a line that rankOf examines. The rest is usually a stack trace.
-const maxRanked = 1 << 10
+const maxRankedBytes = 1 << 10
 
 // lazyRegexp returns a function that compiles expr at its first call and returns the result.
-func pattern(expr string) func() *regexp.Regexp {
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
@@ -41,24 +41,24 @@ const levelWords = `trace|debug|info|notice|warn|warning|error|crit|critical|ale
 var (
 	// levelPattern has one group for each way to write a log level: as a field, in brackets, in capitals, as a prefix,
 	// as glog's letter and as Redis' symbol.
-	levelOf = pattern(`(?i:\b(?:level|severity)"?[=:] ?"?(` + levelWords + `)\b)` +
+	levelPattern = lazyRegexp(`(?i:\b(?:level|severity)"?[=:] ?"?(` + levelWords + `)\b)` +
 		`|(?i:\[(` + levelWords + `|trc|dbg|inf|wrn|err|ftl) *\])` +
 		`|\b(` + strings.ToUpper(levelWords) + `|SEVERE)\b` +
 		`|^(?i:(` + levelWords + `)):` +
 		`|^([IWEF])\d{4} ` +
 		`|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ ([-.*#]) `)
-	crashes = pattern(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
+	crashPattern = lazyRegexp(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
 		`|BUG REPORT START|\bpanicked at\b`)
 	// sessionFatalPattern matches PostgreSQL's FATAL, which ends one session and not the server.
-	sessionEnds = pattern(`\bFATAL:  `)
-	causes      = pattern(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +
+	sessionFatalPattern = lazyRegexp(`\bFATAL:  `)
+	rootCausePattern    = lazyRegexp(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +
 		`|read-only file system|permission denied|too many open files|out of (memory|resources)|cannot allocate` +
 		`|already in use|corrupt|checksum|\bcrc\b|bad file format`)
-	errorWords = pattern(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
+	errorWordPattern = lazyRegexp(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
 		`|not found|no such|not a tty|in use|read-only file|no space left|stalled)\b|\w(Exception|Error)\b`)
-	errorField = pattern(`\b(error|err)"?[=:]`)
+	errorFieldPattern = lazyRegexp(`\b(error|err)"?[=:]`)
 	// routinePattern matches the messages that healthy nodes log while they start or a peer is down.
-	routine = pattern(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
+	routinePattern = lazyRegexp(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
 		`|closed the connection|socket (is )?closed|broken pipe|i/o timeout|deadline exceeded|context canceled` +
 		`|\bEOF|EndOfStream|no route to host|unreachable|\bdial tcp|\broute\b|\b(Socket|Connect)\w*Exception` +
 		`|interrupted|(cannot|could not|failed to|unable to) (connect|contact|reach|heartbeat|open channel)` +
@@ -68,48 +68,48 @@ var (
 		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
 		`|could not register|\brout(er|ing)\b|established contact`)
 	// settingsPattern matches the warnings that a node prints about its configuration at every start.
-	settings  = pattern(`(?i)not configured|using (the )?default|deprecated|not recommended`)
-	exception = pattern(`^[\w.$]+(Exception|Error)(:|$)`)
+	settingsPattern  = lazyRegexp(`(?i)not configured|using (the )?default|deprecated|not recommended`)
+	exceptionPattern = lazyRegexp(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
 // rankOf ranks a line by its log level and its wording.
 func rankOf(text string) rank {
-	text = text[:min(len(text), maxRanked)]
+	text = text[:min(len(text), maxRankedBytes)]
 	var level string
-	if m := levelOf().FindStringSubmatch(text); m != nil {
+	if m := levelPattern().FindStringSubmatch(text); m != nil {
 		level = strings.ToLower(cmp.Or(m[1:]...))
 	}
 	var r rank
 	switch level {
 	case "trace", "trc", "debug", "dbg", "info", "inf", "notice", "i", ".", "-", "*":
-		return harmless
+		return rankHarmless
 	case "fatal", "ftl", "panic", "dpanic", "emerg", "f":
-		if !sessionEnds().MatchString(text) {
-			return fatal
+		if !sessionFatalPattern().MatchString(text) {
+			return rankFatal
 		}
-		r = failure
+		r = rankError
 	case "error", "err", "e", "crit", "critical", "alert", "severe":
-		r = failure
+		r = rankError
 	case "":
-		if !isFrame(text) && errorWords().MatchString(text) {
-			r = warning
+		if !isFrame(text) && errorWordPattern().MatchString(text) {
+			r = rankWarning
 		}
 	default: // a warning, which is also the highest level of Redis
-		if errorField().MatchString(text) {
-			r = failure
-		} else if errorWords().MatchString(text) {
-			r = warning
-		} else if level != "#" && !settings().MatchString(text) { // Redis prints its startup messages at level "#"
-			r = remark
+		if errorFieldPattern().MatchString(text) {
+			r = rankError
+		} else if errorWordPattern().MatchString(text) {
+			r = rankWarning
+		} else if level != "#" && !settingsPattern().MatchString(text) { // Redis prints its startup messages at level "#"
+			r = rankPlainWarning
 		}
 	}
 	switch {
-	case crashes().MatchString(text):
-		return fatal
-	case (r > harmless || level != "") && causes().MatchString(text):
-		return cause
-	case r > harmless && routine().MatchString(text):
-		return chatter
+	case crashPattern().MatchString(text):
+		return rankFatal
+	case (r > rankHarmless || level != "") && rootCausePattern().MatchString(text):
+		return rankRootCause
+	case r > rankHarmless && routinePattern().MatchString(text):
+		return rankRoutineError
 	}
 	return r
 }
@@ -118,20 +118,20 @@ func rankOf(text string) rank {
 func isFrame(text string) bool { return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ") }
 
 // withException returns the text of the line, followed by its exception if it has one.
-func (l line) whole() string {
-	if l.thrown == "" {
+func (l logLine) withException() string {
+	if l.exception == "" {
 		return l.text
 	}
-	return strings.TrimSuffix(l.text, ":") + ": " + l.thrown
+	return strings.TrimSuffix(l.text, ":") + ": " + l.exception
 }
 
 // displayText returns the line as a result quotes it, truncated. A JSON line is reduced to its message and its error.
-func (l line) shown() string {
-	text := strings.TrimSpace(l.whole())
+func (l logLine) displayText() string {
+	text := strings.TrimSpace(l.withException())
 	var j struct{ Msg, Message, Error, Err string }
 	if json.Unmarshal([]byte(text), &j) == nil && cmp.Or(j.Msg, j.Message) != "" {
 		text = strings.TrimSuffix(cmp.Or(j.Msg, j.Message)+": "+cmp.Or(j.Error, j.Err), ": ")
 		text = strings.Join(strings.Fields(text), " ")
 	}
-	return cut(text)
+	return truncateLine(text)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // maxScannedBytes is the length to which [Scan] truncates a line.
-const maxScanned = 32 << 10
+const maxScannedBytes = 32 << 10
 
 // An Entry is one line of a log file.
 type Entry struct {
@@ -20,21 +20,21 @@ type Entry struct {
 
 // Files returns the paths of the node's log files, which need not exist.
 func (l Log) Files() []string {
-	return []string{path.Join(l.Dir, files[0]), path.Join(l.Dir, files[1])}
+	return []string{path.Join(l.Dir, logFileNames[0]), path.Join(l.Dir, logFileNames[1])}
 }
 
 // Scan calls visit for every non-blank line of a file, in constant memory. Very long lines are truncated.
-func Scan(fsys fs.FS, name string, each func(Entry)) error {
+func Scan(fsys fs.FS, name string, visit func(Entry)) error {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	in := bufio.NewReaderSize(f, maxScanned)
+	in := bufio.NewReaderSize(f, maxScannedBytes)
 	for number := 1; ; number++ {
 		b, err := in.ReadSlice('\n')
 		if text := strings.TrimRight(string(b), " \t\r\n"); text != "" {
-			each(Entry{number, text})
+			visit(Entry{number, text})
 		}
 		for errors.Is(err, bufio.ErrBufferFull) {
 			_, err = in.ReadSlice('\n')
@@ -62,7 +62,7 @@ const (
 // Severity classifies the line by its log level and its words. It is too slow to call for each of a million lines.
 func (e Entry) Severity() Severity {
 	return [...]Severity{
-		harmless: Info, chatter: Warning, remark: Warning, warning: Warning, failure: Error, cause: Fatal, fatal: Fatal,
+		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning, rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
 	}[rankOf(e.Text)]
 }
 
@@ -73,7 +73,7 @@ func (e Entry) Is(firstError string) bool {
 	if firstError == "" || !strings.Contains(e.Text, word) {
 		return false
 	}
-	shown := line{text: e.Text}.shown()
-	thrown, more := strings.CutPrefix(firstError, strings.TrimSuffix(shown, ":")+": ")
-	return shown == firstError || more && exception().MatchString(thrown)
+	display := logLine{text: e.Text}.displayText()
+	rest, hasPrefix := strings.CutPrefix(firstError, strings.TrimSuffix(display, ":")+": ")
+	return display == firstError || hasPrefix && exceptionPattern().MatchString(rest)
 }
