@@ -19,24 +19,24 @@ import (
 type user struct{ uid, gid int }
 
 // sudoUser returns the user who ran sudo. It returns false unless this process runs as root on that user's behalf.
-func invoker() (user, bool) {
-	uid, badUID := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
-	gid, badGID := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
-	valid := badUID == nil && badGID == nil && uid != 0 && max(uid, gid) < math.MaxUint32
+func sudoUser() (user, bool) {
+	uid, uidErr := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
+	gid, gidErr := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
+	valid := uidErr == nil && gidErr == nil && uid != 0 && max(uid, gid) < math.MaxUint32
 	return user{int(uid), int(gid)}, valid && os.Geteuid() == 0
 }
 
 // Give makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
 // some file systems have no owners.
 func Give(f *os.File) {
-	if u, ok := invoker(); ok {
+	if u, ok := sudoUser(); ok {
 		_ = f.Chown(u.uid, u.gid)
 	}
 }
 
 // chownToSudoUser is like [Give] for a path. It does not follow a symbolic link.
-func giveName(path string) {
-	if u, ok := invoker(); ok {
+func chownToSudoUser(path string) {
+	if u, ok := sudoUser(); ok {
 		_ = os.Lchown(path, u.uid, u.gid) // some file systems have no owners
 	}
 }
@@ -61,7 +61,7 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	if dirErr != nil || fileErr != nil || dir.Mode()&fs.ModeSticky == 0 {
 		return nil, err
 	}
-	if u, ok := invoker(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
+	if u, ok := sudoUser(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
 		return os.OpenFile(path, flag&^os.O_CREATE, perm) // in a sticky directory, no other user can replace it
 	}
 	return nil, fmt.Errorf("%w: it belongs to user %d and is in a sticky directory, which the host's fs.protected_* "+
@@ -72,7 +72,7 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 func Symlink(to, path string) error {
 	err := os.Symlink(to, path)
 	if err == nil {
-		giveName(path)
+		chownToSudoUser(path)
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func MkdirAll(dir string, perm fs.FileMode) error {
 			continue
 		}
 		if os.Mkdir(dir[:end], perm) == nil {
-			giveName(dir[:end])
+			chownToSudoUser(dir[:end])
 		}
 	}
 	return os.MkdirAll(dir, perm) // returns any error that the loop above ignored

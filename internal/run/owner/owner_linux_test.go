@@ -9,7 +9,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-const nobody = 65534
+const nobodyUID = 65534
 
 func must(t *testing.T, errs ...error) {
 	t.Helper()
@@ -20,7 +20,7 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-func TestOnlyNewOutputChangesItsOwner(t *testing.T) {
+func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Chdir(t.TempDir())
 	t.Setenv("SUDO_UID", "65534")
@@ -42,14 +42,14 @@ func TestOnlyNewOutputChangesItsOwner(t *testing.T) {
 	}{
 		{"old", 0, 0},
 		{"old/file", 0, 0o600},
-		{"old/report", nobody, 0o600},
-		{"old/new", nobody, 0},
-		{"old/new/deep", nobody, 0},
+		{"old/report", nobodyUID, 0o600},
+		{"old/new", nobodyUID, 0},
+		{"old/new/deep", nobodyUID, 0},
 		{"moved", 0, 0},
-		{"moved/data", nobody, fs.ModeDir | 0o700},
-		{"moved/data/tool", nobody, 0o500},
-		{"moved/soft", nobody, 0},
-		{"moved/fifo", nobody, 0},
+		{"moved/data", nobodyUID, fs.ModeDir | 0o700},
+		{"moved/data/tool", nobodyUID, 0o500},
+		{"moved/soft", nobodyUID, 0},
+		{"moved/fifo", nobodyUID, 0},
 	} {
 		st, err := os.Lstat(tt.path)
 		must(t, err)
@@ -62,11 +62,11 @@ func TestOnlyNewOutputChangesItsOwner(t *testing.T) {
 	}
 }
 
-func TestInvalidIDsAreIgnored(t *testing.T) {
+func TestSudoUserRejectsInvalidUIDs(t *testing.T) {
 	t.Setenv("SUDO_GID", "1")
 	for _, uid := range []string{"", "0", "-1", "me", "4294967295", "4294967297"} {
 		t.Setenv("SUDO_UID", uid)
-		if u, ok := invoker(); ok {
+		if u, ok := sudoUser(); ok {
 			t.Errorf("SUDO_UID=%s: %+v", uid, u)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 
 // adoptedDirs maps the absolute path of each directory passed to [Adopt] to its *os.Root. [Release] works on the open
 // directory, even if the path has since come to name another one. The code that removes an entry must close its root.
-var adopted sync.Map
+var adoptedDirs sync.Map
 
 // Adopt declares that everything in dir is this command's output, so that [Release] later gives it to the user who ran
 // sudo.
 func Adopt(dir string) error {
-	if _, ok := invoker(); !ok {
+	if _, ok := sudoUser(); !ok {
 		return nil
 	}
 	path, err := filepath.Abs(dir)
@@ -29,7 +29,7 @@ func Adopt(dir string) error {
 	if err != nil {
 		return err
 	}
-	if earlier, ok := adopted.Swap(path, root); ok {
+	if earlier, ok := adoptedDirs.Swap(path, root); ok {
 		return earlier.(*os.Root).Close()
 	}
 	return nil
@@ -37,7 +37,7 @@ func Adopt(dir string) error {
 
 // Pending returns the directories that were passed to [Adopt] and not yet to [Release].
 func Pending() (dirs []string) {
-	for dir := range adopted.Range {
+	for dir := range adoptedDirs.Range {
 		dirs = append(dirs, dir.(string))
 	}
 	return dirs
@@ -48,17 +48,17 @@ func Pending() (dirs []string) {
 // symbolic link, and skips devices, other file systems, and files that also have a hard link outside dir.
 func Release(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
-	held, ok := adopted.LoadAndDelete(path)
+	held, ok := adoptedDirs.LoadAndDelete(path)
 	if !ok {
 		return nil
 	}
 	root := held.(*os.Root)
 	defer root.Close()
-	u, _ := invoker()
+	u, _ := sudoUser()
 	top, err := root.Stat(".")
 	if err == nil {
-		w := walk{user: u, device: inodeOf(top).device, names: map[inode]uint64{}}
-		err = w.contents(root)
+		w := chownWalker{user: u, device: inodeOf(top).device, linksSeen: map[inode]uint64{}}
+		err = w.chownContents(root)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("give %s to user %d: %w; use sudo to read or delete it", dir, u.uid, err)
@@ -69,33 +69,33 @@ func Release(dir string) error {
 type inode struct{ device, number, links uint64 }
 
 // A chownWalker changes the owner of the files in one directory tree.
-type walk struct {
+type chownWalker struct {
 	user
-	device uint64
-	names  map[inode]uint64 // number of links seen so far, for each file with several hard links
+	device    uint64
+	linksSeen map[inode]uint64 // number of links seen so far, for each file with several hard links
 }
 
 // chownContents changes the owner of everything in dir. It continues after an error, and returns the first error.
-func (w *walk) contents(dir *os.Root) error {
-	entries, first := fs.ReadDir(dir.FS(), ".")
+func (w *chownWalker) chownContents(dir *os.Root) error {
+	entries, firstErr := fs.ReadDir(dir.FS(), ".")
 	for _, e := range entries {
-		if err := w.entry(dir, e.Name()); !errors.Is(err, fs.ErrNotExist) {
-			first = cmp.Or(first, err)
+		if err := w.chownEntry(dir, e.Name()); !errors.Is(err, fs.ErrNotExist) {
+			firstErr = cmp.Or(firstErr, err)
 		}
 	}
-	return first
+	return firstErr
 }
 
 // chownEntry changes the owner of one entry of dir, and of its contents if it is a directory. A file with several hard
 // links is changed only once all of its links have been seen in the tree.
-func (w *walk) entry(dir *os.Root, name string) error {
+func (w *chownWalker) chownEntry(dir *os.Root, name string) error {
 	st, err := dir.Lstat(name)
 	if err != nil {
 		return err
 	}
-	in := inodeOf(st)
+	ino := inodeOf(st)
 	if st.IsDir() {
-		if in.device != w.device {
+		if ino.device != w.device {
 			return nil
 		}
 		sub, err := dir.OpenRoot(name)
@@ -103,20 +103,20 @@ func (w *walk) entry(dir *os.Root, name string) error {
 			return err
 		}
 		defer sub.Close()
-		if err := w.give(sub, ".", st, 0o700); err != nil {
+		if err := w.chmodAndChown(sub, ".", st, 0o700); err != nil {
 			return err
 		}
-		return w.contents(sub)
+		return w.chownContents(sub)
 	}
-	if in.links > 1 {
-		w.names[in]++
-		if w.names[in] < in.links {
+	if ino.links > 1 {
+		w.linksSeen[ino]++
+		if w.linksSeen[ino] < ino.links {
 			return nil
 		}
 	}
 	switch {
 	case st.Mode().IsRegular():
-		return w.give(dir, name, st, 0o400)
+		return w.chmodAndChown(dir, name, st, 0o400)
 	case st.Mode()&fs.ModeDevice != 0: // owning a device file would give the user access to the device
 		return nil
 	}
@@ -125,7 +125,7 @@ func (w *walk) entry(dir *os.Root, name string) error {
 
 // chmodAndChown changes the owner of the file that st describes, clears its setuid and setgid bits, and adds the
 // permissions in access. It fails if name has come to refer to another file.
-func (w *walk) give(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
+func (w *chownWalker) chmodAndChown(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err
