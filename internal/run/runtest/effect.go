@@ -6,8 +6,8 @@ import "brownout/internal/run"
 // guarantees only that lower bound: a busy host adds to it, and the probe then correctly does not verify the fault. A
 // test that takes a single reading accepts such an overshoot; `brownout calibrate` checks the tolerance.
 func Overshot(requested, measured map[string]any) bool {
-	least := max(nanoseconds(requested["add_ns"]), nanoseconds(requested["length_ns"]))
-	return measured[run.OnlyLate] == true || least > 0 && nanoseconds(measured["p50_ns"]) >= least
+	requestedNS := max(nanoseconds(requested["add_ns"]), nanoseconds(requested["length_ns"]))
+	return measured[run.OnlyLate] == true || requestedNS > 0 && nanoseconds(measured["p50_ns"]) >= requestedNS
 }
 
 func nanoseconds(value any) int64 {

@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	number = regexp.MustCompile(`\d+`)
-	owned  = regexp.MustCompile(`^\w+: `) // matches a prefix such as "etcd: " in the Doc of a target-specific metric
+	digitsPattern       = regexp.MustCompile(`\d+`)
+	targetPrefixPattern = regexp.MustCompile(`^\w+: `) // matches a prefix such as "etcd: " in the Doc of a target-specific metric
 )
 
 // Names fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
@@ -23,10 +23,10 @@ func Names(t testing.TB, source string, values map[string]float64) {
 			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)
 		}
 		written[name] = true
-		written[number.ReplaceAllString(name, "#")] = true
+		written[digitsPattern.ReplaceAllString(name, "#")] = true
 	}
 	for _, m := range run.Metrics {
-		if m.Source != source || owned.MatchString(m.Doc) {
+		if m.Source != source || targetPrefixPattern.MatchString(m.Doc) {
 			continue
 		}
 		for _, name := range m.Names() {
