@@ -51,7 +51,7 @@ type Value struct {
 	Group        string
 }
 
-// EachValue calls take for every value in telemetry.jsonl, in file order.
+// EachValue calls visit for every value in telemetry.jsonl, in file order.
 func EachValue(fsys fs.FS, visit func(Value)) error {
 	return ReadSeries(fsys, func(s Series) Sink {
 		return func(t int64, v float64) { visit(Value{t, s.Node, s.Source, s.Name, v, s.Group}) }
