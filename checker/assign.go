@@ -10,78 +10,81 @@ import (
 	"brownout/internal/history"
 )
 
-// Where a value was written more than once, a read does not name its write. Which write each
-// read saw is then a question with few alternatives: those writes of the value that had been
-// called when the read returned, and that were not certainly overwritten when it was called.
-// With every question answered, each write can be given a value of its own, and each read
-// that of its write. Values are then unique, and blocks decide (blocks.go).
+// This file decides keys in which a value is written more than once, so that a read does not identify its write. For
+// each read, a query asks which write the read observed. A query has few alternatives: the writes of that value that
+// had been called when the read returned, and that were not certainly overwritten when the read was called. Once an
+// alternative is chosen for every query, each write can be given a unique value, and each read the value of its write.
+// The block engine (blocks.go) then decides the history.
 //
-// That is exact. If some answers make a history that is linearizable, the same order is a
-// linearization of the given one, in which the same values are read. If the given one has
-// a linearization, every read in it saw the state that certain writes made: these are among
-// the alternatives, and with them as answers the order is one of the history with unique
-// values. So the history is linearizable if and only if some answers make it so.
+// The method is exact. If some choices yield a linearizable history, the same order is a linearization of the original
+// history, in which the same values are read. Conversely, in a linearization of the original history every read
+// observes the state that particular writes produced. Those writes are among the alternatives, and if they are chosen,
+// the same order is a linearization of the history with unique values. So the history is linearizable if and only if
+// some choices make it so.
 //
-// Answers are not tried one after the other. Blocks name a few operations that contradict each
-// other ([blockEngine.cores]); whatever the other answers are, these operations contradict
-// each other as long as the answers about them are the same, so that combination is
-// forbidden for good. A [chooser] finds answers without any forbidden combination, or
-// that there are none left: then the history is not linearizable.
+// The choices are not enumerated. The block engine returns a few operations that contradict each other
+// ([blockEngine.cores]). These operations contradict each other as long as the choices for them stay the same, whatever
+// the other choices are, so that combination is forbidden permanently. A [choiceSolver] either finds choices that avoid
+// all forbidden combinations, or proves that none are left, in which case the history is not linearizable.
 //
-// The state that a swap or an append left is made of several writes: a base and what was
-// appended to it. There the alternatives are all ways to make what was found.
+// The state after a swap or an append consists of several writes: a base value and the elements appended to it. For a
+// read of such a state, the alternatives are all derivations of the observed value.
 //
-// A refused swap that only said what was not there (history.Op.Blind) is left out first. A
-// history that is not linearizable without it is not with it. Else the linearization that was
-// found tells at which times the state was another than the one that it expected; if there is
-// always one, it fits in. If not, this cannot decide.
+// A blind cas (history.Op.Blind) is a refused swap that did not return the value it found. Blind operations are left
+// out at first, since a history that is not linearizable without them is not linearizable with them. If a linearization
+// is found, it shows when the state differed from the value that each blind cas expected. If each blind cas overlaps
+// such a time, the history is linearizable. Otherwise this method cannot decide.
 
-// Bounds of what is tried: alternatives of one operation that found a list, and of all,
-// and the size of what was forbidden or learned, some 100 MB.
+// Limits of the assignment method: the derivations of one observed list, the alternatives of all queries, and the
+// literals in forbidden or learned clauses (about 100 MB).
 const (
-	maxWays         = 64
-	maxAlternatives = 1_000_000
-	maxForbidden    = 16 << 20
+	maxDerivations    = 64
+	maxAlternatives   = 1_000_000
+	maxClauseLiterals = 16 << 20
 )
 
 // An assignment is the problem of matching each read to the write that it observed.
 type assignment struct {
-	piece piece
-	ops   []op // without refused swaps that did not say what they found; last, if the piece begins with a value, an invented write of it
-	names []*string
+	segment segment
+	// ops holds the segment's operations, except for blind ones. If the segment has an initial value, the last entry is
+	// a synthetic put of that value.
+	ops []op
+	// uniqueValues holds, for each of ops, the unique value that replaces the value it wrote.
+	uniqueValues []*string
 
-	questions []int32     // operations
-	choices   chooser     // by question
-	made      [][][]int32 // by question: of each alternative, the writes that made it, from the base on
-	first     []int32     // by question: its first alternative in choices
-	at        []int32     // by operation: its question, or -1
+	queryOps         []int32      // by query: the index in ops of the operation that the query is about
+	solver           choiceSolver // chooses one alternative for each query
+	candidates       [][][]int32  // by query and alternative: the writes that produce the value, base first
+	firstAlternative []int32      // by query: the solver's number for its first alternative
+	queryOf          []int32      // by operation: the index of its query, or -1 if it has none
 }
 
-// assign looks for the questions in a piece. Not able: blocks are no use.
-func assign(p piece) (a *assignment, able bool) {
-	a = &assignment{piece: p}
-	return a, a.begin()
+// newAssignment lists the candidate writes of each read in a segment. applicable is false if the block engine cannot
+// decide the segment.
+func newAssignment(p segment) (a *assignment, applicable bool) {
+	a = &assignment{segment: p}
+	return a, a.buildQueries()
 }
 
-// decide tries answers until it is stopped; it can go on then. Unknown and not able: blocks cannot
-// decide this piece.
-func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
+// decide tries assignments until it has a verdict or stop returns true. After a stop, it can be called again to
+// continue. applicable is false, and the verdict is Unknown, if the block engine cannot decide this segment.
+func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 	for {
-		ok, stopped := a.choices.choose(stop)
+		ok, stopped := a.solver.solve(stop)
 		switch {
 		case stopped:
 			return Unknown, true
 		case !ok:
 			return Illegal, true
-		case a.choices.size > maxForbidden:
+		case a.solver.literalCount > maxClauseLiterals:
 			return Unknown, false
 		}
-		k := a.answered()
-		e := &blockEngine{ops: k.ops, every: true}
-		r := e.decide(k, a.blind())
+		k := a.withUniqueValues()
+		e := &blockEngine{ops: k.ops, collectAll: true}
+		r := e.decide(k, a.hasBlindCAS())
 		switch r.verdict {
 		case OK:
-			if a.blind() && !a.fit(k.ops, r.order) {
+			if a.hasBlindCAS() && !a.canPlaceBlindCAS(k.ops, r.order) {
 				return Unknown, false
 			}
 			return OK, true
@@ -90,24 +93,26 @@ func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
 		}
 		var forbidden [][]int32
 		for _, core := range e.cores {
-			forbidden = append(forbidden, a.answers(core, func(i int32) bool { return e.relaxed(i, core) }))
+			forbidden = append(forbidden, a.chosenAlternatives(core, func(i int32) bool { return e.lacksPredecessor(i, core) }))
 		}
-		for _, c := range e.clashes {
-			forbidden = append(forbidden, a.answers(c, nil))
+		for _, c := range e.elementClashes {
+			forbidden = append(forbidden, a.chosenAlternatives(c, nil))
 		}
-		for _, f := range forbidden { // only now, for that takes the answers back
-			a.choices.forbid(f)
+		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
+		for _, f := range forbidden {
+			a.solver.forbid(f)
 		}
 	}
 }
 
-func (a *assignment) blind() bool {
-	return slices.ContainsFunc(a.piece.ops, func(o op) bool { return o.Blind })
+func (a *assignment) hasBlindCAS() bool {
+	return slices.ContainsFunc(a.segment.ops, func(o op) bool { return o.Blind })
 }
 
-// begin finds the questions and their alternatives. Not able: there are too many.
-func (a *assignment) begin() (able bool) {
-	p := a.piece
+// buildQueries creates the queries and their alternatives. applicable is false if there are too many alternatives, or
+// if an append has an empty value.
+func (a *assignment) buildQueries() (applicable bool) {
+	p := a.segment
 	appends := false
 	for i := range p.ops {
 		if o := &p.ops[i]; !o.Blind {
@@ -121,169 +126,170 @@ func (a *assignment) begin() (able bool) {
 	if p.init != nil {
 		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.init, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
 	}
-	a.names = make([]*string, len(a.ops))
-	a.at = make([]int32, len(a.ops))
+	a.uniqueValues = make([]*string, len(a.ops))
+	a.queryOf = make([]int32, len(a.ops))
 	for i := range a.ops {
 		name := fmt.Sprintf("%07d", i)
-		a.names[i] = &name
-		a.at[i] = -1
+		a.uniqueValues[i] = &name
+		a.queryOf[i] = -1
 	}
-	f := newMakers(a.ops, p.init == nil, appends)
+	index := newWriteIndex(a.ops, p.init == nil, appends)
 	total := 0
 	for i := range a.ops {
 		o := &a.ops[i]
-		found, asks := o.Result, o.observes()
+		found, needsQuery := o.Result, o.observes()
 		if o.Kind == history.CAS && !o.completed() {
 			found = o.Expect
-			asks = true
+			needsQuery = true
 		}
-		if !asks {
+		if !needsQuery {
 			continue
 		}
-		ways, all := f.ways(int32(i), found)
+		ways, complete := index.derivations(int32(i), found)
 		total += len(ways)
-		if !all || total > maxAlternatives {
+		if !complete || total > maxAlternatives {
 			return false
 		}
 		if len(ways) == 0 && o.completed() {
-			a.choices.forbid(nil) // no write can have made that
+			a.solver.forbid(nil) // an empty clause: no write can have produced the observed value
 			return true
 		}
 		if len(ways) == 0 {
-			continue // an unknown swap that cannot have taken place
+			continue // a swap with an unknown outcome that cannot have taken effect
 		}
-		a.at[i] = int32(len(a.questions))
-		a.questions = append(a.questions, int32(i))
-		a.made = append(a.made, ways)
-		a.first = append(a.first, a.choices.ask(len(ways)))
+		a.queryOf[i] = int32(len(a.queryOps))
+		a.queryOps = append(a.queryOps, int32(i))
+		a.candidates = append(a.candidates, ways)
+		a.firstAlternative = append(a.firstAlternative, a.solver.addQuery(len(ways)))
 	}
 	return true
 }
 
-// answered returns the history with a value of its own for every write.
-func (a *assignment) answered() *keyed {
-	k := &keyed{ops: make([]op, len(a.ops))}
-	room := make([]history.Op, len(a.ops))
+// withUniqueValues returns the history in which every write has a unique value, and every read has the value of the
+// writes that are currently chosen for it.
+func (a *assignment) withUniqueValues() *keyHistory {
+	k := &keyHistory{ops: make([]op, len(a.ops))}
+	copies := make([]history.Op, len(a.ops))
 	unwritten := "?"
 	for i := range a.ops {
-		o := &room[i]
+		o := &copies[i]
 		*o = *a.ops[i].Op
 		matches := equal(o.Expect, o.Result)
 		if o.Value != nil || o.Kind == history.Delete {
-			o.Value = a.names[i]
+			o.Value = a.uniqueValues[i]
 		}
-		made := &unwritten
-		if q := a.at[i]; q >= 0 {
-			made = a.join(a.made[q][a.choices.answer(int(q))])
+		observedValue := &unwritten
+		if q := a.queryOf[i]; q >= 0 {
+			observedValue = a.joinValues(a.candidates[q][a.solver.chosenIndex(int(q))])
 		}
 		switch {
 		case o.Kind != history.Get && o.Kind != history.CAS:
 		case o.Outcome == history.OK:
-			o.Result = made
+			o.Result = observedValue
 			if o.Kind == history.CAS {
 				o.Expect = &unwritten
 				if matches {
-					o.Expect = made
+					o.Expect = observedValue
 				}
 			}
 		case o.Kind == history.CAS:
-			o.Expect = made
+			o.Expect = observedValue
 		}
 		k.ops[i] = op{o, a.ops[i].ret}
 		if k.ops[i].writes() {
-			k.writes++
+			k.numWrites++
 		}
-		k.appends = k.appends || o.Kind == history.Append
+		k.hasAppends = k.hasAppends || o.Kind == history.Append
 	}
 	return k
 }
 
-// join is the value that some writes made.
-func (a *assignment) join(made []int32) *string {
-	switch len(made) {
+// joinValues concatenates the unique values of the given writes. It returns nil (absent) if there are none.
+func (a *assignment) joinValues(writes []int32) *string {
+	switch len(writes) {
 	case 0:
 		return nil
 	case 1:
-		return a.names[made[0]]
+		return a.uniqueValues[writes[0]]
 	}
 	var b strings.Builder
-	for _, i := range made {
-		b.WriteString(*a.names[i])
+	for _, i := range writes {
+		b.WriteString(*a.uniqueValues[i])
 	}
 	v := b.String()
 	return &v
 }
 
-// answers are those on which a contradiction between some operations rests: about all but
-// those of which does not matter what they found.
-func (a *assignment) answers(core map[int32]bool, without func(int32) bool) []int32 {
+// chosenAlternatives returns the current choices on which the contradiction between the operations in core depends. It
+// skips queries that have only one alternative, and operations for which ignore returns true.
+func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) bool) []int32 {
 	var out []int32
 	for i := range core {
-		q := a.at[i]
-		if q < 0 || len(a.made[q]) == 1 || without != nil && without(i) {
+		q := a.queryOf[i]
+		if q < 0 || len(a.candidates[q]) == 1 || ignore != nil && ignore(i) {
 			continue
 		}
-		out = append(out, a.first[q]+int32(a.choices.answer(int(q))))
+		out = append(out, a.firstAlternative[q]+int32(a.solver.chosenIndex(int(q))))
 	}
 	slices.Sort(out)
 	return out
 }
 
-// makers index the writes that can have produced an observed value.
-type makers struct {
-	ops     []op
-	absent  bool               // the key was absent at the start
-	appends bool               // some operations append: no write is ruled out as overwritten
-	bases   map[string][]int32 // writes of whole values
-	deletes []int32            // that left the key absent
-	elems   map[string][]int32 // appends
-	long    []int              // lengths of elements
-	since   []int64            // by operation: what returned before that had been overwritten when it was called, see [overwritten]
+// A writeIndex finds the writes that can have produced an observed value.
+type writeIndex struct {
+	ops               []op
+	startsAbsent      bool               // the key was absent at the start
+	hasAppends        bool               // set if some operations append; then no write is ruled out as overwritten
+	bases             map[string][]int32 // the writes that replace the whole value, by value
+	deletes           []int32            // the deletes that leave the key absent
+	elems             map[string][]int32 // the appends, by appended element
+	elemLens          []int              // the distinct lengths of the appended elements
+	overwrittenBefore []int64            // the result of [overwriteBounds]; nil if hasAppends is set
 }
 
-func newMakers(ops []op, absent, appends bool) *makers {
-	f := &makers{ops: ops, absent: absent, appends: appends, bases: map[string][]int32{}, elems: map[string][]int32{}}
+func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
+	f := &writeIndex{ops: ops, startsAbsent: absent, hasAppends: appends, bases: map[string][]int32{}, elems: map[string][]int32{}}
 	for i := range ops {
 		switch o := &ops[i]; {
 		case !o.writes():
-		case o.bare():
+		case o.isBareDelete():
 			f.deletes = append(f.deletes, int32(i))
 		case o.Kind == history.Append:
 			f.elems[*o.Value] = append(f.elems[*o.Value], int32(i))
-			f.long = addLen(f.long, len(*o.Value))
+			f.elemLens = addDistinctLen(f.elemLens, len(*o.Value))
 		default:
 			f.bases[*o.Value] = append(f.bases[*o.Value], int32(i))
 		}
 	}
 	if !appends {
-		f.since = overwritten(ops)
+		f.overwrittenBefore = overwriteBounds(ops)
 	}
 	return f
 }
 
-// overwritten returns, for each operation that observed, the latest call of those that
-// returned before it was called and left, or found, another state than it found: whatever had
-// returned before that call was not what it saw.
-func overwritten(ops []op) []int64 {
-	var done, asked []int32
+// overwriteBounds returns a time for each read: the read cannot have observed a write that returned before that time.
+// The time is the latest call among the operations that returned before the read was called, and that left or found a
+// different state than the read found.
+func overwriteBounds(ops []op) []int64 {
+	var done, byCallTime []int32
 	for i := range ops {
 		if ops[i].completed() {
 			done = append(done, int32(i))
 		}
-		asked = append(asked, int32(i))
+		byCallTime = append(byCallTime, int32(i))
 	}
 	slices.SortFunc(done, func(a, b int32) int { return cmp.Compare(ops[a].ret, ops[b].ret) })
-	slices.SortFunc(asked, func(a, b int32) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
+	slices.SortFunc(byCallTime, func(a, b int32) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
 	since := make([]int64, len(ops))
-	var seen recent
-	for _, i := range asked {
+	var seen latestOps
+	for _, i := range byCallTime {
 		z := &ops[i]
 		for ; len(done) > 0 && ops[done[0]].ret < z.Call; done = done[1:] {
 			seen.add(&ops[done[0]])
 		}
 		since[i] = math.MinInt64
 		if z.observes() {
-			if o := seen.not(z.Result); o != nil {
+			if o := seen.latestExcept(z.Result); o != nil {
 				since[i] = o.Call
 			}
 		}
@@ -291,47 +297,47 @@ func overwritten(ops []op) []int64 {
 	return since
 }
 
-// ways returns all ways in which what operation i found can have been made, the likeliest
-// first. Not all: there are too many.
-func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
+// derivations returns every sequence of writes that can have produced the value that operation i found, the most likely
+// first. complete is false if there are too many.
+func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, complete bool) {
 	z := &f.ops[i]
-	may := func(w int32) bool {
+	isCandidate := func(w int32) bool {
 		o := &f.ops[w]
-		return w != i && o.Call <= z.ret && (f.appends || o.ret >= f.since[i])
+		return w != i && o.Call <= z.ret && (f.hasAppends || o.ret >= f.overwrittenBefore[i])
 	}
 	if found == nil {
-		if f.absent && (f.appends || f.since[i] == math.MinInt64) {
+		if f.startsAbsent && (f.hasAppends || f.overwrittenBefore[i] == math.MinInt64) {
 			ways = append(ways, nil)
 		}
 		for _, w := range f.deletes {
-			if may(w) {
+			if isCandidate(w) {
 				ways = append(ways, []int32{w})
 			}
 		}
-		f.sort(z, ways)
+		f.sortByLikelihood(z, ways)
 		return ways, true
 	}
-	if !f.appends {
+	if !f.hasAppends {
 		for _, w := range f.bases[*found] {
-			if may(w) {
+			if isCandidate(w) {
 				ways = append(ways, []int32{w})
 			}
 		}
-		f.sort(z, ways)
+		f.sortByLikelihood(z, ways)
 		return ways, true
 	}
-	var grow func(made []int32, rest string) bool
-	grow = func(made []int32, rest string) bool {
-		if rest == "" && len(made) > 0 {
-			ways = append(ways, slices.Clone(made))
-			return len(ways) <= maxWays
+	var grow func(writes []int32, rest string) bool
+	grow = func(writes []int32, rest string) bool {
+		if rest == "" && len(writes) > 0 {
+			ways = append(ways, slices.Clone(writes))
+			return len(ways) <= maxDerivations
 		}
-		for _, n := range f.long {
+		for _, n := range f.elemLens {
 			if n > len(rest) {
 				continue
 			}
 			for _, w := range f.elems[rest[:n]] {
-				if may(w) && !slices.Contains(made, w) && !grow(append(made, w), rest[n:]) {
+				if isCandidate(w) && !slices.Contains(writes, w) && !grow(append(writes, w), rest[n:]) {
 					return false
 				}
 			}
@@ -340,49 +346,49 @@ func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
 	}
 	for n := range len(*found) + 1 {
 		for _, w := range f.bases[(*found)[:n]] {
-			if may(w) && !grow([]int32{w}, (*found)[n:]) {
+			if isCandidate(w) && !grow([]int32{w}, (*found)[n:]) {
 				return ways, false
 			}
 		}
 	}
 	if *found != "" {
-		if f.absent && !grow(nil, *found) {
+		if f.startsAbsent && !grow(nil, *found) {
 			return ways, false
 		}
 		for _, w := range f.deletes {
-			if may(w) && !grow([]int32{w}, *found) {
+			if isCandidate(w) && !grow([]int32{w}, *found) {
 				return ways, false
 			}
 		}
 	}
-	f.sort(z, ways)
+	f.sortByLikelihood(z, ways)
 	return ways, true
 }
 
-// sort puts first what was there for the shortest time if z saw it: that leaves most room.
-func (f *makers) sort(z *op, ways [][]int32) {
-	lasted := func(made []int32) float64 {
-		if len(made) == 0 {
+// sortByLikelihood orders the derivations by how long the value must have lasted for z to observe it. The shortest
+// comes first, because it constrains the other operations least.
+func (f *writeIndex) sortByLikelihood(z *op, ways [][]int32) {
+	minLifetime := func(writes []int32) float64 {
+		if len(writes) == 0 {
 			return float64(z.Call) - math.MinInt64
 		}
-		o := &f.ops[made[len(made)-1]]
+		o := &f.ops[writes[len(writes)-1]]
 		return float64(max(o.Call, z.Call)) - float64(min(o.ret, z.ret))
 	}
 	if len(ways) > 1 {
-		slices.SortStableFunc(ways, func(a, b []int32) int { return cmp.Compare(lasted(a), lasted(b)) })
+		slices.SortStableFunc(ways, func(a, b []int32) int { return cmp.Compare(minLifetime(a), minLifetime(b)) })
 	}
 }
 
-// fit reports whether every refused swap that did not say what it found has a moment in
-// which the state was another than it expected. Operations take effect, in the given order,
-// each at the latest call so far.
-func (a *assignment) fit(ops []op, order []int32) bool {
+// canPlaceBlindCAS reports whether every blind cas overlaps a moment at which the state differed from its expected
+// value. The other operations take effect in the given order, each at the latest call time up to that point.
+func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
 	}
-	p := a.piece
-	values := make([]*string, len(ops)) // as they were, not as they are named
+	p := a.segment
+	values := make([]*string, len(ops)) // the original values, not the unique ones
 	n := 0
 	for i := range p.ops {
 		if !p.ops[i].Blind {
@@ -410,11 +416,11 @@ func (a *assignment) fit(ops []op, order []int32) bool {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(times, o.Call, func(m moment, t int64) int { return cmp.Compare(m.from, t) })
-		there := false
-		for j := max(at-1, 0); j < len(times) && times[j].from <= o.Return && !there; j++ {
-			there = !equal(times[j].state, o.Expect)
+		differs := false
+		for j := max(at-1, 0); j < len(times) && times[j].from <= o.Return && !differs; j++ {
+			differs = !equal(times[j].state, o.Expect)
 		}
-		if !there {
+		if !differs {
 			return false
 		}
 	}

@@ -7,18 +7,17 @@ import (
 	"brownout/internal/history"
 )
 
-// maxCore bounds the operations of a core: a list of a thousand elements would
-// bring all their writers.
-const maxCore = 64
+// maxCoreOps limits the size of a conflict's core. Without it, a read of a list with a thousand elements would pull in
+// all their writers.
+const maxCoreOps = 64
 
-// coreOf returns the operations numbered ids, and with them the writers of all that they
-// found, or expected without saying what they found, as far as there are not too many. w are
-// the words of ops.
-func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []history.Op {
+// coreOf returns the operations with the given IDs, and the writers of the values that they found, up to maxCoreOps.
+// For a cas that returned no value, it adds the writers of the expected value. w must be the value index of ops.
+func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budget) []history.Op {
 	picked := map[int]bool{}
 	var todo []int
 	pick := func(i int) {
-		if !picked[i] && len(picked) < maxCore {
+		if !picked[i] && len(picked) < maxCoreOps {
 			picked[i] = true
 			todo = append(todo, i)
 		}
@@ -33,12 +32,12 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 		todo = todo[1:]
 		expected := o.Expect
 		if o.observes() {
-			expected = nil // what it found says it all
+			expected = nil // the value that the cas found is sufficient
 		}
 		for _, v := range []*string{o.Result, expected} {
-			for _, word := range w.parse(v).words {
-				for _, i := range w.owners[word] {
-					if ops[i].Call <= o.ret || len(w.owners[word]) == 1 {
+			for _, part := range w.parse(v).parts {
+				for _, i := range w.writers[part] {
+					if ops[i].Call <= o.ret || len(w.writers[part]) == 1 {
 						pick(i)
 					}
 				}
@@ -50,7 +49,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 		out = append(out, ops[i])
 	}
 	sortOps(out)
-	out = lean(out, ids, l)
+	out = dropRedundantWriters(out, ids, l)
 	for _, o := range failed {
 		if slices.Contains(ids, o.ID) {
 			out = append(out, op{o, never})
@@ -64,8 +63,9 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 	return core
 }
 
-// lean leaves out of a core whom it does without, where several wrote the same.
-func lean(core []op, ids []int64, l *limit) []op {
+// dropRedundantWriters shrinks a core in which several operations wrote the same value. It removes each such writer
+// that is not in ids, provided that the core stays illegal.
+func dropRedundantWriters(core []op, ids []int64, l *budget) []op {
 	until := time.Now().Add(50 * time.Millisecond)
 	for i := len(core) - 1; i >= 0; i-- {
 		o := &core[i]
@@ -74,7 +74,7 @@ func lean(core []op, ids []int64, l *limit) []op {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(core), i, i+1)
-		if v, _, _ := settle(piece{ops: rest}, l, until); v == Illegal {
+		if v, _, _ := decideSegment(segment{ops: rest}, l, until); v == Illegal {
 			core = rest
 		}
 	}

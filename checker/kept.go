@@ -9,45 +9,47 @@ import (
 	"brownout/internal/history"
 )
 
-// A Crash is a moment at which a store could lose writes: the exit of a node, or a failover. It happened between From
-// and To, in the history's time.
+// A Crash is an event at which a store could lose writes: the exit of a node, or a failover. It happened between From
+// and To, on the history's clock.
 type Crash struct{ From, To int64 }
 
-// SetCrashes names the crashes for [DurabilityResult.Survived], in the order of their times.
+// SetCrashes sets the crashes that [DurabilityResult.Survived] refers to. They must be sorted by time.
 func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 
-// AllowStaleReads declares that only audit reads and final reads are current. [KeyValue] then reports no conflict that
-// a stale read explains, and a write of unknown outcome need not last although a read returned it.
+// AllowStaleReads declares that only audit reads and final reads must be up to date. [KeyValue] then reports no
+// conflict that a stale read explains. A write with an unknown outcome may then be lost even if a read returned it.
 func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
 
-// witness reports whether o is a read that checks durability.
-func (o *op) witness() bool { return (o.Phase == final || o.Phase == history.Audit) && o.observes() }
-
-// A writeCount counts a key's acknowledged writes, its witnesses, and the writes that these returned. It takes the
-// operations in the order of their calls; in another order it counts too few as kept.
-type writeCount struct {
-	crashes []Crash
-
-	key              string
-	acked, preloaded int
-	audits, final    int
-	kept, survived   int
-
-	open []openWrite // includes every acknowledged write that is not certainly overwritten
-	full int         // the length of open at which the overwritten ones are removed
+// isDurabilityRead reports whether o is a completed audit read or final read.
+func (o *op) isDurabilityRead() bool {
+	return (o.Phase == finalPhase || o.Phase == history.Audit) && o.observes()
 }
 
-type openWrite struct {
+// A writeCounter counts a key's acknowledged writes, its audit reads and final reads, and the writes that those reads
+// returned. Operations must be added in call order, or else it counts too few writes as kept.
+type writeCounter struct {
+	crashes []Crash
+
+	key                    string
+	acked, preloaded       int
+	auditReads, finalReads int
+	kept, survived         int
+
+	live    []liveWrite // includes every acknowledged write that is not certainly overwritten
+	pruneAt int         // overwritten writes are removed when live grows beyond this length
+}
+
+type liveWrite struct {
 	value            string // "" for a delete without a tombstone
 	call, ret        int64
 	appends, unknown bool
 	kept, survived   bool
 }
 
-func (c *writeCount) add(o *op) {
+func (c *writeCounter) add(o *op) {
 	c.key = o.Key
-	if o.witness() {
-		c.read(o)
+	if o.isDurabilityRead() {
+		c.addRead(o)
 	}
 	if !o.writes() {
 		return
@@ -58,41 +60,41 @@ func (c *writeCount) add(o *op) {
 			c.preloaded++
 		}
 	}
-	if len(c.open) > c.full {
-		c.forget(o.Call)
+	if len(c.live) > c.pruneAt {
+		c.dropOverwritten(o.Call)
 	}
-	w := openWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
+	w := liveWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
 	if o.Value != nil {
 		w.value = *o.Value
 	}
-	c.open = append(c.open, w)
+	c.live = append(c.live, w)
 }
 
-// forget removes the writes that were overwritten before a time.
-func (c *writeCount) forget(now int64) {
+// dropOverwritten removes the writes that were certainly overwritten before the time now.
+func (c *writeCounter) dropOverwritten(now int64) {
 	last := int64(math.MinInt64)
-	for _, w := range c.open {
+	for _, w := range c.live {
 		if !w.appends && !w.unknown && w.ret < now {
 			last = max(last, w.call)
 		}
 	}
-	c.open = slices.DeleteFunc(c.open, func(w openWrite) bool { return w.ret < last })
-	c.full = 2 * len(c.open)
+	c.live = slices.DeleteFunc(c.live, func(w liveWrite) bool { return w.ret < last })
+	c.pruneAt = 2 * len(c.live)
 }
 
-// read counts the writes that a witness returned.
-func (c *writeCount) read(r *op) {
-	if r.Phase == final {
-		c.final++
+// addRead counts an audit read or a final read, and the writes that it returned.
+func (c *writeCounter) addRead(r *op) {
+	if r.Phase == finalPhase {
+		c.finalReads++
 	} else {
-		c.audits++
+		c.auditReads++
 	}
-	c.forget(r.Call)
+	c.dropOverwritten(r.Call)
 	var value string
 	if r.Result != nil {
 		value = *r.Result
 	}
-	parts := map[string]bool{value: true} // "v1+a2" also has "v1" and "+a2"
+	parts := map[string]bool{value: true} // the parts of "v1+a2" are the whole value, "v1" and "+a2"
 	for rest := value; rest != ""; {
 		last := lastToken(&rest)
 		parts[last] = true
@@ -101,9 +103,9 @@ func (c *writeCount) read(r *op) {
 	before, _ := slices.BinarySearchFunc(c.crashes, r.Return, func(x Crash, t int64) int {
 		return cmp.Compare(x.From, t)
 	})
-	for i := range c.open {
-		w := &c.open[i]
-		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // in another tool's history
+	for i := range c.live {
+		w := &c.live[i]
+		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // other tools do not start elements with "+"
 		if w.unknown && w.value == "" || !w.unknown && w.ret >= r.Call {
 			continue
 		}
@@ -121,31 +123,31 @@ func (c *writeCount) read(r *op) {
 	}
 }
 
-func (d *durability) countWrites(ops []op) writeCount {
+func (d *durabilityCheck) countWrites(ops []op) writeCounter {
 	byCall := func(a, b op) int { return cmp.Compare(a.Call, b.Call) }
 	if !slices.IsSortedFunc(ops, byCall) {
 		ops = slices.SortedStableFunc(slices.Values(ops), byCall)
 	}
-	c := writeCount{crashes: d.crashes}
+	c := writeCounter{crashes: d.crashes}
 	for i := range ops {
 		c.add(&ops[i])
 	}
 	return c
 }
 
-// relabel makes the labels of conflicts agree with the check of durability, if the history has reads for that check.
-// By itself, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
-func (d *durability) relabel(conflicts []Conflict) {
+// relabel makes the labels of conflicts agree with the durability check, if the history has reads for that check. Seen
+// in isolation, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
+func (d *durabilityCheck) relabel(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]
 		switch {
-		case rank(c.Label) > 0:
+		case labelRank(c.Label) > 0:
 			for j := range c.Core {
-				if o := (op{Op: &c.Core[j]}); o.completed() && d.audited[o.ID] {
+				if o := (op{Op: &c.Core[j]}); o.completed() && d.lostInAudit[o.ID] {
 					c.Label = lostLabel(&o)
 				}
 			}
-		case !d.witnessed || d.lostKeys[c.Key]:
+		case !d.hasDurabilityReads || d.lostKeys[c.Key]:
 		case c.Label == labelLostWrite:
 			c.Label = labelStale
 		case c.Label == labelLostAppend:

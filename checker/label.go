@@ -6,29 +6,29 @@ import (
 	"brownout/internal/history"
 )
 
-// Labels of conflicts that leave open what became of the data.
+// Labels of conflicts in which a read was out of date, but no data is known to be lost.
 const (
-	labelStale     = "stale read"
-	labelBackwards = "non-monotonic read"
+	labelStale        = "stale read"
+	labelNonMonotonic = "non-monotonic read"
 )
 
-// Labels of other conflicts.
+// Labels of conflicts in which a write is missing.
 const (
 	labelLostWrite     = "lost acknowledged write"
 	labelLostAppend    = "lost append"
-	labelMissingAppend = "missing append" // a read lacks it, but the check of durability finds nothing lost
+	labelMissingAppend = "missing append" // a read lacks an append, but the durability check finds no loss
 )
 
-// rank puts first what says that data is gone or wrong, and last what may only
-// have been late.
-func rank(label string) int {
-	if label == labelStale || label == labelBackwards {
+// labelRank returns the sort key of a conflict's label: 0 if data is lost or wrong, and 1 if a read may only have been
+// stale.
+func labelRank(label string) int {
+	if label == labelStale || label == labelNonMonotonic {
 		return 1
 	}
 	return 0
 }
 
-// lostLabel names the loss of an acknowledged write.
+// lostLabel returns the label for the loss of acknowledged write x.
 func lostLabel(x *op) string {
 	if x.Kind == history.Append {
 		return labelLostAppend
@@ -36,88 +36,88 @@ func lostLabel(x *op) string {
 	return labelLostWrite
 }
 
-// lose notes what the final reads do not find any more.
-func (f *finder) lose() {
+// markLostWrites records in f.lostWrites the writes that the final reads prove lost.
+func (f *conflictFinder) markLostWrites() {
 	for i := range f.ops {
-		if r := &f.ops[i]; r.Phase == final && r.observes() {
-			lost, _, _ := lostBy(r, f.ops, f.w)
+		if r := &f.ops[i]; r.Phase == finalPhase && r.observes() {
+			lost, _, _ := writesLostBy(r, f.ops, f.values)
 			for _, x := range lost {
-				f.gone[x.ID] = x.completed()
+				f.lostWrites[x.ID] = x.completed()
 			}
 		}
 	}
 }
 
-// lost reports whether the acknowledged write x, which came after version a, is
-// gone for good: the final reads say so, or something was written on top of that
-// version after x had returned.
-func (f *finder) lost(x *op, a *block) bool {
-	return x.completed() && (f.gone[x.ID] || a != nil && slices.ContainsFunc(a.next, func(o *op) bool { return o.Call > x.ret }))
+// isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
+// reads prove the loss, or a write that was called after x had returned was applied to version a.
+func (f *conflictFinder) isLost(x *op, a *block) bool {
+	return x.completed() && (f.lostWrites[x.ID] || a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret }))
 }
 
-// lateLabel names what z, which observed version a although b had taken its
-// place, shows.
-func (f *finder) lateLabel(a, b *block, z *op) string {
+// lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.
+func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 	switch {
 	case z == a.writer:
 		return "read from the future"
 	case z.Kind == history.CAS && z.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.s < z.Return && (f.gone[b.writer.ID] || f.cameBack(a, b, z)): // and nobody found it deleted again
+	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return && (f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
+		// a delete after which the old value returned, and no later read found the key deleted
 		return "resurrected value"
-	case b.writer != nil && f.gone[b.writer.ID]:
+	case b.writer != nil && f.lostWrites[b.writer.ID]:
 		return lostLabel(b.writer)
-	case b.writer != nil && a.f < b.writer.Call && f.lost(b.writer, a): // else b's write may have come before a's
+	case b.writer != nil && a.minReturn < b.writer.Call && f.isLost(b.writer, a):
+		// without the time check, b's write might have preceded a's
 		return lostLabel(b.writer)
-	case f.before(b, z.Call) != b.writer:
-		return labelBackwards
-	case a.f < b.writer.Call && b.writer.completed() && f.neverSeen(b, z):
+	case f.proofBefore(b, z.Call) != b.writer:
+		return labelNonMonotonic
+	case a.minReturn < b.writer.Call && b.writer.completed() && f.neverSeen(b, z):
 		return lostLabel(b.writer)
 	}
 	return labelStale
 }
 
-// neverSeen reports whether no read from z on found anything newer than z did:
-// then b's write is gone, and not just late.
-func (f *finder) neverSeen(b *block, z *op) bool {
-	if z.Phase == final {
+// neverSeen reports whether b's write is lost rather than delayed. That is the case if z is a final read, or if after b
+// took effect there was no other write and every read found the same value as z.
+func (f *conflictFinder) neverSeen(b *block, z *op) bool {
+	if z.Phase == finalPhase {
 		return true
 	}
 	for i := range f.ops {
 		o := &f.ops[i]
-		if o.observes() && o.Call >= b.f && !equal(o.Result, z.Result) {
+		if o.observes() && o.Call >= b.minReturn && !equal(o.Result, z.Result) {
 			return false
 		}
-		if o.writes() && o != b.writer && o.Call >= b.f {
-			return false // it may have been overwritten
+		if o.writes() && o != b.writer && o.Call >= b.minReturn {
+			return false // b may have been overwritten
 		}
 	}
 	return true
 }
 
-// cameBack reports whether the node that answered z had shown b, a deletion, before: then
-// what z found, version a, was not just late in going.
-func (f *finder) cameBack(a, b *block, z *op) bool {
-	if !b.writer.bare() {
+// nodeShowedDeletion reports whether the node that served z had returned the deletion b before. In that case version a,
+// which z found, was resurrected; the node was not merely slow to apply the deletion.
+func (f *conflictFinder) nodeShowedDeletion(a, b *block, z *op) bool {
+	if !b.writer.isBareDelete() {
 		return slices.ContainsFunc(b.ops, func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
 	}
 	shown := false
-	for i := range f.ops { // who found the key absent is in no block: several deletions may have left it so
+	for i := range f.ops { // reads of an absent key are in no block, since any of several deletes may explain them
 		switch o := &f.ops[i]; {
 		case !o.observes() || o.Result != nil:
 		case o.Call > z.Return:
 			return false
-		case o.Node == z.Node && a.f < o.Call && o.ret < z.Call:
+		case o.Node == z.Node && a.minReturn < o.Call && o.ret < z.Call:
 			shown = true
 		}
 	}
 	return shown
 }
 
-// after reports whether part of a value was written after x had returned.
-func (f *finder) after(p parse, x *op) bool {
-	return slices.ContainsFunc(p.words, func(v string) bool {
-		i, only := f.w.owner(v)
+// hasPartWrittenAfter reports whether the write of some part of value p was called after x had returned.
+func (f *conflictFinder) hasPartWrittenAfter(p parsedValue, x *op) bool {
+	return slices.ContainsFunc(p.parts, func(v string) bool {
+		i, only := f.values.soleWriter(v)
 		return only && f.ops[i].Call > x.ret
 	})
 }

@@ -10,13 +10,13 @@ import (
 	"brownout/internal/history"
 )
 
-// shrink reduces an illegal piece to a small illegal history, by taking away
-// what keeps it illegal when gone (delta debugging, Zeller and Hildebrandt
-// 2002). Only relaxing steps are taken: what is left is illegal because the
-// piece is, never because of the reduction. See [without]. Not done: there was no time for all.
-func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
-	stop := earlier(time.Now().Add(min(time.Duration(max(l.explain.Load(), 0)), time.Second)), l.deadline)
-	defer func(start time.Time) { l.explain.Add(-int64(time.Since(start))) }(time.Now())
+// shrink reduces an illegal segment to a small illegal history by delta debugging (Zeller and Hildebrandt 2002): it
+// removes operations as long as the rest stays illegal. Every step only relaxes constraints (see
+// [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
+// first.
+func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
+	stop := earlier(time.Now().Add(min(time.Duration(max(l.explainTimeLeft.Load(), 0)), time.Second)), l.deadline)
+	defer func(start time.Time) { l.explainTimeLeft.Add(-int64(time.Since(start))) }(time.Now())
 	illegal := func(ops []op) bool {
 		now := time.Now()
 		if len(ops) == 0 || now.After(stop) {
@@ -26,22 +26,22 @@ func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
 		if until.After(stop) {
 			until = stop
 		}
-		v, _, _ := settle(piece{p.init, ops}, l, until)
+		v, _, _ := decideSegment(segment{p.init, ops}, l, until)
 		return v == Illegal
 	}
-	ops, at := shortest(p.ops, illegal)
+	ops, at := shortestIllegalPrefix(p.ops, illegal)
 	known := ops
-	ops = minimize(ops, newWords(k.ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
-	g := l.instead(p.init, known, at)
-	c = Conflict{Key: k.key, Label: g.label, At: at, Text: l.listed(k.key, k.start(p.init), g, ops)}
+	ops = minimize(ops, newValueIndex(k.ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
+	g := l.diagnose(p.init, known, at)
+	c = Conflict{Key: k.key, Label: g.label, At: at, Text: l.describeCounterexample(k.key, k.initialState(p.init), g, ops)}
 	for i := range ops {
 		c.Ops = append(c.Ops, ops[i].ID)
 	}
 	return c, time.Now().Before(stop)
 }
 
-// contradiction tells of the operations of a ruling without another look at them.
-func (l *limit) contradiction(k *keyed, r ruling) Conflict {
+// conflictFromCore builds a conflict from the block engine's core, without shrinking it.
+func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
 	for i := range k.ops {
@@ -50,20 +50,20 @@ func (l *limit) contradiction(k *keyed, r ruling) Conflict {
 	ops := make([]op, len(r.core))
 	for i := range r.core {
 		ops[i] = r.core[i]
-		ops[i].Op = byID[ops[i].ID] // without what was relaxed
+		ops[i].Op = byID[ops[i].ID] // use the original operation, since the core may have turned it into a put
 		c.Ops = append(c.Ops, ops[i].ID)
 		if ops[i].completed() {
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.listed(k.key, k.start(nil), guilt{}, ops)
+	c.Text = l.describeCounterexample(k.key, k.initialState(nil), diagnosis{}, ops)
 	return c
 }
 
-// start returns the state before a piece that began with init: the value at the start may be written
-// by an operation, which a counterexample need not have.
-func (k *keyed) start(init *string) *string {
-	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.bare() }) {
+// initialState returns the state to report as the start of a counterexample, for a segment that starts from init. The
+// key's initial value may come from a synthetic write, which the counterexample need not contain.
+func (k *keyHistory) initialState(init *string) *string {
+	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.isBareDelete() }) {
 		return init
 	}
 	if at := slices.IndexFunc(k.ops, func(o op) bool { return o.Client < 0 }); at >= 0 {
@@ -72,16 +72,16 @@ func (k *keyed) start(init *string) *string {
 	return nil
 }
 
-func (t formatter) tell(o *op) string {
+func (t formatter) describeOp(o *op) string {
 	var b strings.Builder
-	b.WriteString(t.who(o))
+	b.WriteString(t.opName(o))
 	if o.Kind == history.CAS {
-		fmt.Fprintf(&b, " %s→%s", t.show(o.Expect), t.show(o.Value))
+		fmt.Fprintf(&b, " %s→%s", t.formatWritten(o.Expect), t.formatWritten(o.Value))
 	} else if o.Value != nil {
-		fmt.Fprintf(&b, " %s", t.show(o.Value))
+		fmt.Fprintf(&b, " %s", t.formatWritten(o.Value))
 	}
 	if o.observes() {
-		fmt.Fprintf(&b, " found %s", t.saw(o.Result))
+		fmt.Fprintf(&b, " found %s", t.formatFound(o.Result))
 	}
 	if o.completed() && o.Kind == history.CAS && !o.Swapped {
 		b.WriteString(", not swapped")
@@ -89,10 +89,10 @@ func (t formatter) tell(o *op) string {
 	return b.String()
 }
 
-// shortest returns the shortest illegal beginning of a history, with the
-// operations that were open at its end made unknown, and that end. A history
-// is linearizable only if its beginnings are (Herlihy and Wing 1990).
-func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
+// shortestIllegalPrefix returns the shortest illegal prefix of a history, and the time at which it ends. Writes that
+// are in flight at that time get an unknown outcome. A history is linearizable only if all its prefixes are (Herlihy
+// and Wing 1990).
+func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 	var ends []int64
 	for i := range ops {
 		if ops[i].completed() {
@@ -101,19 +101,20 @@ func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
 	}
 	slices.Sort(ends)
 	n, _ := slices.BinarySearchFunc(ends, true, func(t int64, _ bool) int {
-		if illegal(until(ops, t)) {
+		if illegal(prefixAt(ops, t)) {
 			return 0
 		}
 		return -1
 	})
-	if n >= len(ends) { // the oracle had no time
+	if n >= len(ends) { // the illegal callback ran out of time
 		return ops, ends[len(ends)-1]
 	}
-	return until(ops, ends[n]), ends[n]
+	return prefixAt(ops, ends[n]), ends[n]
 }
 
-// until returns what was known of a history at time t.
-func until(ops []op, t int64) []op {
+// prefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
+// reads that are in flight are left out.
+func prefixAt(ops []op, t int64) []op {
 	var out []op
 	for _, o := range ops {
 		switch {
@@ -131,12 +132,12 @@ func until(ops []op, t int64) []op {
 	return out
 }
 
-// minimize takes away as much as keeps ops illegal, until the time is over.
-func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []op {
+// minimize removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
+func minimize(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() bool) []op {
 	for size := (len(ops) + 1) / 2; size > 0; {
 		smaller := false
-		for at := 0; at < len(ops) && !over(); {
-			rest := without(ops, at, min(at+size, len(ops)), w)
+		for at := 0; at < len(ops) && !timedOut(); {
+			rest := removeWithDependents(ops, at, min(at+size, len(ops)), w)
 			if len(rest) < len(ops) && illegal(rest) {
 				ops = rest
 				smaller = true
@@ -152,23 +153,23 @@ func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []o
 	return ops
 }
 
-// without removes ops[from:to], and with every write whatever observed or
-// expected its value. That is a relaxation: in a linearization of the whole,
-// no operation that is left stands where the state was made of the value, so
-// the linearization without them is one of the rest. Others that wrote the same
-// may stay, as nobody looks. Writes whose values cannot be told apart stay. What
-// was not there tells nothing of an order without a write, so with any write all
-// blind operations go.
-func without(ops []op, from, to int, w *words) []op {
-	gone := map[string]bool{}
+// removeWithDependents removes ops[from:to]. With each write, it also removes every operation that observed or expected
+// the write's value.
+//
+// This only relaxes the history. In a linearization of the whole history, no remaining operation depends on a state
+// that contains the removed value, so deleting the removed operations gives a linearization of the rest. Other writes
+// of the same value can stay, since no remaining operation observes them. Writes that cannot be identified by their
+// value are never removed. A blind cas may depend on any write, so all of them are removed if any write is.
+func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
+	removed := map[string]bool{}
 	drop := make([]bool, len(ops))
 	take := func(i int) {
 		o := &ops[i]
 		if o.writes() {
-			if w.empty || o.Value == nil {
+			if w.hasEmptyValue || o.Value == nil {
 				return
 			}
-			gone[*o.Value] = true
+			removed[*o.Value] = true
 		}
 		drop[i] = true
 	}
@@ -176,13 +177,13 @@ func without(ops []op, from, to int, w *words) []op {
 		take(i)
 	}
 	for i := range ops {
-		drop[i] = drop[i] || len(gone) > 0 && ops[i].Blind
+		drop[i] = drop[i] || len(removed) > 0 && ops[i].Blind
 	}
 	for changed := true; changed; {
 		changed = false
 		for i := range ops {
 			o := &ops[i]
-			if drop[i] || !w.uses(o.Result, gone) && !w.uses(o.Expect, gone) {
+			if drop[i] || !w.usesAny(o.Result, removed) && !w.usesAny(o.Expect, removed) {
 				continue
 			}
 			take(i)
@@ -198,7 +199,7 @@ func without(ops []op, from, to int, w *words) []op {
 	return out
 }
 
-// uses reports whether a value may be made of a word in gone.
-func (w *words) uses(v *string, gone map[string]bool) bool {
-	return slices.ContainsFunc(w.parse(v).words, func(word string) bool { return gone[word] })
+// usesAny reports whether value v may contain a part that is in removed.
+func (w *valueIndex) usesAny(v *string, removed map[string]bool) bool {
+	return slices.ContainsFunc(w.parse(v).parts, func(part string) bool { return removed[part] })
 }

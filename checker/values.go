@@ -2,112 +2,113 @@ package checker
 
 import "slices"
 
-// words indexes the values written to a key. It parses an observed value into its writes: a base (put, cas or
-// tombstone) followed by appended elements.
-type words struct {
-	owners map[string][]int // op indices by value, all roles
-	base   map[string]bool
-	elem   map[string]bool
-	lens   []int // of elements
-	blens  []int // of bases
-	bare   bool  // some delete leaves the key absent
-	empty  bool  // some value is "": nothing can be told apart
-	cache  map[string]parse
-	engine *blockEngine // if set, its table takes the place of owners, base, elem and cache
+// A valueIndex indexes the values written to a key. It parses an observed value into parts, one for each write: a base
+// (put, cas or tombstone) followed by appended elements.
+type valueIndex struct {
+	writers       map[string][]int // by value: the indexes of the operations that wrote it, as a base or as an element
+	bases         map[string]bool
+	elems         map[string]bool
+	elemLens      []int // the distinct lengths of the appended elements
+	baseLens      []int // the distinct lengths of the base values
+	hasBareDelete bool  // set if some delete leaves the key absent
+	hasEmptyValue bool  // set if some written value is "", which makes every parse ambiguous
+	cache         map[string]parsedValue
+	engine        *blockEngine // if set, its table replaces writers, bases, elems and cache
 }
 
-// A parse is how a value was put together.
-type parse struct {
-	ways  int      // 0, 1, or 2 for "several"
-	words []string // of the only way, in order; of several ways: all that may occur, in any order
-	based bool     // words[0] is a base (ways == 1)
+// A parsedValue is an observed value, split into the written values that it consists of.
+type parsedValue struct {
+	parseCount int      // the number of possible parses: 0, 1, or 2 for several
+	parts      []string // in order if there is one parse; otherwise the parts of all parses, in any order
+	hasBase    bool     // set if parts[0] is a base; meaningful only if there is one parse
 }
 
-func newWords(ops []op) *words {
-	w := &words{owners: map[string][]int{}, base: map[string]bool{}, elem: map[string]bool{}, cache: map[string]parse{}}
+func newValueIndex(ops []op) *valueIndex {
+	w := &valueIndex{writers: map[string][]int{}, bases: map[string]bool{}, elems: map[string]bool{}, cache: map[string]parsedValue{}}
 	for i := range ops {
 		o := &ops[i]
 		if !o.writes() {
 			continue
 		}
 		if o.Value == nil {
-			w.bare = true
+			w.hasBareDelete = true
 			continue
 		}
 		v := *o.Value
-		w.empty = w.empty || v == ""
-		w.owners[v] = append(w.owners[v], i)
+		w.hasEmptyValue = w.hasEmptyValue || v == ""
+		w.writers[v] = append(w.writers[v], i)
 		if o.Kind == "append" {
-			w.elem[v] = true
-			w.lens = addLen(w.lens, len(v))
+			w.elems[v] = true
+			w.elemLens = addDistinctLen(w.elemLens, len(v))
 		} else {
-			w.base[v] = true
-			w.blens = addLen(w.blens, len(v))
+			w.bases[v] = true
+			w.baseLens = addDistinctLen(w.baseLens, len(v))
 		}
 	}
 	return w
 }
 
-// engineWords returns words that can only parse, for a key whose writes are registered and unique.
-func engineWords(e *blockEngine) *words {
-	w := &words{engine: e}
+// newEngineValueIndex returns an index that is backed by the engine's table and supports only parsing. The engine's
+// writes must be registered and unique.
+func newEngineValueIndex(e *blockEngine) *valueIndex {
+	w := &valueIndex{engine: e}
 	for _, v := range e.versions[1:] {
-		if o := &e.ops[v.writer]; e.facts[v.writer].appends {
-			w.lens = addLen(w.lens, len(*o.Value))
-			e.leads[(*o.Value)[0]] = true
+		if o := &e.ops[v.writer]; e.packed[v.writer].appends {
+			w.elemLens = addDistinctLen(w.elemLens, len(*o.Value))
+			e.elemFirstBytes[(*o.Value)[0]] = true
 		} else {
-			w.blens = addLen(w.blens, len(*o.Value))
+			w.baseLens = addDistinctLen(w.baseLens, len(*o.Value))
 		}
 	}
 	return w
 }
 
-// has reports whether a base, or else an element, was written.
-func (w *words) has(v string, base bool) bool {
+// wasWritten reports whether v was written as a base value or, if base is false, as an appended element.
+func (w *valueIndex) wasWritten(v string, base bool) bool {
 	switch e := w.engine; {
 	case e != nil:
-		id := e.ids.version(&v)
-		return id != 0 && e.facts[e.versions[id].writer].appends != base
+		id := e.table.version(&v)
+		return id != 0 && e.packed[e.versions[id].writer].appends != base
 	case base:
-		return w.base[v]
+		return w.bases[v]
 	}
-	return w.elem[v]
+	return w.elems[v]
 }
 
-// apart returns words with which values can be told apart though one is empty, if that can be: where
-// nothing is appended.
-func (w *words) apart() *words {
-	if !w.empty || len(w.elem) > 0 {
+// allowingEmptyValue returns an index that parses values even though an empty value was written. That is only possible
+// for a key without appends. In all other cases it returns w.
+func (w *valueIndex) allowingEmptyValue() *valueIndex {
+	if !w.hasEmptyValue || len(w.elems) > 0 {
 		return w
 	}
-	can := *w
-	can.empty = false
-	can.cache = map[string]parse{}
-	return &can
+	clone := *w
+	clone.hasEmptyValue = false
+	clone.cache = map[string]parsedValue{}
+	return &clone
 }
 
-func addLen(lens []int, n int) []int {
+func addDistinctLen(lens []int, n int) []int {
 	if slices.Contains(lens, n) {
 		return lens
 	}
 	return append(lens, n)
 }
 
-// owner returns the index of the only write of value v.
-func (w *words) owner(v string) (int, bool) {
-	if o := w.owners[v]; len(o) == 1 {
+// soleWriter returns the index of the write of value v, and whether there is exactly one such write.
+func (w *valueIndex) soleWriter(v string) (int, bool) {
+	if o := w.writers[v]; len(o) == 1 {
 		return o[0], true
 	}
 	return 0, false
 }
 
-// parse takes a value apart. The absent value is made of no words.
-func (w *words) parse(v *string) parse {
+// parse splits a value into the written values that it consists of. The absent value has no parts.
+func (w *valueIndex) parse(v *string) parsedValue {
 	if v == nil {
-		return parse{ways: 1}
+		return parsedValue{parseCount: 1}
 	}
-	if w.empty {
-		return parse{ways: 2, words: nil}
+	if w.hasEmptyValue {
+		return parsedValue{parseCount: 2, parts: nil}
 	}
 	if w.engine != nil {
 		return w.parseText(*v)
@@ -120,57 +121,57 @@ func (w *words) parse(v *string) parse {
 	return p
 }
 
-// An edge is a word at a place of the text.
-type edge struct {
+// A partRange is an occurrence of a written value at the bytes [from, to) of the text being parsed.
+type partRange struct {
 	from, to int
 	base     bool
 }
 
-func (w *words) parseText(v string) parse {
-	if len(w.lens) == 0 {
-		if w.has(v, true) {
-			return parse{ways: 1, words: []string{v}, based: true}
+func (w *valueIndex) parseText(v string) parsedValue {
+	if len(w.elemLens) == 0 {
+		if w.wasWritten(v, true) {
+			return parsedValue{parseCount: 1, parts: []string{v}, hasBase: true}
 		}
-		return parse{}
+		return parsedValue{}
 	}
 	if v == "" {
-		return parse{}
+		return parsedValue{}
 	}
-	// Forward: all words at all places that can be reached from the start.
+	// Forward pass: find every written value at each offset that is reachable from the start.
 	reach := make([]bool, len(v)+1)
 	reach[0] = true
-	var edges []edge
+	var edges []partRange
 	for at := range len(v) {
 		if !reach[at] {
 			continue
 		}
 		if at == 0 {
-			for _, n := range w.blens {
-				if n <= len(v) && w.has(v[:n], true) {
-					edges = append(edges, edge{0, n, true})
+			for _, n := range w.baseLens {
+				if n <= len(v) && w.wasWritten(v[:n], true) {
+					edges = append(edges, partRange{0, n, true})
 					reach[n] = true
 				}
 			}
 		}
-		for _, n := range w.lens {
-			if at+n <= len(v) && w.has(v[at:at+n], false) {
-				edges = append(edges, edge{at, at + n, false})
+		for _, n := range w.elemLens {
+			if at+n <= len(v) && w.wasWritten(v[at:at+n], false) {
+				edges = append(edges, partRange{at, at + n, false})
 				reach[at+n] = true
 			}
 		}
 	}
-	// Backward: in how many ways the end is reached from each place. An edge
-	// comes after all edges into its start, so one sweep is enough.
+	// Backward pass: count the ways to reach the end from each offset. An edge is listed after all edges that lead to
+	// its start, so one pass is enough.
 	ways := make([]uint8, len(v)+1)
 	ways[len(v)] = 1
 	for _, e := range slices.Backward(edges) {
 		ways[e.from] = min(2, ways[e.from]+ways[e.to])
 	}
-	p := parse{ways: int(ways[0])}
-	for _, e := range edges { // on a way to the end; with one way, exactly its words in order
+	p := parsedValue{parseCount: int(ways[0])}
+	for _, e := range edges { // keep the edges that lead to the end; for a single parse, they are in order
 		if ways[e.to] > 0 {
-			p.words = append(p.words, v[e.from:e.to])
-			p.based = p.based || e.base
+			p.parts = append(p.parts, v[e.from:e.to])
+			p.hasBase = p.hasBase || e.base
 		}
 	}
 	return p

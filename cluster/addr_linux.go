@@ -12,7 +12,7 @@ import (
 
 // prefixes returns the addresses of a port that this host supports.
 func (s *Switch) prefixes(p *port) []netip.Prefix {
-	all := slices.Clone(p.changed)
+	all := slices.Clone(p.newAddrs)
 	if all == nil {
 		all = portPrefixes(p.Index, p.static)
 	}
@@ -21,12 +21,13 @@ func (s *Switch) prefixes(p *port) []netip.Prefix {
 	})
 }
 
-func (s *Switch) addAddresses(p *port, tenant *os.File) error {
+// addAddresses assigns the port's addresses to its eth0 in the namespace portNS.
+func (s *Switch) addAddresses(p *port, portNS *os.File) error {
 	for _, ip := range s.prefixes(p) {
 		err := p.conn.Address(p.eth0, ip)
 		if ip.Addr().Is6() && errors.Is(err, fs.ErrPermission) { // a host can disable IPv6 for new namespaces
-			on := link.Setting{Path: "ipv6/conf/" + tenantDevice + "/disable_ipv6", Value: "0"}
-			if err := link.Sysctl(tenant, on); err != nil {
+			on := link.Setting{Path: "ipv6/conf/" + eth0Name + "/disable_ipv6", Value: "0"}
+			if err := link.Sysctl(portNS, on); err != nil {
 				return err
 			}
 			err = p.conn.Address(p.eth0, ip)
@@ -38,8 +39,8 @@ func (s *Switch) addAddresses(p *port, tenant *os.File) error {
 	return nil
 }
 
-// addNeighbour lets p reach every address of q. An address outside p's subnets gets a route of its own: with a default
-// route, a connection to any other address would hang and not fail at once.
+// addNeighbour lets port p reach every address of port q. An address outside p's subnets gets a host route. A default
+// route would make a connection to an unknown address hang instead of failing at once.
 func (s *Switch) addNeighbour(p, q *port) error {
 	own := s.prefixes(p)
 	for _, prefix := range s.prefixes(q) {

@@ -29,50 +29,52 @@ type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
 	layerKind    atomic.Pointer[layerKind] // see [Cluster.containerLayer]
 
-	cfg    Config
-	owner  undo.Owner
-	nodes  []*Node       // the serving ones, members or not
-	all    []*Node       // the nodes of all groups
-	groups *cgroup.Group // of the run, around those of the nodes
-	sw     *Switch
-	client *os.File
-	parent *parentThread
-	reaper *reaper
-	audit  *lsm.AuditLog // nil if denials are not watched
-	mark   int           // in the journal: what was recorded since is ours
-	stages []stage
+	cfg         Config
+	owner       undo.Owner
+	nodes       []*Node       // the nodes of the serving groups, including non-members
+	all         []*Node       // the nodes of all groups
+	runCgroup   *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
+	sw          *Switch
+	clientNS    *os.File
+	parent      *parentThread
+	reaper      *reaper
+	audit       *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
+	journalMark int           // journal position when Up began; Down reverts all later records
+	stages      []stage
 
-	placement run.Placement
-	names     names
+	placement   run.Placement
+	nameService nameService
 
-	plugging   sync.Mutex     // held while a node is connected to the switch
-	background sync.WaitGroup // all goroutines but parent's
-	emitting   sync.Mutex     // held during Config.Emit
-	going      chan struct{}  // closed when Down begins
-	goOnce     sync.Once
-	down       sync.Once
-	downErr    error
+	plugMu          sync.Mutex     // held while a node is connected to the switch
+	background      sync.WaitGroup // tracks the goroutines that Down waits for
+	emitMu          sync.Mutex     // held during Config.Emit
+	downStarted     chan struct{}  // closed when Down begins
+	downStartedOnce sync.Once
+	downOnce        sync.Once
+	downErr         error
 
-	mu      sync.Mutex // guards the fields below
-	broken  error      // the testbed's own failure while it came up
-	leaders []lead     // by replica group
-	mech    map[string]string
+	mu         sync.Mutex    // guards the fields below
+	testbedErr error         // the first failure of the testbed itself; nil if there was none
+	leaders    []leaderState // one entry for each replica group
+	// mechanisms holds the result of [Cluster.Mechanisms].
+	mechanisms map[string]string
 }
 
 // A stage is a step of Up and how long it took.
 type stage struct {
-	name string
-	took time.Duration
+	name     string
+	duration time.Duration
 }
 
-// Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything; the
-// error has the node, the cause and the tail of its log. A failed init or setup step is a [*StepError].
+// Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything. If a
+// node failed, the error includes the node's name, the cause and the tail of its log. A failed init or setup step is a
+// [*StepError].
 func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	cfg, err = cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	if err := privileged(); err != nil {
+	if err := checkPrivileges(); err != nil {
 		return nil, err
 	}
 	if len(cfg.Trap) > 0 {
@@ -94,88 +96,89 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), mark: cfg.Journal.Mark(),
-		going: make(chan struct{}), mech: map[string]string{"disk": disk},
+		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), journalMark: cfg.Journal.Mark(),
+		downStarted: make(chan struct{}), mechanisms: map[string]string{"disk": disk},
 	}
-	c.nodes = serving(c.all)
+	c.nodes = servingNodes(c.all)
 	if cfg.NewAddresses {
 		reserveAddresses(c.all, MaxPorts)
 	}
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
 	}
-	if c.owner.InUse() { // before the journal and the reaper learn a name that is another's
+	// Check this first, or the journal and the reaper would clean up the other cluster's resources.
+	if c.owner.InUse() {
 		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
 	}
 	limit := cfg.Ready
 	for _, g := range cfg.Groups {
 		limit += g.StartTimeout
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, startTimeout(limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, startTimeoutError(limit))
 	defer cancel()
 	defer func() {
 		if err == nil {
 			return
 		}
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), downWithin)
+		downCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), downTimeout)
 		defer cancel()
-		err = errors.Join(err, c.Down(down))
+		err = errors.Join(err, c.Down(downCtx))
 	}()
 	if err := c.build(ctx); err != nil {
-		return nil, blameStep(err)
+		return nil, unwrapInitError(err)
 	}
-	lap := c.stageTimer()
-	if cfg.beforeSetup && len(cfg.Setup) > 0 {
+	endStage := c.stageTimer()
+	if cfg.stopBeforeSetup && len(cfg.Setup) > 0 {
 		if err := c.awaitSetup(ctx); err != nil {
 			return nil, err
 		}
 		return c, nil
 	}
-	if err := c.setup(ctx); err != nil {
+	if err := c.runSetup(ctx); err != nil {
 		return nil, err
 	}
 	if err := c.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	lap("ready")
+	endStage("ready")
 	c.markUp()
 	for _, n := range c.all {
-		if !n.Serves() && n.name != CacheName { // the diagnosis knows the cache by its name
+		if !n.Serves() && n.name != CacheName { // the diagnosis recognizes the cache by its name
 			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
 		}
 	}
 	return c, nil
 }
 
-// build makes everything and starts the targets. What waits for the kernel or
-// for other processes overlaps: the switch is made beside the sandboxes, and a node
-// starts while the next one's sandbox is made.
+// build creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the kernel or
+// for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while the next
+// node's sandbox is being created.
 func (c *Cluster) build(ctx context.Context) (err error) {
-	lap := c.stageTimer()
+	endStage := c.stageTimer()
 	for _, n := range c.all {
 		n.sandbox.c = c
 	}
-	c.place() // before any child is started
+	c.placeOnCPUs() // must precede all child processes, which inherit the CPU affinity
 	c.parent = newParentThread()
-	whole := ctx
+	parentCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
-	switched := make(chan struct{})
+	switchDone := make(chan struct{})
 	defer func() {
 		if err != nil {
-			// The error in hand is the cause: it stops the others, who are waited for.
+			// Fail the errgroup with this error, which cancels the other goroutines before the wait below.
 			g.Go(func() error { return err })
 		}
 		if e := g.Wait(); err == nil {
 			err = e
 		}
-		if err == nil { // those who saw the end of their time left the word to us
-			err = context.Cause(whole)
+		if err == nil { // goroutines that saw the context end returned nil, so report the cause here
+			err = context.Cause(parentCtx)
 		}
-		lap("start")
+		endStage("start")
 	}()
 	var switchErr error
 	g.Go(func() error {
-		defer close(switched)
+		defer close(switchDone)
 		switchErr = c.makeSwitch(ctx)
 		return switchErr
 	})
@@ -191,65 +194,67 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("make the nodes' directories: %w", err)
 	}
-	lap("dirs")
-	// First who cleans up after us, then what is to be cleaned up.
+	endStage("dirs")
+	// Start the reaper before creating the resources that it removes.
 	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
 		return fmt.Errorf("start reaper: %w", err)
 	}
-	lap("reaper")
+	endStage("reaper")
 	record := undo.Record{Kind: undo.Cgroup, Name: c.owner.String(), Run: c.owner.String()}
 	if err := c.cfg.Journal.Do(record, c.makeCgroups); err != nil {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
-	lap("cgroups")
+	endStage("cgroups")
 	c.watchDenials(c.leaveAppArmor())
 	c.reportUnusableFiles()
-	names := hosts(c.all, numbered(c.cfg.Groups))
+	hostsFile := clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
 	started := map[*Node]chan struct{}{}
 	for _, n := range c.all {
 		started[n] = make(chan struct{})
 	}
 	for _, n := range c.all {
 		if ctx.Err() != nil {
-			return nil // whoever failed says why
+			return nil // the deferred function returns the cause
 		}
-		s := c.sandboxSpec(n, names)
+		s := c.sandboxSpec(n, hostsFile)
 		if c.cfg.Block != "" {
-			if err := c.makeBlock(whole, n, s.UID); err != nil {
+			if err := c.makeBlock(parentCtx, n, s.UID); err != nil {
 				return fmt.Errorf("make block device of %s: %w", n.name, err)
 			}
 			s.Block = n.sandbox.block.dev.Path()
 		}
-		if err := n.clone(s); err != nil {
+		if err := n.startInit(s); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 		g.Go(func() error {
-			<-switched
+			<-switchDone
 			if switchErr != nil {
 				return switchErr
 			}
-			return c.join(ctx, n, started)
+			return c.connectAndStart(ctx, n, started)
 		})
 	}
-	lap("clone")
+	endStage("clone")
 	return nil
 }
 
-// join plugs a sandbox into the switch, waits until it is built, and starts its target in its turn.
-func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+// connectAndStart plugs a node's sandbox into the switch, waits until the sandbox is built, and starts the target once
+// its dependencies are met.
+func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	c.plugging.Lock() // the kernel has one lock for all links anyway
+	c.plugMu.Lock() // the kernel serializes all link changes anyway
 	_, err := c.sw.plug(ctx, n.index, n.name, n.sandbox.netns, n.instance)
-	c.plugging.Unlock()
+	c.plugMu.Unlock()
 	if err != nil {
 		return err
 	}
-	if _, err := n.sandbox.await(ctx, verbSetup, n.sandbox.built); err != nil {
+	if _, err := n.sandbox.awaitResponse(ctx, verbSetup, n.sandbox.setupReply); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
-	if n.sandbox.block != nil { // from here on it goes when the sandbox does, whatever happens to us
+	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.
+	if n.sandbox.block != nil {
 		if err := n.sandbox.block.dev.Remove(); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
@@ -259,10 +264,11 @@ func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan stru
 			return err
 		}
 	}
-	return c.startInTurn(ctx, n, started)
+	return c.startAfterDependencies(ctx, n, started)
 }
 
-// stageTimer returns a function that notes how long the stage took that ends now.
+// stageTimer returns a function that records a stage. The stage lasts from the previous call, or from the timer's
+// creation.
 func (c *Cluster) stageTimer() func(stage string) {
 	last := time.Now()
 	return func(name string) {
@@ -278,13 +284,14 @@ func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 // Nodes returns the store's current members in order.
 func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
 
-// Group returns the run's cgroup, the parent of the nodes'. Its children are removed with it, even after kill -9.
-func (c *Cluster) Group() *cgroup.Group { return c.groups }
+// Group returns the run's cgroup, which is the parent of the nodes' cgroups. Its children are removed with it, even
+// after kill -9.
+func (c *Cluster) Group() *cgroup.Group { return c.runCgroup }
 
 // Owner identifies the run on this host. Helper processes carry it in [undo.RunEnv], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
-// Boxes returns the nodes of all groups in order, auxiliary ones included.
+// Boxes returns the nodes of all groups in order, including auxiliary nodes and non-members.
 func (c *Cluster) Boxes() []*Node { return c.all }
 
 // Node returns the node called name, of any group.
@@ -300,7 +307,7 @@ func (c *Cluster) Node(name string) (*Node, bool) {
 // Index returns the switch port of a node or of [ClientName].
 func (c *Cluster) Index(name string) (int, bool) {
 	if name == ClientName {
-		return numbered(c.cfg.Groups), true
+		return countNumberedNodes(c.cfg.Groups), true
 	}
 	n, ok := c.Node(name)
 	if !ok {
@@ -313,14 +320,14 @@ func (c *Cluster) Index(name string) (int, bool) {
 func (c *Cluster) Mechanisms() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.mech)
+	return maps.Clone(c.mechanisms)
 }
 
-// note records that something was made by other means than usual.
-func (c *Cluster) note(what, how string) {
+// setMechanism records how the host provides a feature; see [Cluster.Mechanisms].
+func (c *Cluster) setMechanism(feature, how string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mech[what] = how
+	c.mechanisms[feature] = how
 }
 
 // Statuses queries the members concurrently, for at most 500 ms. The result is in node order; a failed query sets
@@ -352,39 +359,39 @@ func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
-		} else if !n.IsMember() { // only its own name selects it
+		} else if !n.IsMember() { // with no group in its status, a non-member is selected only by name
 			sts = append(sts, Status{Node: n.name, Auxiliary: true})
 		}
 	}
 	return sts
 }
 
-// emit passes an event on. Its time is left to whoever writes it down, who
-// knows the run's zero.
+// emit passes an event to Config.Emit. The receiver sets the event's time, because only it knows when the run started.
 func (c *Cluster) emit(e run.Event) {
-	c.emitting.Lock()
-	defer c.emitting.Unlock()
+	c.emitMu.Lock()
+	defer c.emitMu.Unlock()
 	c.cfg.Emit(e)
 }
 
-// failed records the first failure of the testbed itself.
-func (c *Cluster) failed(err error) {
+// recordFailure records the first failure of the testbed itself.
+func (c *Cluster) recordFailure(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.broken == nil {
-		c.broken = err
+	if c.testbedErr == nil {
+		c.testbedErr = err
 	}
 }
 
-func (c *Cluster) failure() error {
+func (c *Cluster) firstFailure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.broken
+	return c.testbedErr
 }
 
+// goingDown reports whether Down has begun.
 func (c *Cluster) goingDown() bool {
 	select {
-	case <-c.going:
+	case <-c.downStarted:
 		return true
 	default:
 		return false

@@ -21,28 +21,30 @@ import (
 // A container node has the same sandbox as any other, so init and the probes find /data, /run and this binary in
 // the usual places. The container is assembled from containerDir for each command; see [containerSpec.enter].
 const (
-	layerDir      = "layer"      // in the node's directory: the writable layer and the copies of bind mounts
-	containerDir  = "/container" // layerDir in the sandbox
+	// subdirectory of the node's directory with the writable layer and the copies of bind mounts
+	layerDir      = "layer"
+	containerDir  = "/container" // where layerDir is mounted in the sandbox
 	containerRoot = containerDir + "/root"
-	sharedDir     = "shared" // in the run directory
+	sharedDir     = "shared" // subdirectory of the run directory with the shared volumes
 
 	memoryLayerBytes = 4 << 30 // size of a writable layer on tmpfs
 )
 
-// A containerSpec is a [Container] with all of its mounts located.
+// A containerSpec is a [Container] whose mounts have been resolved to paths in the sandbox.
 type containerSpec struct {
 	Container
-	Mounts     []mountSpec // parents first
-	RootOnDisk bool        // see splitRoot
+	Mounts     []mountSpec // sorted so that a directory precedes the mounts inside it
+	RootOnDisk bool        // the container's root is on the node's disk; see splitRoot
 }
 
-// A mountSpec is a [Mount] with the path of its content in the sandbox. It has no Kind if the sandbox provides that.
+// A mountSpec is a [Mount] with the path of its content in the sandbox, From. Kind is empty if the sandbox already
+// provides the content, as for /proc.
 type mountSpec struct {
 	Mount
 	From string
-	Host string // of a shared mount: the host's path that is mounted at From
+	Host string // for a shared mount, the host path that is mounted at From
 
-	owner bool // see adoptShared
+	soleWriter bool // the shared directory is to be moved to this node's disk; see moveSharedToOwners
 }
 
 // onDisk reports whether the mount is on the node's disk.
@@ -55,10 +57,10 @@ func probeContainers() error {
 	if errors.Is(err, syscall.ENOENT) {
 		return nil
 	}
-	return noUserNamespaces(err)
+	return userNamespaceError(err)
 }
 
-func noUserNamespaces(err error) error {
+func userNamespaceError(err error) error {
 	return &unsupported.Error{
 		What: "containers",
 		Why:  fmt.Sprintf("cannot create a user namespace with ids from %d: %v", ContainerIDBase, err),
@@ -66,7 +68,8 @@ func noUserNamespaces(err error) error {
 	}
 }
 
-// newContainerSpec validates c and adds the mounts that every container has. hosts is its /etc/hosts.
+// newContainerSpec validates f.Container and adds the mounts that every container has. hosts is the content of its
+// /etc/hosts.
 func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSpec, error) {
 	c := &containerSpec{Container: *f.Container}
 	c.Dir = filepath.Join("/", c.Dir)
@@ -100,7 +103,7 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		if !filepath.IsAbs(m.Target) || m.Target == "/" {
 			return nil, fmt.Errorf("mount at %q: the target must be an absolute path below /", m.Target)
 		}
-		spec, err := locate(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)
+		spec, err := resolveMount(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)
 		if err != nil {
 			return nil, fmt.Errorf("mount at %s: %w", m.Target, err)
 		}
@@ -110,20 +113,22 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 	return c, nil
 }
 
+// sortMounts sorts the mounts by depth, so that a directory precedes the mounts inside it.
 func (c *containerSpec) sortMounts() {
 	slices.SortStableFunc(c.Mounts, func(a, b mountSpec) int {
 		return strings.Count(a.Target, "/") - strings.Count(b.Target, "/")
 	})
 }
 
-// hashedName returns a file name that stands for a path.
+// hashedName returns a file name that identifies a path: its base name and a short hash.
 func hashedName(path string) string {
 	sum := sha256.Sum256([]byte(path))
 	return fmt.Sprintf("%.40s-%x", filepath.Base(path), sum[:4])
 }
 
-// locate decides where a mount's content is: on the node's disk, or else at inLayer.
-func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
+// resolveMount validates a mount and decides where its content is in the sandbox: on the node's disk, or else at the
+// path inLayer.
+func resolveMount(m Mount, inLayer, runDir string) (mountSpec, error) {
 	if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
 		return mountSpec{}, fmt.Errorf("subpath %q leaves the volume", m.Subpath)
 	}
@@ -160,7 +165,7 @@ func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 	return spec, nil
 }
 
-// diskPaths returns where the container sees the node's disk.
+// diskPaths returns the container's mount points, and for each whether it is on the node's disk.
 func (c *containerSpec) diskPaths() diskPaths {
 	paths := diskPaths{"/": c.RootOnDisk}
 	for _, m := range c.Mounts {
@@ -170,13 +175,14 @@ func (c *containerSpec) diskPaths() diskPaths {
 	return paths
 }
 
-// build fills the directory layer, in init's mount namespace. It returns how the writable layer is stored.
-func (c *containerSpec) build(layer string) (how rootLayer, err error) {
-	if err := makeOwned(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
-		return how, err
+// build creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
+// writable layer is stored.
+func (c *containerSpec) build(layer string) (storage rootLayer, err error) {
+	if err := makeOwnedDir(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
+		return storage, err
 	}
-	if how, err = c.mountRoot(layer); err != nil {
-		return how, err
+	if storage, err = c.mountRoot(layer); err != nil {
+		return storage, err
 	}
 	for _, m := range c.Mounts {
 		name, inLayer := strings.CutPrefix(m.From, containerDir)
@@ -195,23 +201,23 @@ func (c *containerSpec) build(layer string) (how rootLayer, err error) {
 		case m.Host != "":
 			err = attachShared(m.Host, at)
 		default:
-			err = c.fill(m, at)
+			err = c.populateMount(m, at)
 		}
 		if err != nil {
-			return how, fmt.Errorf("mount at %s: %w", m.Target, err)
+			return storage, fmt.Errorf("mount at %s: %w", m.Target, err)
 		}
 	}
 	for name, limit := range c.Ulimits { // only the host's root can raise a hard limit
-		var now syscall.Rlimit
-		if syscall.Getrlimit(rlimits[name], &now) == nil && now.Max < uint64(limit[1]) {
-			now.Max = uint64(limit[1])
-			_ = syscall.Setrlimit(rlimits[name], &now) // if the host refuses, its hard limit applies
+		var current syscall.Rlimit
+		if syscall.Getrlimit(rlimits[name], &current) == nil && current.Max < uint64(limit[1]) {
+			current.Max = uint64(limit[1])
+			_ = syscall.Setrlimit(rlimits[name], &current) // if the host refuses, its hard limit applies
 		}
 	}
-	return how, nil
+	return storage, nil
 }
 
-// A layerKind is how a container's writable layer is stored.
+// A layerKind specifies how a container's writable layer is stored.
 type layerKind string
 
 const (
@@ -241,18 +247,18 @@ func (c *Cluster) containerLayer() layerKind {
 	return ""
 }
 
-// mountRoot makes layer/root a writable view of the image. Overlayfs refuses some file systems for the upper
-// directory, itself among them; the layer is then in memory. Without overlayfs the image is copied.
-func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
+// mountRoot makes layer/root a writable view of the image. Overlayfs refuses an upper directory on some file systems,
+// including overlayfs, and the writable layer is then kept in memory. If no overlay works, the image is copied.
+func (c *containerSpec) mountRoot(layer string) (storage rootLayer, err error) {
 	root := filepath.Join(layer, "root")
 	memory := filepath.Join(layer, "memory")
 	if err := errors.Join(os.Mkdir(root, 0o700), os.Mkdir(memory, 0o700)); err != nil {
-		return how, err
+		return storage, err
 	}
 	overlay := func(dir string) error {
 		upper := filepath.Join(dir, "upper")
 		work := filepath.Join(dir, "work")
-		err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
+		err := errors.Join(makeOwnedDir(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
 		if err != nil {
 			return err
 		}
@@ -264,11 +270,11 @@ func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
 	if mount.Tmpfs(memory, memoryLayerBytes, 0o700) == nil && overlay(memory) == nil {
 		return rootLayer{overlayInMemory, err.Error()}, nil
 	}
-	how = rootLayer{imageCopy, err.Error()}
+	storage = rootLayer{imageCopy, err.Error()}
 	if err := os.Remove(root); err != nil {
-		return how, err
+		return storage, err
 	}
-	return how, (&copier{}).copy(c.Root, root)
+	return storage, (&copier{}).copy(c.Root, root)
 }
 
 func (m mountSpec) mountTmpfs(at string) error {
@@ -276,14 +282,14 @@ func (m mountSpec) mountTmpfs(at string) error {
 		return err
 	}
 	mode := cmp.Or(m.Mode, 0o777|fs.ModeSticky)
-	if mode&0o1000 != 0 { // written as in chmod(1)
+	if mode&0o1000 != 0 { // accept the sticky bit in the octal notation of chmod(1)
 		mode |= fs.ModeSticky
 	}
 	return errors.Join(os.Chown(at, ContainerIDBase, ContainerIDBase), os.Chmod(at, mode))
 }
 
-// emptyTmpfs gives the container new tmpfs mounts, as Docker does at each start.
-func (c *containerSpec) emptyTmpfs() error {
+// resetTmpfsMounts gives the container new tmpfs mounts, as Docker does at each start.
+func (c *containerSpec) resetTmpfsMounts() error {
 	for _, m := range c.Mounts {
 		if m.Kind != MountTmpfs {
 			continue

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// replicaSet returns the statuses of nodes written as NAME or NAME>LEADER.
+// replicaSet returns the statuses of a replica set. A leader is written as NAME, and a follower as NAME>LEADER.
 func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	for _, n := range nodes {
 		s := Status{Node: n, Leader: n, Role: RoleLeader, Ready: true, Set: set, Leaders: leaders}
@@ -25,7 +25,7 @@ func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	return st
 }
 
-func TestDisagreement(t *testing.T) {
+func TestDisagreementFindsGroupsWithoutAnAgreedLeader(t *testing.T) {
 	east := replicaSet("east", OneLeader, "a", "b>a")
 	for _, tt := range []struct {
 		name string
@@ -50,7 +50,7 @@ func TestDisagreement(t *testing.T) {
 
 func TestSelectWithinAReplicaSet(t *testing.T) {
 	st := slices.Concat(replicaSet("east", OneLeader, "a>b", "b", "c>b"), replicaSet("west", ManyLeaders, "x", "y", "z>x"))
-	for words, want := range map[string]string{ // every result that a seed gives
+	for words, want := range map[string]string{ // want lists the distinct results over all seeds
 		"leader": "b", "leaders": "bxy", "leader of west": "x y", "leaders of west": "xy", "followers": "ac",
 		"all but leader of west": "z", "minority": "a b c", "majority of west": "xy xz yz", "west": "xyz", "all": "abcxyz",
 	} {
@@ -69,7 +69,7 @@ func TestSelectWithinAReplicaSet(t *testing.T) {
 	}
 }
 
-func TestOnlyALongWaitIsReported(t *testing.T) {
+func TestStartWaitReportsOnlyLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []string
 		for _, length := range []time.Duration{2 * time.Second, 20 * time.Second} {

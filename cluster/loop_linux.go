@@ -16,69 +16,69 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A loop is an ext4 of the node's own in a file, on a loop device that goes away
-// with the last who uses it: the sandbox's init, and its mount.
+// With [Config.Loop], each node has its own ext4 in an image file on a loop device. The kernel detaches the device when
+// its last users, the sandbox's init and its mount, are gone.
 const (
 	loopImage = "disk.img"
-	loopBytes = 1 << 30 // sparse
+	loopBytes = 1 << 30 // size of loopImage, which is sparse
 )
 
 // ProbeLoop returns an error unless the host supports [Config.Loop].
 func ProbeLoop() error {
-	no := func(why, cure string) error {
+	unsupportedErr := func(why, cure string) error {
 		return &unsupported.Error{What: "an ext4 on a loop device", Why: why, Cure: cure}
 	}
-	if _, err := mkfs(); err != nil {
+	if _, err := findMkfs(); err != nil {
 		return err
 	}
 	f, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
-		return no(err.Error(), "modprobe loop; in a container: --privileged")
+		return unsupportedErr(err.Error(), "modprobe loop; in a container: --privileged")
 	}
 	defer f.Close()
 	if _, err := unix.IoctlRetInt(int(f.Fd()), unix.LOOP_CTL_GET_FREE); err != nil {
-		return no("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
+		return unsupportedErr("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
 	}
 	return nil
 }
 
-// Creating a file durably commits ext4's journal, and with it all of the node's unsynced names. The
-// files that probes sync are therefore made before the node starts, beside its data.
+// Creating a file durably commits ext4's journal, and with it all of the node's unsynced directory entries. The files
+// that probes sync are therefore created before the node starts, next to its data directory.
 const (
-	loopProbes = 32
+	probeFileCount = 32
 	// ProbeFileBytes is the size of a [Node.ProbeFile].
 	ProbeFileBytes = 64 << 10
 )
 
 func probeFile(root string, i int) string {
-	return filepath.Join(root, backing, fmt.Sprint("probe-", i%loopProbes))
+	return filepath.Join(root, backingDir, fmt.Sprint("probe-", i%probeFileCount))
 }
 
 // ProbeFile returns one of a few durable files on the node's own file system, which the node
 // cannot see. An overwrite with fdatasync makes nothing else durable. Files repeat as i grows.
 func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
 
-// mountLoop mounts the file system of a loop device below a node's root, and shows its directory
-// data, which the node's user owns, at /data.
+// mountLoop mounts a loop device's file system below a node's root. It binds the file system's data directory, which
+// the node's user owns, to /data.
 func mountLoop(dev *dm.Loop, root string, uid int) error {
-	at := filepath.Join(root, backing)
+	at := filepath.Join(root, backingDir)
 	if err := unix.Mount(dev.Source(), at, "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, ""); err != nil {
 		return fmt.Errorf("mount an ext4 at %s: %w", at, err)
 	}
 	data := filepath.Join(at, "data")
 	errs := []error{os.MkdirAll(data, 0o700), os.Lchown(data, uid, uid)}
-	for i := range loopProbes {
-		// The stat also loads the inode: the first fdatasync of one that is loaded later commits.
+	for i := range probeFileCount {
+		// The stat also loads the inode. If the inode were loaded later, its first fdatasync would commit the journal.
 		if _, err := os.Stat(probeFile(root, i)); err != nil {
 			errs = append(errs, os.WriteFile(probeFile(root, i), make([]byte, ProbeFileBytes), 0o600))
 		}
 	}
-	return errors.Join(append(errs, syncOwn(root), mount.Bind(data, filepath.Join(root, "data")))...)
+	return errors.Join(append(errs, syncLoopFS(root), mount.Bind(data, filepath.Join(root, "data")))...)
 }
 
-// syncOwn syncs the node's own file system.
-func syncOwn(root string) error {
-	dir, err := os.Open(filepath.Join(root, backing))
+// syncLoopFS syncs the file system on the node's loop device.
+func syncLoopFS(root string) error {
+	dir, err := os.Open(filepath.Join(root, backingDir))
 	if err != nil {
 		return err
 	}
@@ -86,16 +86,16 @@ func syncOwn(root string) error {
 	return os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
 }
 
-// Of the ext4 and xfs shutdown ioctl.
+// Constants of the shutdown ioctl of ext4 and XFS.
 const (
 	fsShutdown         = 0x8004587d // FS_IOC_SHUTDOWN
-	shutdownNoLogFlush = 2          // what the journal has not on the disk is lost
+	shutdownNoLogFlush = 2          // discard the journal entries that are not yet on the device
 )
 
-// shutdown is a power loss of a file system: nothing that is not on its device
-// gets there any more. It is mounted again.
-func shutdown(dev *dm.Loop, uid int) error {
-	dir, err := os.Open(backing)
+// shutdownLoopFS simulates a power loss of the node's ext4: it discards everything that has not reached the device, and
+// mounts the file system again.
+func shutdownLoopFS(dev *dm.Loop, uid int) error {
+	dir, err := os.Open(backingDir)
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func shutdown(dev *dm.Loop, uid int) error {
 	if errno != 0 {
 		return fmt.Errorf("shut the file system down: %w", errno)
 	}
-	// Who has files open on it gets errors now, and shall close them.
-	for _, at := range []string{"/data", backing} {
+	// Processes with open files now get errors and should close them. Retry the unmount until they have.
+	for _, at := range []string{"/data", backingDir} {
 		for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
 			err := unix.Unmount(at, 0)
 			if err == nil {
@@ -128,7 +128,7 @@ func (n *Node) ShutdownDisk(ctx context.Context) error {
 	}
 	n.sandbox.remounts.Add(1)
 	defer n.sandbox.remounts.Add(1)
-	return n.do(ctx, "shut down the disk", request{Verb: verbShut})
+	return n.sendRequest(ctx, "shut down the disk", request{Verb: verbShutdownDisk})
 }
 
 // OwnDisk reports whether the node has its own file system; see [Config.Loop].

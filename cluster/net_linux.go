@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// makeSwitch makes the switch and plugs the load generator's namespace into it:
-// at the port after the nodes'.
+// makeSwitch creates the switch and the load generator's namespace, and plugs that namespace into the port after the
+// numbered nodes.
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = NewSwitch(ctx, SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
@@ -22,15 +22,15 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	}
 	c.sw.probeAddrs = c.cfg.NewAddresses
 	c.background.Go(c.monitorWire(c.sw))
-	if c.client, err = netns.New(); err != nil {
+	if c.clientNS, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
 	}
-	p, err := c.sw.Plug(ctx, numbered(c.cfg.Groups), ClientName, c.client)
-	c.note("congestion", p.Congestion)
+	p, err := c.sw.Plug(ctx, countNumberedNodes(c.cfg.Groups), ClientName, c.clientNS)
+	c.setMechanism("congestion", p.Congestion)
 	return err
 }
 
-// monitorWire tells when the wire ended before its time.
+// monitorWire returns a function that emits a testbed failure if the link emulator exits before the cluster goes down.
 func (c *Cluster) monitorWire(s *Switch) func() {
 	return func() {
 		select {
@@ -38,7 +38,7 @@ func (c *Cluster) monitorWire(s *Switch) func() {
 			if !c.goingDown() {
 				c.emit(run.Event{Type: run.TestbedFailed, Text: fmt.Sprintf("the wire ended: %v", s.WireErr())})
 			}
-		case <-c.going:
+		case <-c.downStarted:
 		}
 	}
 }
@@ -48,8 +48,8 @@ func (c *Cluster) closeSwitch() error {
 	if c.sw != nil {
 		err = c.sw.Close()
 	}
-	if c.client != nil {
-		c.client.Close()
+	if c.clientNS != nil {
+		c.clientNS.Close()
 	}
 	return err
 }
@@ -58,10 +58,9 @@ func (c *Cluster) closeSwitch() error {
 func (c *Cluster) Switch() *Switch { return c.sw }
 
 // ClientNetNS returns the load generator's network namespace, which is open for the cluster's lifetime.
-func (c *Cluster) ClientNetNS() *os.File { return c.client }
+func (c *Cluster) ClientNetNS() *os.File { return c.clientNS }
 
-// tcpSettings are the settings of a node's namespace that change how TCP meets
-// a fault of the network, below net/ipv4.
+// tcpSettings are the sysctls in net/ipv4 that affect how a node's TCP reacts to a network fault.
 var tcpSettings = []string{
 	"tcp_rmem", "tcp_wmem", "tcp_congestion_control", "tcp_sack", "tcp_timestamps", "tcp_window_scaling",
 	"tcp_slow_start_after_idle", "tcp_retries2", "tcp_keepalive_time", "tcp_early_retrans", "tcp_recovery",
@@ -73,8 +72,8 @@ func (c *Cluster) Network() run.Network {
 	for _, p := range c.sw.Ports() {
 		n.Congestion = p.Congestion
 	}
-	n.Offloads, _ = link.Offloads(c.client, tenantDevice)
-	_ = netns.Do(c.client, func() error {
+	n.Offloads, _ = link.Offloads(c.clientNS, eth0Name)
+	_ = netns.Do(c.clientNS, func() error {
 		for _, name := range tcpSettings {
 			if b, err := os.ReadFile("/proc/sys/net/ipv4/" + name); err == nil {
 				n.TCP[name] = strings.Join(strings.Fields(string(b)), " ")

@@ -14,23 +14,23 @@ import (
 	"brownout/internal/undo"
 )
 
-// capabilities are what [Up] cannot do without, see capabilities(7). A root
-// user in a container often has fewer than it seems.
-var capabilities = []struct {
+// requiredCapabilities are the capabilities that [Up] needs; see capabilities(7). Root in a container often lacks some
+// of them.
+var requiredCapabilities = []struct {
 	number int
 	name   string
 }{
-	{unix.CAP_SYS_ADMIN, "SYS_ADMIN"},   // namespaces, mounts
-	{unix.CAP_NET_ADMIN, "NET_ADMIN"},   // links
-	{unix.CAP_SYS_PTRACE, "SYS_PTRACE"}, // /proc/PID/root of processes that are another user's
-	{unix.CAP_SETUID, "SETUID"},         // a user for each node
+	{unix.CAP_SYS_ADMIN, "SYS_ADMIN"},   // to create namespaces and mounts
+	{unix.CAP_NET_ADMIN, "NET_ADMIN"},   // to create network links
+	{unix.CAP_SYS_PTRACE, "SYS_PTRACE"}, // to access /proc/PID/root of other users' processes
+	{unix.CAP_SETUID, "SETUID"},         // to run each node as its own user
 	{unix.CAP_SETGID, "SETGID"},
 }
 
 // Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. Fault
 // providers probe their own requirements.
 func Probe(ctx context.Context) error {
-	if err := privileged(); err != nil {
+	if err := checkPrivileges(); err != nil {
 		return err
 	}
 	host, err := cgroup.Discover()
@@ -51,8 +51,8 @@ func Probe(ctx context.Context) error {
 	return nil
 }
 
-// privileged says what privileges are missing.
-func privileged() error {
+// checkPrivileges returns an unsupported error that names the missing privileges, or nil if none is missing.
+func checkPrivileges() error {
 	if os.Geteuid() != 0 {
 		return &unsupported.Error{What: "nodes", Why: "not running as root; namespaces, cgroups and links need it", Cure: "sudo"}
 	}
@@ -62,7 +62,7 @@ func privileged() error {
 		return fmt.Errorf("read capabilities: %w", err)
 	}
 	var missing []string
-	for _, c := range capabilities {
+	for _, c := range requiredCapabilities {
 		if data[c.number/32].Effective&(1<<(c.number%32)) == 0 {
 			missing = append(missing, c.name)
 		}

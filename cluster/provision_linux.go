@@ -13,18 +13,18 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// sandboxSpec describes n's sandbox; hosts is the cluster's hosts file.
+// sandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
 func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
-	f, foreign := n.furniture()
+	f, foreign := n.sandboxOptions()
 	s := sandboxSpec{
 		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
 		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
 		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
-		Volume: n.volume(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
+		Volume: n.diskLimits(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
-	if foreign { // kvserver's runtime must not adapt to a fault's CPU quota
+	if foreign { // kvserver sees no cgroup, because its runtime must not adapt to a fault's CPU quota
 		s.Cgroups = n.sandbox.group.Views()
 	}
 	return s
@@ -41,17 +41,17 @@ func extraHosts(f Furniture) (lines string) {
 func (c *Cluster) makeContainers() error {
 	probe := sync.OnceValue(probeContainers)
 	for _, n := range c.all {
-		f, _ := n.furniture()
+		f, _ := n.sandboxOptions()
 		if f.Container == nil {
 			continue
 		}
-		if c.cfg.noUsers {
-			return noUserNamespaces(syscall.EPERM)
+		if c.cfg.noSpareUsers {
+			return userNamespaceError(syscall.EPERM)
 		}
 		if err := probe(); err != nil {
 			return err
 		}
-		names := extraHosts(f) + hosts(c.all, numbered(c.cfg.Groups))
+		names := extraHosts(f) + clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
 		spec, err := newContainerSpec(f, cmp.Or(f.Hostname, n.name), names, c.cfg.Dir)
 		if err == nil {
 			err = spec.makeShared()
@@ -64,24 +64,24 @@ func (c *Cluster) makeContainers() error {
 	return nil
 }
 
-// makeDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
+// makeDirs gives each node a user and creates its directories. On a host without spare users, all nodes run as root
 // without capabilities.
 func (c *Cluster) makeDirs() error {
 	if err := c.makeContainers(); err != nil {
 		return err
 	}
-	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
+	c.setMechanism("uid", fmt.Sprintf("own, from %d", uidBase))
 	for i, n := range c.all {
 		uid := uidBase + i
 		if n.sandbox.container != nil {
 			uid = ContainerIDBase
 		}
 		err := n.makeDirs(uid)
-		if c.cfg.noUsers {
+		if c.cfg.noSpareUsers {
 			err = syscall.EPERM
 		}
 		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
-			c.note("uid", fmt.Sprintf("root without capabilities (%v)", err))
+			c.setMechanism("uid", fmt.Sprintf("root without capabilities (%v)", err))
 			for _, n := range c.all {
 				if err := n.makeDirs(0); err != nil {
 					return err
@@ -102,20 +102,21 @@ func (c *Cluster) makeCgroups() (err error) {
 	if err != nil {
 		return err
 	}
-	c.note("cgroup", string(host.Mode()))
-	if c.groups, err = host.Create(c.owner.String()); err != nil {
+	c.setMechanism("cgroup", string(host.Mode()))
+	if c.runCgroup, err = host.Create(c.owner.String()); err != nil {
 		return err
 	}
 	weight := len(c.all)
 	if c.cfg.Parallel {
 		weight = 1
 	}
-	if err := setCPUWeight(c.groups, weight); err != nil {
-		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
+	if err := setCPUWeight(c.runCgroup, weight); err != nil {
+		// The nodes then get less CPU on a busy host, which shows up in the measured host noise.
+		c.setMechanism("cpu weight", err.Error())
 	}
 	for _, n := range c.all {
-		n.sandbox.waiting = map[int]chan response{}
-		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
+		n.sandbox.pendingReplies = map[int]chan response{}
+		if n.sandbox.group, err = c.runCgroup.Child(n.name); err != nil {
 			return err
 		}
 		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(n.Limits())); err != nil {
@@ -125,19 +126,19 @@ func (c *Cluster) makeCgroups() (err error) {
 	return nil
 }
 
-// setCPUWeight lets the run's group weigh as much as its nodes would on their own:
-// otherwise all of them together had the share of one process of the host.
+// setCPUWeight gives the run's cgroup the CPU weight of the given number of processes. By default, all nodes together
+// would get the share of a single host process.
 func setCPUWeight(g *cgroup.Group, nodes int) error {
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err
 	}
-	// of v1: a group's default
+	// The default weight of a cgroup is 1024 in v1 and 100 in v2.
 	file := "cpu.shares"
-	each := 1024
+	defaultWeight := 1024
 	if version == 2 {
 		file = "cpu.weight"
-		each = 100
+		defaultWeight = 100
 	}
-	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
+	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(defaultWeight*nodes)), 0)
 }

@@ -35,8 +35,8 @@ func (c *Cluster) ProbeAddr(name string) netip.Addr {
 	return all[0]
 }
 
-// Host returns what peers should call the node: its name if the cluster was started for address changes, with
-// [Config.NewAddresses] and [Config.DNS], and otherwise its IPv4 address.
+// Host returns the host by which peers should address the node. This is its name if the cluster was started with
+// [Config.NewAddresses] and [Config.DNS], and its IPv4 address otherwise.
 func (n *Node) Host() string {
 	c := n.sandbox.c
 	if c != nil && c.cfg.NewAddresses && c.cfg.DNS {
@@ -55,27 +55,28 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 	if err := c.UseDNS(ctx); err != nil {
 		return err
 	}
-	c.plugging.Lock()
-	defer c.plugging.Unlock()
-	next := n.changes.Load() + 1
-	if len(n.reserved) == 0 || slices.Equal(n.prefixesAfter(next), n.prefixes()) {
+	c.plugMu.Lock()
+	defer c.plugMu.Unlock()
+	next := n.addrChanges.Load() + 1
+	if len(n.reservedAddrs) == 0 || slices.Equal(n.prefixesAfter(next), n.prefixes()) {
 		return fmt.Errorf("change the address of %s: a subnet of %v has no free address; use a larger one",
 			n.name, n.prefixes())
 	}
 	if err := c.sw.readdress(ctx, n.index, n.NetNS(), n.prefixesAfter(next)); err != nil {
 		return fmt.Errorf("change the address of %s: %w", n.name, err)
 	}
-	n.changes.Store(next)
+	n.addrChanges.Store(next)
 	return nil
 }
 
 // readdress replaces a port's addresses. Its MAC address stays, and with it the faults of its links. The other ports
 // keep their neighbour entries for the old addresses, so their packets arrive and are dropped without an ICMP error.
-func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addrs []netip.Prefix) error {
-	const conf = "ipv4/conf/" + tenantDevice
-	err := link.Sysctl(tenant,
-		link.Setting{Path: conf + "/promote_secondaries", Value: "1"}, // else the new address goes with the old
-		link.Setting{Path: conf + "/forwarding", Value: "0"})          // a namespace inherits the host's value
+func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
+	const conf = "ipv4/conf/" + eth0Name
+	err := link.Sysctl(portNS,
+		// Without promote_secondaries, removing the old address would also remove the new one.
+		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
+		link.Setting{Path: conf + "/forwarding", Value: "0"}) // a namespace inherits the host's setting
 	if err != nil {
 		return err
 	}
@@ -83,9 +84,9 @@ func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addr
 	defer s.mu.Unlock()
 	p := s.ports[index]
 	old := s.prefixes(p)
-	p.changed = addrs
-	// The new ones first: a device without an address loses its routes and neighbours.
-	if err := s.addAddresses(p, tenant); err != nil {
+	p.newAddrs = addrs
+	// Add the new addresses first, because a device without an address loses its routes and neighbours.
+	if err := s.addAddresses(p, portNS); err != nil {
 		return err
 	}
 	var errs []error
@@ -96,11 +97,11 @@ func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addr
 		errs = append(errs, p.conn.Local(ctx, prefix.Addr()))
 	}
 	for _, q := range s.ports {
-		if q != p && q.joined {
+		if q != p && q.connected {
 			errs = append(errs, s.addNeighbour(q, p))
 		}
 	}
-	_, err = s.setCongestion(p, tenant)
+	_, err = s.setCongestion(p, portNS)
 	return errors.Join(append(errs, err)...)
 }
 

@@ -15,23 +15,22 @@ import (
 	"brownout/internal/sys/mount"
 )
 
-// Places inside a sandbox that are the testbed's own. The target cannot look into private.
+// The testbed's own paths inside a sandbox. The target cannot access privateDir.
 const (
-	private   = "/.brownout"      // mode 0700
-	backing   = private + "/disk" // what /data is served from
-	hostEtc   = private + ".etc"  // the host's /etc, or the image's, read-only
-	brownout  = "/brownout"       // this binary; a Command calls it /bin/brownout, see program
-	rootBytes = 64 << 20          // of the sandbox's root file system: /run, /etc
+	privateDir = "/.brownout"         // owned by root, with mode 0700
+	backingDir = privateDir + "/disk" // the directory from which /data is served
+	hostEtcDir = privateDir + ".etc"  // read-only mount of the host's or the image's /etc
+	selfPath   = "/brownout"          // this binary, which a Command calls /bin/brownout; see findProgram
+	rootBytes  = 64 << 20             // size of the sandbox's root tmpfs, which holds /run and /etc
 )
 
-// hostTrees are seen read-only inside a sandbox, so that any program of the host runs there.
-var hostTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
+// hostProgramDirs are mounted read-only in a sandbox, so that any program of the host can run there.
+var hostProgramDirs = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
 
-// buildRoot gives this process, which is alone in a new mount namespace, a root
-// directory of its own, made of memory and read-only views of the host.
-// Nothing of it is seen outside, and it goes away with the namespace.
+// buildRoot gives this process, which is alone in a new mount namespace, its own root directory of tmpfs and read-only
+// views of the host. The mounts are invisible outside the namespace and disappear with it.
 func buildRoot(s *sandboxSpec) error {
-	r := s.Dir // an existing directory, covered in this namespace only
+	r := s.Dir // the new root is mounted over this existing directory, in this namespace only
 	if err := mount.Private(); err != nil {
 		return err
 	}
@@ -70,16 +69,16 @@ func buildRoot(s *sandboxSpec) error {
 	disk := "data"
 	devices := []string{"null", "zero", "full", "random", "urandom", "tty"}
 	if s.Disk == DiskSlowFS {
-		disk = backing
-		devices = append(devices, "fuse") // for init alone
+		disk = backingDir
+		devices = append(devices, "fuse") // used only by init
 	}
 	at := func(p string) string { return filepath.Join(r, p) }
 	for _, step := range []func() error{
 		func() error { return mount.Tmpfs(r, rootBytes, 0o755) },
-		func() error { return makeDirs(r, s) },
+		func() error { return makeRootDirs(r, s) },
 		func() error { return mountScratch(r, s) },
 		func() error { return mountSys(r, s) },
-		func() error { return showPrograms(r, s) },
+		func() error { return mountPrograms(r, s) },
 		func() error {
 			if layer != nil {
 				return mount.Attach(layer, at(containerDir))
@@ -90,10 +89,10 @@ func buildRoot(s *sandboxSpec) error {
 		},
 		func() error { return makeEtc(r, s) },
 		func() error { return mount.Devices(at("dev"), devices...) },
-		func() error { return links(at("dev")) },
+		func() error { return makeDevLinks(at("dev")) },
 		func() error { return mountTerminals(at("dev")) },
 		func() error { return mount.Proc(at("proc")) },
-		func() error { return attachSelf(at(brownout)) },
+		func() error { return attachSelf(at(selfPath)) },
 		func() error {
 			if s.loop != nil {
 				return mountLoop(s.loop, r, s.UID)
@@ -113,10 +112,10 @@ func buildRoot(s *sandboxSpec) error {
 	return nil
 }
 
-// showPrograms shows the host's programs and libraries, or those of an image, and what else the
-// target needs.
-func showPrograms(r string, s *sandboxSpec) error {
-	parts := hostTrees
+// mountPrograms mounts the programs and libraries of the host or of an image, and the other host paths that the target
+// requests.
+func mountPrograms(r string, s *sandboxSpec) error {
+	parts := hostProgramDirs
 	if s.Image != "" {
 		entries, err := os.ReadDir(s.Image)
 		if err != nil {
@@ -124,7 +123,8 @@ func showPrograms(r string, s *sandboxSpec) error {
 		}
 		parts = nil
 		for _, e := range entries {
-			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil { // what a sandbox has of its own stays: /etc, /tmp, ...
+			// Keep the directories that the sandbox already has, such as /etc and /tmp.
+			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil {
 				parts = append(parts, e.Name())
 			}
 		}
@@ -134,7 +134,7 @@ func showPrograms(r string, s *sandboxSpec) error {
 			return err
 		}
 	}
-	for _, p := range slices.Sorted(slices.Values(s.Show)) { // a directory before what is in it
+	for _, p := range slices.Sorted(slices.Values(s.Show)) { // sorted so that a directory precedes its contents
 		if err := mount.Show(r, p); err != nil {
 			return fmt.Errorf("mount %s: %w", p, err)
 		}
@@ -142,34 +142,34 @@ func showPrograms(r string, s *sandboxSpec) error {
 	return nil
 }
 
-func makeDirs(r string, s *sandboxSpec) error {
+// makeRootDirs creates the top-level directories in the new root r.
+func makeRootDirs(r string, s *sandboxSpec) error {
 	for _, d := range []struct {
 		path string
 		mode os.FileMode
 		uid  int
 	}{
-		{private, 0o700, 0},
-		{backing, 0o700, s.UID},
-		{hostEtc, 0o755, 0},
+		{privateDir, 0o700, 0},
+		{backingDir, 0o700, s.UID},
+		{hostEtcDir, 0o755, 0},
 		{"etc", 0o755, 0},
 		{"dev", 0o755, 0},
 		{"proc", 0o555, 0},
 		{"sys", 0o555, 0},
-		{"run", 0o755, s.UID}, // admin socket
+		{"run", 0o755, s.UID}, // holds the admin socket
 		{"data", 0o700, s.UID},
 		{notesDir, 0o755, s.UID},
-		{"root", 0o711, 0}, // programs of users may lie below it
+		{"root", 0o711, 0}, // the user's programs may be mounted below /root
 	} {
-		if err := makeOwned(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
+		if err := makeOwnedDir(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// attachSelf shows this binary at a path. The path of our own program leads to
-// a mount of the namespace that we came from, which cannot be bound here: so
-// the supervisor gives us one that is mounted nowhere.
+// attachSelf mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace, which
+// cannot be bind-mounted here, so the supervisor passes a detached mount as fdExe.
 func attachSelf(at string) error {
 	if err := os.WriteFile(at, nil, 0o555); err != nil {
 		return err
@@ -179,7 +179,7 @@ func attachSelf(at string) error {
 	if err := unix.Fstat(fdExe, &st); err != nil {
 		return fmt.Errorf("mount this binary: %w", err)
 	}
-	if st.Mode&0o005 != 0o005 { // as after a build with a umask of 027
+	if st.Mode&0o005 != 0o005 { // other users cannot run it, as after a build with a umask of 027
 		return attachCopy(at, st.Size)
 	}
 	if err := unix.MoveMount(fdExe, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
@@ -190,7 +190,7 @@ func attachSelf(at string) error {
 
 // attachCopy mounts a copy of this binary, which the node's user may execute.
 func attachCopy(at string, size int64) error {
-	dir := filepath.Join(filepath.Dir(at), private, "bin")
+	dir := filepath.Join(filepath.Dir(at), privateDir, "bin")
 	if err := errors.Join(os.Mkdir(dir, 0o700), mount.Tmpfs(dir, size, 0o700)); err != nil {
 		return err
 	}
@@ -210,13 +210,14 @@ func attachCopy(at string, size int64) error {
 	return mount.BindReadOnly(to.Name(), at)
 }
 
-// detached returns a mount of path that is nowhere yet, for a child to attach.
-func detached(path string) (*os.File, error) {
+// detachedMount returns a read-only mount of path that is not attached anywhere, for a child process to attach.
+func detachedMount(path string) (*os.File, error) {
 	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("detach a mount of %s: %w", path, err)
 	}
-	// Under systemd the clone is a peer of the host's mount, to which a mount on top of it would propagate.
+	// Under systemd the clone is a peer of the host's mount. Make it private, so that mounts on top of it do not
+	// propagate to the host.
 	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
 	if err := unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH, &attr); err != nil && !errors.Is(err, unix.ENOSYS) {
 		unix.Close(fd)
@@ -225,10 +226,9 @@ func detached(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// makeEtc fills /etc with links to the host's files, except for the few that
-// say who the sandbox is and how it finds others.
+// makeEtc fills /etc with symlinks to the files of the host or the image, except for the files from identityFiles.
 func makeEtc(r string, s *sandboxSpec) error {
-	own := identity(s)
+	own := identityFiles(s)
 	etc := filepath.Join(r, "etc")
 	for name, content := range own {
 		if err := os.WriteFile(filepath.Join(etc, name), []byte(content), 0o644); err != nil {
@@ -243,22 +243,22 @@ func makeEtc(r string, s *sandboxSpec) error {
 	if err != nil {
 		return err
 	}
-	if err := mount.BindReadOnly(from, filepath.Join(r, hostEtc)); err != nil {
+	if err := mount.BindReadOnly(from, filepath.Join(r, hostEtcDir)); err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if _, is := own[e.Name()]; is {
 			continue
 		}
-		if err := os.Symlink(filepath.Join(hostEtc, e.Name()), filepath.Join(etc, e.Name())); err != nil {
+		if err := os.Symlink(filepath.Join(hostEtcDir, e.Name()), filepath.Join(etc, e.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// links makes those names in /dev that are links into /proc.
-func links(dev string) error {
+// makeDevLinks creates the symlinks in /dev that point into /proc.
+func makeDevLinks(dev string) error {
 	for _, l := range [][2]string{{"/proc/self/fd", "fd"}, {"/proc/self/fd/0", "stdin"}, {"/proc/self/fd/1", "stdout"}, {"/proc/self/fd/2", "stderr"}} {
 		if err := os.Symlink(l[0], filepath.Join(dev, l[1])); err != nil {
 			return err
@@ -267,7 +267,7 @@ func links(dev string) error {
 	return nil
 }
 
-// hosts is /etc/hosts of every sandbox and of the client: all nodes by name.
-func hosts(nodes []*Node, client int) string {
+// clusterHostsFile returns the content of /etc/hosts for the sandboxes, which lists all nodes and the client.
+func clusterHostsFile(nodes []*Node, client int) string {
 	return string(appendHost(HostsFile(nodes), IP4(client), IP6(client), ClientName))
 }

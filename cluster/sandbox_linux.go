@@ -28,72 +28,72 @@ var ErrNotRunning = errors.New("not running")
 
 // A sandbox is the supervisor's view of a node: its init process and the state of its target.
 type sandbox struct {
-	block *block // below the data; nil if they are in the host's file system
-	c     *Cluster
-	group *cgroup.Group
-	files []*os.File // logs, closed when the cluster goes down
-	netns *os.File
-	init  *exec.Cmd
-	gone  chan struct{} // closed when init has ended
-	ended error         // how; valid then
-	uid   int           // of the target; 0 if it has none of its own
-	conn  *os.File
-	cpus  []int // see [Node.CPUs]
+	block      *blockDevice // holds the node's data; nil if the data is on the host's file system
+	c          *Cluster
+	group      *cgroup.Group
+	logFiles   []*os.File // log files, closed when the cluster goes down
+	netns      *os.File
+	init       *exec.Cmd
+	initExited chan struct{} // closed when init has exited
+	initErr    error         // result of waiting for init; valid once initExited is closed
+	uid        int           // user of the target; 0 if it has no user of its own
+	conn       *os.File
+	cpus       []int // see [Node.CPUs]
 
-	container  *containerSpec // nil for a program of the host
-	unprepared bool           // the last prepareDisk did not finish; only one Start runs at a time
+	container         *containerSpec // nil if the node runs a program of the host
+	prepareIncomplete bool           // the last prepareDisk did not finish; needs no lock, as starts never overlap
 
-	remounts atomic.Int64 // see [Node.Remounts]
-	jobs     atomic.Int64 // id of the last one-off command or trigger
-	triggers sync.Map     // by id: the func(faultfs.Call) of [Node.HoldFileOp]
-	up       atomic.Bool  // see markUp
-	probeCPU atomic.Int64 // see [Node.ProbeCPU]
+	remounts  atomic.Int64 // see [Node.Remounts]
+	lastJobID atomic.Int64 // ID of the latest one-off command or trigger
+	triggers  sync.Map     // maps a trigger's ID to the func(faultfs.Call) of [Node.HoldFileOp]
+	clusterUp atomic.Bool  // the cluster's startup has ended; see markUp
+	probeCPU  atomic.Int64 // see [Node.ProbeCPU]
 
 	oom oomWatch
 
-	power  sync.Mutex      // guards the next three
-	off    bool            // see [Node.PowerOff]
-	boot   context.Context // see untilReboot
-	reboot context.CancelFunc
+	powerMu    sync.Mutex      // guards the next three fields
+	poweredOff bool            // see [Node.PowerOff]
+	bootCtx    context.Context // see untilReboot
+	cancelBoot context.CancelFunc
 
-	mu       sync.Mutex
-	seq      int
-	built    chan response // gets setup's
-	waiting  map[int]chan response
-	target   *process // nil if it does not run
-	last     *process // the latest that ended
-	starts   int
-	startups []startup
-	offset   time.Duration // of the clocks of the next start
+	mu             sync.Mutex
+	seq            int
+	setupReply     chan response // receives the response to the setup request
+	pendingReplies map[int]chan response
+	target         *process // the running process; nil if there is none
+	lastExited     *process // the process that exited most recently
+	starts         int
+	startups       []startupPeriod
+	clockOffset    time.Duration // offset of the monotonic and boot clocks for the next start
 }
 
-// A process is a node's program from a [Node.Start] to its end, restarts by its [RestartPolicy] included.
+// A process is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
 type process struct {
-	cmd    Command
-	done   chan struct{} // closed when it has ended
-	ending chan struct{} // closed when a signal is to end it
+	cmd       Command
+	done      chan struct{} // closed after the final exit
+	signalled chan struct{} // closed when a signal is sent to end the process
 
-	// outOfMemory is set if the kernel killed the latest process for memory. Only the handler of its exit uses it.
+	// outOfMemory is set if the OOM killer caused the latest exit. Only the handler of that exit uses it.
 	outOfMemory bool
 
-	// These change only with sandbox.mu held.
-	exit     exit   // the latest
-	cause    string // of exit
-	expect   bool   // its end was requested
-	exited   bool   // its first process has exited
-	began    time.Time
-	ooms     uint64   // OOM kills in the node's cgroup when it was started
-	logs     [2]int64 // sizes of its logs then
-	restarts int      // consecutive ones, by its policy
-	keepers  int      // unreleased calls of [Node.KeepSurvivors]
-	rejoined bool     // its latest start was beside survivors
-	outlived bool     // see [Node.Outlived]
+	// The following fields change only while sandbox.mu is held.
+	exit                 exitInfo // the latest exit
+	cause                string   // description of the latest exit
+	exitExpected         bool     // the exit was requested or is otherwise expected
+	exited               bool     // the target's first process has exited
+	startedAt            time.Time
+	oomKillsAtStart      uint64   // OOM kills in the node's cgroup before the latest start
+	logOffsets           [2]int64 // sizes of stderr.log and stdout.log at the latest start
+	restarts             int      // number of consecutive restarts by the policy
+	keepSurvivorsRefs    int      // number of unreleased calls of [Node.KeepSurvivors]
+	startedWithSurvivors bool     // processes of the previous start were still running at the latest start
+	onlySurvivorsRun     bool     // see [Node.Outlived]
 }
 
-// isEnding reports whether a signal was sent to end the process.
-func (t *process) isEnding() bool {
+// wasSignalled reports whether a signal was sent to end the process.
+func (t *process) wasSignalled() bool {
 	select {
-	case <-t.ending:
+	case <-t.signalled:
 		return true
 	default:
 		return false
@@ -102,16 +102,15 @@ func (t *process) isEnding() bool {
 
 func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
 
-// uidBase is the first of the nodes' users: in a range that neither
-// distributions nor container managers give away (systemd.io/UIDS-GIDS).
+// uidBase is the user ID of the first node. It lies in a range that distributions and container managers leave unused
+// (systemd.io/UIDS-GIDS).
 const uidBase = 1_900_000_000
 
-// makeDirs makes the node's directories and gives its disk to its user. On a
-// host that does not let us (a user namespace without that range), all nodes
-// run as root without capabilities.
+// makeDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
+// user namespace that lacks uid; see [Cluster.makeDirs].
 func (n *Node) makeDirs(uid int) error {
 	n.sandbox.uid = uid
-	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run is read without root
+	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
 		return err
 	}
 	for name, mode := range map[string]os.FileMode{"data": 0o700, notesDir: 0o755} {
@@ -126,89 +125,89 @@ func (n *Node) makeDirs(uid int) error {
 	return nil
 }
 
-// notesDir is what a target leaves for the run beside its data, below the
-// node's directory and seen in the sandbox as /notes. No fault touches it.
+// notesDir is the subdirectory of a node's directory in which the target can leave files other than its data. It is
+// mounted at /notes in the sandbox, and no fault affects it.
 const notesDir = "notes"
 
-// clone starts the sandbox's init in namespaces of its own and gives it the requests
-// that it can follow without anybody else: to build the sandbox.
-func (n *Node) clone(s sandboxSpec) error {
+// startInit starts the sandbox's init process in new namespaces, and sends it the request to build the sandbox. It does
+// not wait for the response.
+func (n *Node) startInit(s sandboxSpec) error {
 	b := &n.sandbox
-	ours, theirs, err := socketPair(n.name)
+	parentEnd, childEnd, err := socketPair(n.name)
 	if err != nil {
 		return err
 	}
-	defer theirs.Close()
-	b.conn = ours
+	defer childEnd.Close()
+	b.conn = parentEnd
 	open := func(name string) (*os.File, error) {
 		f, err := os.OpenFile(filepath.Join(n.dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 		if err == nil {
-			b.files = append(b.files, f)
+			b.logFiles = append(b.logFiles, f)
 		}
 		return f, err
 	}
 	stdout, err1 := open("stdout.log")
 	stderr, err2 := open("stderr.log")
-	own, err3 := open("box.log")
+	initLog, err3 := open("box.log")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	into, err := b.group.V2Dir()
+	cgroupDir, err := b.group.V2Dir()
 	if err != nil {
 		return err
 	}
-	joins, err := b.group.TasksFiles()
+	tasksFiles, err := b.group.TasksFiles()
 	if err != nil {
 		return err
 	}
-	defer closeAll(append(joins, into)...)
+	defer closeAll(append(tasksFiles, cgroupDir)...)
 	procs, err := b.group.ProcsFiles()
 	if err != nil {
 		return err
 	}
 	defer closeAll(procs...)
-	s.Joins = len(joins)
+	s.Joins = len(tasksFiles)
 	s.Procs = len(procs)
-	s.Into = into != nil
-	if into == nil { // its number must be taken
-		if into, err = os.Open(os.DevNull); err != nil {
+	s.Into = cgroupDir != nil
+	if cgroupDir == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
+		if cgroupDir, err = os.Open(os.DevNull); err != nil {
 			return err
 		}
-		defer into.Close()
+		defer cgroupDir.Close()
 	}
-	exe, err := detached(b.c.cfg.Exe)
+	exe, err := detachedMount(b.c.cfg.Exe)
 	if err != nil {
 		return err
 	}
 	defer exe.Close()
-	// It waits in the socket's buffer until init is there.
+	// The setup request waits in the socket's buffer until init reads it.
 	b.seq = 1
-	b.built = make(chan response, 1)
-	b.waiting[b.seq] = b.built
+	b.setupReply = make(chan response, 1)
+	b.pendingReplies[b.seq] = b.setupReply
 	if err := b.send(request{Seq: b.seq, Verb: verbSetup, Setup: &s}); err != nil {
 		return err
 	}
 	b.init = exec.Command(b.c.cfg.Exe, "_init", n.name)
 	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.c.owner.String())
 	b.init.Dir = "/"
-	b.init.Stderr = own
-	b.init.ExtraFiles = slices.Concat([]*os.File{theirs, stdout, stderr, exe, into}, joins, procs)
+	b.init.Stderr = initLog
+	b.init.ExtraFiles = slices.Concat([]*os.File{childEnd, stdout, stderr, exe, cgroupDir}, tasksFiles, procs)
 	b.init.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 			syscall.CLONE_NEWIPC,
 		Pdeathsig: syscall.SIGKILL,
-		Setsid:    true, // a Ctrl-C is for the supervisor, which ends its nodes in order
+		Setsid:    true, // Ctrl-C must reach only the supervisor, which stops its nodes in order
 	}
 	if err := b.c.parent.start(b.init); err != nil {
 		b.init = nil
 		return fmt.Errorf("start init in new namespaces: %w", err)
 	}
-	b.gone = make(chan struct{})
+	b.initExited = make(chan struct{})
 	b.c.background.Go(func() {
-		n.listen() // until the socket's end, so that its last words were heard when it is gone
-		b.ended = b.init.Wait()
-		close(b.gone)
-		n.sandboxEnded()
+		n.readResponses() // returns at EOF, so all responses are delivered before initExited is closed
+		b.initErr = b.init.Wait()
+		close(b.initExited)
+		n.handleInitExit()
 	})
 	b.netns, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", b.init.Process.Pid))
 	return err
@@ -222,59 +221,60 @@ func closeAll(fs ...*os.File) {
 	}
 }
 
-// send gives init a request that is not waited for, or whose reply listen routes.
-func (b *sandbox) send(o request) error {
+// send writes a request to init without waiting for the response, which [Node.readResponses] delivers.
+func (b *sandbox) send(req request) error {
 	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return err
 	}
-	return json.NewEncoder(b.conn).Encode(o)
+	return json.NewEncoder(b.conn).Encode(req)
 }
 
-// call gives init a request and waits for its response.
-func (b *sandbox) call(ctx context.Context, o request) (response, error) {
+// call sends init a request and waits for its response.
+func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
 	b.seq++
-	o.Seq = b.seq
-	b.waiting[o.Seq] = reply
-	err := b.send(o)
+	req.Seq = b.seq
+	b.pendingReplies[req.Seq] = reply
+	err := b.send(req)
 	b.mu.Unlock()
 	defer func() {
 		b.mu.Lock()
-		delete(b.waiting, o.Seq)
+		delete(b.pendingReplies, req.Seq)
 		b.mu.Unlock()
 	}()
 	if err != nil {
-		return response{}, fmt.Errorf("%s: %w", o.Verb, err)
+		return response{}, fmt.Errorf("%s: %w", req.Verb, err)
 	}
-	return b.await(ctx, o.Verb, reply)
+	return b.awaitResponse(ctx, req.Verb, reply)
 }
 
-// do sends init a request that has no result; what describes it in the error.
-func (n *Node) do(ctx context.Context, what string, o request) error {
-	if _, err := n.sandbox.call(ctx, o); err != nil {
-		return fmt.Errorf("%s of %s: %w", what, n.name, err)
+// sendRequest sends init a request that has no result, and waits for it to complete. action describes the request in
+// the error.
+func (n *Node) sendRequest(ctx context.Context, action string, req request) error {
+	if _, err := n.sandbox.call(ctx, req); err != nil {
+		return fmt.Errorf("%s of %s: %w", action, n.name, err)
 	}
 	return nil
 }
 
-// await waits for the response to a request that was given.
-func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (response, error) {
+// awaitResponse waits for the response to a request that was already sent.
+func (b *sandbox) awaitResponse(ctx context.Context, what verb, reply <-chan response) (response, error) {
 	select {
 	case r := <-reply:
 		if r.Error != "" {
 			return r, errors.New(r.Error)
 		}
 		return r, nil
-	case <-b.gone:
+	case <-b.initExited:
 		select {
-		case r := <-reply: // its last words
+		case r := <-reply: // init may have sent an error just before it exited
 			if r.Error != "" {
 				return r, errors.New(r.Error)
 			}
 		default:
 		}
-		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.ended))
+		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.initErr))
 	case <-ctx.Done():
 		return response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
@@ -287,8 +287,8 @@ func exitText(err error) string {
 	return err.Error()
 }
 
-// listen routes init's responses until it ends.
-func (n *Node) listen() {
+// readResponses dispatches init's responses and notifications until init exits.
+func (n *Node) readResponses() {
 	b := &n.sandbox
 	dec := json.NewDecoder(b.conn)
 	for {
@@ -299,7 +299,7 @@ func (n *Node) listen() {
 		b.probeCPU.Add(int64(r.ProbeCPU))
 		switch {
 		case r.Exit != nil:
-			// It waits for processes, which may wait for a request to init.
+			// Do not block this loop: targetEnded waits for processes, which may in turn wait for a request to init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Held != nil:
 			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
@@ -308,32 +308,32 @@ func (n *Node) listen() {
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-			b.c.failed(errors.New(text)) // ends any wait for this node
+			b.c.recordFailure(errors.New(text)) // ends any wait for this node
 		default:
 			b.mu.Lock()
-			if reply, ok := b.waiting[r.Seq]; ok {
+			if reply, ok := b.pendingReplies[r.Seq]; ok {
 				reply <- r
-				delete(b.waiting, r.Seq)
+				delete(b.pendingReplies, r.Seq)
 			}
 			b.mu.Unlock()
 		}
 	}
 }
 
-// sandboxEnded is what happens when init is gone: by Down, or it is our failure.
-func (n *Node) sandboxEnded() {
+// handleInitExit handles the exit of the sandbox's init. Unless the cluster is going down, that is a testbed failure.
+func (n *Node) handleInitExit() {
 	b := &n.sandbox
 	if b.c.goingDown() {
-		n.targetEnded(exit{Signal: syscall.SIGKILL}, "the cluster went down")
+		n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
 		return
 	}
-	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.ended))
+	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.initErr))
 	if tail := tailOf(filepath.Join(n.dir, "box.log"), 20); tail != "" {
 		text += "\n" + tail
 	}
 	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-	b.c.failed(errors.New(text))
-	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its sandbox exited")
+	b.c.recordFailure(errors.New(text))
+	n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
 }
 
 func (n *Node) emit(e run.Event) {
@@ -356,7 +356,7 @@ func (n *Node) Data() string { return n.Root() + "/data" }
 // Admin returns the host path of the target's admin socket.
 func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
 
-// Group returns the cgroup that holds the target's processes and no others.
+// Group returns the node's cgroup, which holds the target's processes and the commands of [Node.Exec], but not init.
 func (n *Node) Group() *cgroup.Group { return n.sandbox.group }
 
 // Pids returns the host PIDs of the target's processes.
@@ -374,7 +374,8 @@ func newParentThread() *parentThread {
 	p := &parentThread{calls: make(chan func()), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		runtime.LockOSThread() // never unlocked: nobody else's work may end this thread, and it ends with us
+		// Never unlocked: no other goroutine can run on this thread and end it, and it exits with this goroutine.
+		runtime.LockOSThread()
 		for f := range p.calls {
 			f()
 		}
@@ -396,8 +397,8 @@ func (p *parentThread) start(cmd *exec.Cmd) error {
 	})
 }
 
-// end lets the thread go. Children that are left are killed by the kernel.
-func (p *parentThread) end() {
+// stop ends the thread. The kernel kills any of its children that are still running.
+func (p *parentThread) stop() {
 	close(p.calls)
 	<-p.done
 }

@@ -46,7 +46,7 @@ func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, e
 	order := func(name string) int {
 		i := slices.IndexFunc(st, func(s Status) bool { return s.Node == name })
 		if i < 0 {
-			return len(st) // the client
+			return len(st) // the client sorts last
 		}
 		return i
 	}
@@ -70,10 +70,11 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	if named := nodes.Named(w.Text); named != nil {
 		return named.Names(), nil
 	}
-	everyone := nodes.Replicas().Names()
+	replicas := nodes.Replicas().Names()
 	scope := nodes.Scope(w).Names()
 	name := w.Name
-	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") { // the plan resolves keys
+	// the plan resolves selectors with keys beforehand
+	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") {
 		name = ""
 	}
 	shard := max(w.Shard, 0)
@@ -90,40 +91,40 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
 	switch name {
 	case selector.All:
-		return everyone, nil
+		return replicas, nil
 	case selector.Leader, selector.Leaders:
 		if leaders == nil {
-			return nil, fmt.Errorf("no leader: %s", seen(st))
+			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
-		if name == selector.Leaders || len(leaders) == 1 { // a single leader takes no random number
+		if name == selector.Leaders || len(leaders) == 1 { // a single leader must not consume a random number
 			return leaders, nil
 		}
 		if rng == nil {
 			return leaders[:1], nil
 		}
-		return draw(leaders, 1, rng), nil
+		return randomSubset(leaders, 1, rng), nil
 	case selector.AllButLeader:
 		led := func(n selector.Member) bool { return leading[n.Name] }
 		if len(st) == 0 || nodes.InSet(st[0].Set).Where(led) == nil {
-			return nil, fmt.Errorf("no leader: %s", seen(st))
+			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
 		return nodesOf(st, func(s Status) bool { return !leading[s.Node] }), nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
-			return nil, fmt.Errorf("no follower: %s", seen(st))
+			return nil, fmt.Errorf("no follower: %s", describeStatuses(st))
 		}
 		if name == selector.Followers {
 			return followers, nil
 		}
-		return draw(followers, 1, rng), nil
+		return randomSubset(followers, 1, rng), nil
 	case selector.Minority:
-		return draw(scope, (len(scope)-1)/2, rng), nil
+		return randomSubset(scope, (len(scope)-1)/2, rng), nil
 	case selector.Majority:
-		return draw(scope, min(len(scope)/2+1, len(scope)), rng), nil
+		return randomSubset(scope, min(len(scope)/2+1, len(scope)), rng), nil
 	case selector.Client, selector.Cache:
 		return []string{name}, nil
 	}
-	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(everyone, " "),
+	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(replicas, " "),
 		SelectorWords)
 }
 
@@ -136,9 +137,9 @@ func nodesOf(st []Status, keep func(Status) bool) (names []string) {
 	return names
 }
 
-// draw returns n of names, every subset as likely as any other, in names' order.
-// It uses Uint64 alone, whose values are promised to stay across Go releases.
-func draw(names []string, n int, rng *rand.Rand) []string {
+// randomSubset returns a uniformly random subset of n names, in their original order. It uses only rng.Uint64, whose
+// values are guaranteed to be stable across Go releases.
+func randomSubset(names []string, n int, rng *rand.Rand) []string {
 	left := slices.Clone(names)
 	var drawn []string
 	for range n {
@@ -150,8 +151,8 @@ func draw(names []string, n int, rng *rand.Rand) []string {
 	return drawn
 }
 
-// seen puts what the nodes say in words.
-func seen(st []Status) string {
+// describeStatuses summarizes the nodes' roles for an error message.
+func describeStatuses(st []Status) string {
 	if len(st) == 0 {
 		return "there are no nodes"
 	}

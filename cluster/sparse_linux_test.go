@@ -12,8 +12,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestSaveSpace: a file that was allocated in full length takes the space of what is in it.
-func TestSaveSpace(t *testing.T) {
+func TestPunchHolesFreesUnwrittenSpace(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "wal", "1")
 	if err := os.Mkdir(filepath.Dir(path), 0o755); err != nil {

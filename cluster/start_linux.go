@@ -14,13 +14,14 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// startInTurn starts n once its group's dependencies hold. started has a channel for each node that its start closes.
-func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
-	if n.spare() {
+// startAfterDependencies starts n once the dependencies of its group are met. started has a channel for each node,
+// which is closed when that node has started.
+func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+	if n.isSpare() {
 		return nil
 	}
 	for _, after := range dependencies(c.cfg.Groups, n.group) {
-		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).spare) {
+		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).isSpare) {
 			select {
 			case <-started[other]:
 			case <-ctx.Done():
@@ -37,31 +38,31 @@ func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]ch
 	limit := n.group.StartTimeout
 	if limit > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, startTimeout(limit))
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, startTimeoutError(limit))
 		defer cancel()
 	}
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
 	close(started[n])
-	if limit > 0 || c.awaitsReady(n.group.Name) {
+	if limit > 0 || c.hasReadinessDependents(n.group.Name) {
 		return n.waitFor(ctx, n.readiness)
 	}
 	return nil
 }
 
-// awaitsReady reports whether another group starts when a group is ready. Each node of such a group is probed from its
-// own start on, which a probe with a schedule counts from.
-func (c *Cluster) awaitsReady(group string) bool {
+// hasReadinessDependents reports whether another group waits for this group to be ready. Each node of such a group is
+// probed from its own start on, because a probe's schedule counts from that moment.
+func (c *Cluster) hasReadinessDependents(group string) bool {
 	return slices.ContainsFunc(c.all, func(n *Node) bool {
-		return !n.spare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
+		return !n.isSpare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
 	})
 }
 
-func startTimeout(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
+func startTimeoutError(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
 
-// setup runs the setup steps. It does not wait for a leader first, since a step may be what forms the cluster.
-func (c *Cluster) setup(ctx context.Context) error {
+// runSetup runs the setup steps. It does not wait for a leader first, because a step may be needed to form the cluster.
+func (c *Cluster) runSetup(ctx context.Context) error {
 	if len(c.cfg.Setup) == 0 {
 		return nil
 	}
@@ -89,7 +90,7 @@ func (c *Cluster) setup(ctx context.Context) error {
 
 // awaitSetup waits until all nodes are ready for the setup steps.
 func (c *Cluster) awaitSetup(ctx context.Context) error {
-	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).spare) {
+	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).isSpare) {
 		if err := n.waitFor(ctx, n.readiness); err != nil {
 			return err
 		}
@@ -114,8 +115,8 @@ func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]s
 	return SelectParsed(s, c.AllStatuses(ctx), rng)
 }
 
-// stepRetry is the pause before a failed step runs again.
-const stepRetry = 500 * time.Millisecond
+// stepRetryInterval is the pause before a failed step runs again.
+const stepRetryInterval = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
 	began := time.Now()
@@ -123,12 +124,12 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	defer wait.End()
 	argv := step.Argv(n)
 	err := n.Step(ctx, step.Name, argv...)
-	for err != nil && step.Retry && !cannotRun(err) {
+	for err != nil && step.Retry && !isPermanent(err) {
 		wait.For("a step to succeed: " + whyNotReady(Status{Err: err}))
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(stepRetry):
+		case <-time.After(stepRetryInterval):
 		}
 		if again := n.Step(ctx, step.Name, argv...); again == nil || ctx.Err() == nil {
 			err = again
@@ -142,14 +143,15 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	return nil
 }
 
-// cannotRun reports whether no retry changes err: a command is missing or not executable, or a login was refused.
-func cannotRun(err error) bool {
+// isPermanent reports whether a retry cannot fix err: a command is missing or not executable, or a login was refused.
+func isPermanent(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
 	return ok && (e.Result.Code == 126 || e.Result.Code == 127) || access.Refused(err)
 }
 
-// blameStep returns the error of a failed init without the [NotReadyError] around it: the target has not run yet.
-func blameStep(err error) error {
+// unwrapInitError returns the error of a failed [Command.Init] without the [NotReadyError] around it, because the
+// target has not run yet. It returns other errors unchanged.
+func unwrapInitError(err error) error {
 	if e, ok := errors.AsType[*StepError](err); ok && e.Step == "init" {
 		return e
 	}

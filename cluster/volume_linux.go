@@ -32,7 +32,7 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	for _, e := range entries {
 		switch {
 		case strings.HasPrefix(e.Name(), faultfs.Probing), e.Name() == faultfs.Layer:
-		case b.unprepared:
+		case b.prepareIncomplete:
 			err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
 		default:
 			empty = false
@@ -41,21 +41,21 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	if err != nil {
 		return fmt.Errorf("remove what an unfinished init left: %w", err)
 	}
-	b.unprepared = empty
+	b.prepareIncomplete = empty
 	changed, err := n.makeVolumes()
 	if err == nil && empty && len(cmd.Init) > 0 {
 		changed = true
 		cmd.Argv = cmd.Init
 		defer StartWait(b.c.emit, "init on "+n.name).End()
 		if r, cause := n.runJob(ctx, verbInit, cmd); cause != nil || r.Code != 0 {
-			err = n.notReady(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
+			err = n.notReadyError(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
 		}
 		n.killLeftovers()
 	}
 	if err == nil && changed {
 		err = n.SyncDisk(ctx)
 	}
-	b.unprepared = b.unprepared && err != nil
+	b.prepareIncomplete = b.prepareIncomplete && err != nil
 	return err
 }
 
@@ -80,47 +80,49 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 			continue
 		}
 		changed = true
-		if err := c.fill(m, at); err != nil {
+		if err := c.populateMount(m, at); err != nil {
 			return true, errors.Join(fmt.Errorf("create the volume at %s: %w", m.Target, err), os.RemoveAll(at))
 		}
 	}
 	return changed, nil
 }
 
-// fill creates the path to with a mount's first content: a copy of the host's files, or of the image's.
-func (c *containerSpec) fill(m mountSpec, to string) error {
+// populateMount creates the path to with a mount's initial content, which is a copy of the host's files or the image's.
+func (c *containerSpec) populateMount(m mountSpec, to string) error {
 	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
 	cp := copier{}
 	if m.Kind == MountBind {
-		from, _ = filepath.EvalSymlinks(m.Source) // "" if it is missing
+		from, _ = filepath.EvalSymlinks(m.Source) // from is "" if the source is missing
 		cp.bounded = true
 		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
 	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir()) {
-		return makeOwned(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
+		return makeOwnedDir(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
 	}
 	return cp.copy(from, to)
 }
 
-// makeOwned creates a directory, whatever the umask.
-func makeOwned(dir string, mode fs.FileMode, uid, gid int) error {
+// makeOwnedDir creates a directory with the given mode and owner, regardless of the umask.
+func makeOwnedDir(dir string, mode fs.FileMode, uid, gid int) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
 	return errors.Join(os.Lchown(dir, uid, gid), os.Chmod(dir, mode))
 }
 
-// Bounds of a bind mount's copy.
+// Limits on the size of a bind mount's copy.
 const (
 	maxBindBytes = 2 << 30
 	maxBindFiles = 200_000
 )
 
-// A copier copies directories, files and links for a container. It follows no link, and it skips sockets, devices and
-// run directories: the source of a bind mount often contains the run that the copy is in.
+// A copier copies directories, files and symlinks for a container. It does not follow symlinks. It skips sockets,
+// devices and the contents of run directories, because the source of a bind mount often contains the run directory that
+// receives the copy.
 type copier struct {
+	// bounded limits the copy to maxBindBytes and maxBindFiles.
 	bounded      bool
-	omit         []string // paths of the source
+	omit         []string // source paths to skip
 	files, bytes int64
 }
 
@@ -163,13 +165,13 @@ func (c *copier) copyDir(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	if isRun(from) {
+	if isRunDir(from) {
 		return nil
 	}
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
-		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign removes its runs meanwhile
+		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign may remove its runs during the copy
 		if err != nil && !vanished {
 			return err
 		}
@@ -177,7 +179,7 @@ func (c *copier) copyDir(from, to string) error {
 	return err
 }
 
-func isRun(dir string) bool {
+func isRunDir(dir string) bool {
 	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
 	return has(sharedBindsDir) || has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
 }
@@ -196,13 +198,13 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// hostID returns the host's id for a file's owner, so that a container sees the owner that it would see in Docker.
+// hostID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in Docker.
 func hostID(id uint32) int {
 	const nobody = 65534
 	switch {
 	case id < ContainerIDs:
 		return ContainerIDBase + int(id)
-	case id >= ContainerIDBase && id < ContainerIDBase+ContainerIDs: // from an image
+	case id >= ContainerIDBase && id < ContainerIDBase+ContainerIDs: // the IDs of an image's files are already shifted
 		return int(id)
 	}
 	return ContainerIDBase + nobody

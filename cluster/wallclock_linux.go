@@ -23,10 +23,10 @@ func ProbeWallClock(ctx context.Context) error {
 // SkewWallClock sets the time of day of the node's processes and commands, including those that start later.
 func (n *Node) SkewWallClock(ctx context.Context, s wallclock.Skew) error {
 	req := &wallclock.Request{Skew: &s, Restore: wallclock.CanRestore()}
-	return n.do(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
+	return n.sendRequest(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
 }
 
-// ReadWallClock has each of the node's processes read the time of day.
+// ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
 func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 	req := &wallclock.Request{Read: true, Restore: wallclock.CanRestore()}
 	r, err := n.sandbox.call(ctx, request{Verb: verbClock, Clock: req})
@@ -43,12 +43,13 @@ type nodeClock struct {
 	idle    chan struct{} // closed when the latest request is done
 }
 
-// askClock passes a request to the tracer. Init does not wait for the reply, and requests keep their order.
-func (in *initProcess) askClock(o request) error {
+// sendClockRequest passes a request to the tracer, which it starts if necessary. Init does not wait for the reply, and
+// requests keep their order.
+func (in *initProcess) sendClockRequest(msg request) error {
 	c := &in.clock
 	if c.tracer == nil {
 		cmd := &exec.Cmd{
-			Path: brownout, Args: []string{"brownout", "_init", clockFlag}, Dir: "/", Stderr: os.Stderr,
+			Path: selfPath, Args: []string{"brownout", "_init", clockFlag}, Dir: "/", Stderr: os.Stderr,
 			SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 		}
 		var err error
@@ -61,23 +62,24 @@ func (in *initProcess) askClock(o request) error {
 	if err != nil {
 		return err
 	}
-	req := *o.Clock
-	req.Roots = slices.DeleteFunc(children, func(pid int) bool { return pid == c.pid || in.beside[pid] })
+	req := *msg.Clock
+	req.Roots = slices.DeleteFunc(children, func(pid int) bool { return pid == c.pid || in.sidecars[pid] })
 	c.restore = req.Restore
 	if req.Skew != nil {
 		c.skewed = !req.Skew.None()
 	}
-	c.queue(req, func(all []wallclock.Reading, err error) {
-		r := response{Seq: o.Seq, Clocks: all}
+	c.enqueue(req, func(all []wallclock.Reading, err error) {
+		r := response{Seq: msg.Seq, Clocks: all}
 		if err != nil {
 			r.Error = err.Error()
 		}
-		in.replies <- r
+		in.clockReplies <- r
 	})
 	return errDeferred
 }
 
-func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, error)) {
+// enqueue sends req to the tracer after all earlier requests, and passes the result to onDone. It does not block.
+func (c *nodeClock) enqueue(req wallclock.Request, onDone func([]wallclock.Reading, error)) {
 	previous := c.idle
 	done := make(chan struct{})
 	c.idle = done
@@ -87,19 +89,20 @@ func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, 
 		}
 		all, err := c.tracer.Do(req)
 		close(done)
-		then(all, err)
+		onDone(all, err)
 	}()
 }
 
-// release sends a launcher its launch, once the launcher has the node's clock.
-func (in *initProcess) release(pid int, v verb, l launch, pipe *os.File) {
+// releaseLauncher sends a launcher its launchSpec. If the node's wall clock is skewed, it first applies the skew to the
+// launcher.
+func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.File) {
 	c := &in.clock
-	if pid == 0 || !c.skewed || v == verbBeside {
+	if pid == 0 || !c.skewed || v == verbStartSidecar {
 		go l.send(pipe)
 		return
 	}
-	c.queue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
-		if err != nil { // the fault's probe reports it, too
+	c.enqueue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
+		if err != nil { // the fault's probe also reports this failure
 			fmt.Fprintln(os.Stderr, "init: skew the wall clock:", err)
 		}
 		l.send(pipe)

@@ -21,13 +21,13 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// diskDoses are a dose of each kind, and what its meter says of a fault that
-// does nothing.
+// diskDoses lists doses for the kinds of disk fault. whyNotVerified is a part of the reason that the meter gives if the
+// fault is not injected; "|" separates alternatives.
 var diskDoses = []struct {
-	kind    string
-	dose    faults.Dose
-	changed faults.Dose
-	nothing string
+	kind           string
+	dose           faults.Dose
+	changed        faults.Dose
+	whyNotVerified string
 }{
 	{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms, "jitter_ns": 2 * ms, "dist": "normal"}, nil, "tolerance"},
 	{"disk.delay", faults.Dose{"op": "fsync", "trace": "2ms, 2ms, 2ms, 40ms"}, nil, "tolerance"},
@@ -59,7 +59,7 @@ func TestDiskProvidersConform(t *testing.T) {
 	for doses := range slices.Chunk(diskDoses, dosesPerCluster) {
 		t.Run("cluster", func(t *testing.T) {
 			t.Parallel()
-			bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 			for _, d := range doses {
 				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 					conformDisk(t, bench, d.kind, d.dose, d.changed)
@@ -82,10 +82,10 @@ func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed fa
 	})
 }
 
-// TestTrapsConform: faults at the targets' own calls, on their plain disk.
-func TestTrapsConform(t *testing.T) {
+// TestSeccompDiskProvidersConform tests the disk faults that intercept the target's system calls, on a plain disk.
+func TestSeccompDiskProvidersConform(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 3, nil, func(cfg *cluster.Config) {
+	c := startClusterWith(t, 3, nil, func(cfg *cluster.Config) {
 		cfg.Disk, cfg.Trap = cluster.DiskPlain, []faultfs.Op{faultfs.All}
 	})
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -114,30 +114,29 @@ func TestTrapsConform(t *testing.T) {
 		})
 	}
 	node, _ := c.Node("n3")
-	if ok, err := write(t.Context(), c, node, "after", "all"); err != nil {
+	if ok, err := setKey(t.Context(), c, node, "after", "all"); err != nil {
 		t.Errorf("write afterwards = %v, %v", ok, err)
 	}
 }
 
-// TestDiskMetersSeeThroughFaultsThatDoNothing: no fault is in force, and every
-// meter says so.
-func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
+// No fault is injected, so every meter must report that its fault is not verified.
+func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, d := range diskDoses {
 		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 			t.Parallel()
-			notFooled(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second, d.nothing)
+			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second, d.whyNotVerified)
 		})
 	}
 }
 
-// TestOwnDiskConforms: a power loss by the shutdown of a node's own file system.
-func TestOwnDiskConforms(t *testing.T) {
+// TestExt4PowerLossConforms tests a power loss that is injected by shutting down the node's own ext4 file system.
+func TestExt4PowerLossConforms(t *testing.T) {
 	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	faultstest.Conform(t, faultstest.Subject{
 		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
@@ -148,10 +147,9 @@ func TestOwnDiskConforms(t *testing.T) {
 	})
 }
 
-// TestAHungNodeDies: a node whose every operation hangs is killed, its disk
-// healed, and it serves again.
-func TestAHungNodeDies(t *testing.T) {
-	c := up(t, 1)
+// A node on which every disk operation hangs must be killable, and must restart once its disk has healed.
+func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
 	n, _ := c.Node("n1")
@@ -161,8 +159,8 @@ func TestAHungNodeDies(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	go func() { _, _ = write(ctx, c, n, "k", "v") }() // returns when the node is dead
-	awaitWaiting(ctx, t, n)
+	go func() { _, _ = setKey(ctx, c, n, "k", "v") }() // returns when the node is dead
+	awaitBlockedDiskOp(ctx, t, n)
 	dead, err := bench.Source("process.kill", "signal").Inject(ctx, site, faults.Dose{})
 	if err != nil {
 		t.Fatalf("kill a node that hangs: %v", err)
@@ -175,8 +173,8 @@ func TestAHungNodeDies(t *testing.T) {
 	}
 }
 
-// awaitWaiting returns once an operation of a node's disk waits for a fault of it.
-func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
+// awaitBlockedDiskOp returns once a disk fault is blocking an operation of the node.
+func awaitBlockedDiskOp(ctx context.Context, t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for {
 		st, err := n.DiskStats(ctx)
@@ -189,26 +187,29 @@ func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
 	}
 }
 
-// write sets a key and says whether that was acknowledged.
-func write(ctx context.Context, c *cluster.Cluster, n *cluster.Node, key, value string) (bool, error) {
-	reply, err := command(ctx, c, n, "SET", key, value)
+// setKey sets a key on a node and reports whether the write was acknowledged.
+func setKey(ctx context.Context, c *cluster.Cluster, n *cluster.Node, key, value string) (bool, error) {
+	reply, err := sendCommand(ctx, c, n, "SET", key, value)
 	return err == nil && strings.HasPrefix(reply, "+"), err
 }
 
-func command(ctx context.Context, c *cluster.Cluster, n *cluster.Node, words ...string) (string, error) {
+// sendCommand sends one command to a node on a new connection, and returns the reply.
+func sendCommand(ctx context.Context, c *cluster.Cluster, n *cluster.Node, args ...string) (string, error) {
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	return ask(conn, bufio.NewReader(conn), words...)
+	return roundTrip(conn, bufio.NewReader(conn), args...)
 }
 
-func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
+// roundTrip writes one RESP command to conn. It returns the reply's first line or, for a bulk string, the line with its
+// value.
+func roundTrip(conn net.Conn, r *bufio.Reader, args ...string) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
 	}
 	if _, err := conn.Write([]byte(b.String())); err != nil {
@@ -221,16 +222,15 @@ func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
 	return r.ReadString('\n')
 }
 
-// TestPowerLossOfAStore cuts the power of a node that is written to, and looks
-// for every write that it acknowledged. A store that keeps nothing, and one
-// whose fsync lies, must be found out.
-func TestPowerLossOfAStore(t *testing.T) {
+// This test cuts the power of a node under write load, and then reads back every write that the node acknowledged.
+// Writes must be lost only if the store keeps its log in memory, or if its fsync has no effect.
+func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		log, provider string
 		lie           bool
-		lose          bool
-		names         string // of the dose; synced: of a node that makes snapshots all the time
+		wantLoss      bool
+		names         string // the dose's "names" parameter; with "synced" the node also takes frequent snapshots
 	}{
 		{"wal", "fuse", false, false, ""},
 		{"wal", "fuse", false, false, "synced"},
@@ -246,10 +246,10 @@ func TestPowerLossOfAStore(t *testing.T) {
 				needs.Host(t, hasLoop)
 			}
 			config := map[string]string{"log": tt.log}
-			if tt.names != "" { // what a snapshot replaces is removed from the log
+			if tt.names != "" { // frequent snapshots make the node remove old entries from its log
 				maps.Copy(config, map[string]string{"snapshot_threshold": "10", "snapshot_interval": "5ms", "trailing_logs": "1"})
 			}
-			c := upWith(t, 1, config, func(cfg *cluster.Config) {
+			c := startClusterWith(t, 1, config, func(cfg *cluster.Config) {
 				if cfg.Loop = tt.provider == "ext4"; cfg.Loop {
 					cfg.Disk = cluster.DiskPlain
 				}
@@ -272,25 +272,25 @@ func TestPowerLossOfAStore(t *testing.T) {
 			acked := map[string]string{}
 			lost := 0
 			for round := range 3 {
-				maps.Copy(acked, writeUntilCut(t, c, n, p, faults.Dose{"names": tt.names}, round))
-				lost += missing(t, c, n, acked)
+				maps.Copy(acked, writeUntilPowerLoss(t, c, n, p, faults.Dose{"names": tt.names}, round))
+				lost += countLostWrites(t, c, n, acked)
 			}
 			if len(acked) < 50 {
 				t.Errorf("only %d writes were acknowledged: the test has not tried hard", len(acked))
 			}
 			t.Logf("%d of %d acknowledged writes lost", lost, len(acked))
-			if (lost > 0) != tt.lose {
-				t.Errorf("%d of %d acknowledged writes lost, want some: %v", lost, len(acked), tt.lose)
+			if (lost > 0) != tt.wantLoss {
+				t.Errorf("%d of %d acknowledged writes lost, want some: %v", lost, len(acked), tt.wantLoss)
 			}
 		})
 	}
 }
 
-// writeUntilCut writes by several clients until the power is cut, and returns
-// when the node is back.
-func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
+// writeUntilPowerLoss writes with several clients and then cuts the node's power. It returns the acknowledged writes
+// once the node has restarted.
+func writeUntilPowerLoss(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -309,7 +309,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 			r := bufio.NewReader(conn)
 			for i := 0; ; i++ {
 				key, value := fmt.Sprintf("k%d.%d.%d", round, w, i), fmt.Sprint(i)
-				reply, err := ask(conn, r, "SET", key, value)
+				reply, err := roundTrip(conn, r, "SET", key, value)
 				if err != nil || !strings.HasPrefix(reply, "+") {
 					return
 				}
@@ -331,7 +331,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	if err != nil {
 		t.Fatal(err)
 	}
-	hangUp() // a node without power closes no connection
+	hangUp() // a node without power does not close its connections
 	wg.Wait()
 	if err := inj.Heal(ctx); err != nil {
 		t.Fatal(err)
@@ -339,9 +339,10 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	return acked
 }
 
-func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
+// countLostWrites returns how many of the acknowledged writes cannot be read back from the node.
+func countLostWrites(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
@@ -351,7 +352,7 @@ func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r := bufio.NewReader(conn)
 	for _, key := range slices.Sorted(maps.Keys(acked)) {
-		got, err := ask(conn, r, "GET", key)
+		got, err := roundTrip(conn, r, "GET", key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -362,9 +363,9 @@ func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string
 	return lost
 }
 
-// TestDosesOutOfRangeAreRefused: also where no scenario's parser stands before.
-func TestDosesOutOfRangeAreRefused(t *testing.T) {
-	c := up(t, 1)
+// Providers must validate doses themselves, because not every dose comes through the scenario parser.
+func TestDiskProvidersRejectOutOfRangeIntensities(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind string
@@ -392,14 +393,14 @@ func TestDosesOutOfRangeAreRefused(t *testing.T) {
 	}
 }
 
-// TestAFaultOfADiskOutlivesAPowerLoss: the disk is mounted again by us, with the
-// fault in force, which is not somebody else who undid it.
-func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
+// After a power loss, brownout remounts the disk with the disk fault still active. The meter must not mistake that for
+// an external removal of the fault.
+func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	power := bench.Source("power.loss", "fuse")
 	if err := power.Probe(ctx); err != nil {

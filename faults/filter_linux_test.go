@@ -19,16 +19,17 @@ import (
 	"brownout/internal/wire"
 )
 
-// A filtered fault has a reason that its meter gives if nothing is injected.
-type filtered struct {
+// A filteredFault is a network fault that may select its traffic by a filter. whyNotVerified is a part of the reason
+// that its meter gives if the fault is not verified.
+type filteredFault struct {
 	kind, provider string
 	dose           faults.Dose
-	without        string
+	whyNotVerified string
 }
 
 // inject injects the fault. As in a run, it notifies the meter, if there is one, just before: the meter of a bandwidth
 // trace starts its clock then.
-func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
+func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
 	t.Helper()
 	p := bench.Source(f.kind, f.provider)
 	needs.Supported(t, p.Probe(t.Context()))
@@ -44,8 +45,9 @@ func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, met
 	}
 }
 
-// verifyTogether injects faults at one site, and has each verified during all of them and after the heal.
-func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filtered) {
+// verifyTogether injects several faults at one site. It checks that each fault is verified while all are active, and
+// that each heals.
+func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filteredFault) {
 	var meters []faults.Meter
 	var heals []func()
 	for _, f := range all {
@@ -68,7 +70,8 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 	}
 }
 
-// onOwnLinks returns a function that starts a subtest on a link of its own, and one that waits for all of them.
+// onOwnLinks returns start, which runs a subtest concurrently on a link that no other subtest is using, and wait, which
+// waits for all these subtests.
 func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
 	free := make(chan faults.Link, len(c.Nodes())*len(c.Nodes()))
 	for i, to := range c.Nodes() {
@@ -87,20 +90,20 @@ func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*test
 	}, running.Wait
 }
 
-// The nodes listen on port 6379, so the probes have to share it.
+// The nodes listen on port 6379, so the probes of faults that filter on that port have to share it with them.
 func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
-	c := up(t, 4)
+	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	start, wait := onOwnLinks(t, c)
 	defer wait()
 	start("together", func(t *testing.T, site faults.Site) {
 		verifyTogether(t, bench, site,
-			filtered{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
-			filtered{kind: "net.partition", provider: "ebpf", dose: faults.Dose{"protocol": "udp"}},
-			filtered{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 10 * ms}})
+			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
+			filteredFault{kind: "net.partition", provider: "ebpf", dose: faults.Dose{"protocol": "udp"}},
+			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 10 * ms}})
 	})
-	for _, f := range []filtered{
+	for _, f := range []filteredFault{
 		{"net.halfopen", "ebpf", faults.Dose{"idle_ns": 700 * ms}, "survived"},
 		{"net.reset", "sock_diag", faults.Dose{"idle_ns": 700 * ms, "port": "6379"}, "survived"},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "port": "6379"}, "still delivered"},
@@ -112,44 +115,46 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	} {
 		start(f.kind, func(t *testing.T, site faults.Site) {
 			t.Run("not injected", func(t *testing.T) {
-				notFooled(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.without)
+				checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
 			})
 			verifyTogether(t, bench, site, f)
 		})
 	}
 }
 
-// A step of the trace during which the host was busy is measured wrong for good, so no other test runs meanwhile.
+// If the host is busy during a step of the trace, later samples cannot correct that step's measurement. No other test
+// may therefore run at the same time.
 func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
-	bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
-	f := filtered{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
+	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
 	t.Run("not injected", func(t *testing.T) {
-		notFooled(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.without)
+		checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
 	})
 	verifyTogether(t, bench, site, f)
 }
 
-func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
+func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	bench.Played = true
 	start, wait := onOwnLinks(t, c)
 	defer wait()
-	for _, f := range []filtered{
+	for _, f := range []filteredFault{
 		{"net.loss", "wire", faults.Dose{"percent": 100.0, "protocol": "udp"}, "sent no UDP packets"},
 		{"net.reset", "sock_diag", faults.Dose{"port": "81"}, "had no TCP connection on port 81"},
 	} {
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
-			readyMeter(t.Context(), t, bench, "net.partition", site, nil) // its probes are not the target's
+			// this meter's probes must not count as the target's traffic
+			readyMeter(t.Context(), t, bench, "net.partition", site, nil)
 			m := readyMeter(t.Context(), t, bench, f.kind, site, f.dose)
 			defer f.inject(t, bench, site, nil)()
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
 				return r.Yes || run.CauseOf(r.Values) == run.NotCalled
 			})
-			if r.Yes || !strings.Contains(r.Why, f.without) {
-				t.Errorf("verified %t: %s; want %q", r.Yes, r.Why, f.without)
+			if r.Yes || !strings.Contains(r.Why, f.whyNotVerified) {
+				t.Errorf("verified %t: %s; want %q", r.Yes, r.Why, f.whyNotVerified)
 			}
 		})
 	}
@@ -166,15 +171,16 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 	})
 }
 
-// Real TCP sends offloaded segments, over both versions of IP, and adapts them to ICMP.
+// Unlike the probes, real TCP sends offloaded segments and reduces their size on an ICMP error. The test covers IPv4
+// and IPv6.
 func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n := c.Nodes()[0]
 	client, _ := c.Index(cluster.ClientName)
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: n.Name()}}}
-	addrs := []netip.Addr{n.IP4(), n.IP4()} // twice, since the sender must forget the MTU
+	addrs := []netip.Addr{n.IP4(), n.IP4()} // twice, to check that the sender forgets the path MTU after the heal
 	if cluster.HasIP6() {
 		addrs = append(addrs, n.IP6())
 	}
@@ -184,7 +190,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 		defer ln.Close()
 		port := uint16(ln.Addr().(*net.TCPAddr).Port)
 		dose := faults.Dose{"size_bytes": int64(1300), "icmp": true, "port": fmt.Sprint(port)}
-		heal := filtered{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
+		heal := filteredFault{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
 		near, err := netns.Dial(t.Context(), c.ClientNetNS(), "tcp", ln.Addr().String())
 		needs.Supported(t, err)
 		defer near.Close()
@@ -193,7 +199,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 		defer far.Close()
 		const size = 1 << 20
 		go near.Write(make([]byte, size))
-		far.SetDeadline(time.Now().Add(patience))
+		far.SetDeadline(time.Now().Add(waitTimeout))
 		if got, err := io.CopyN(io.Discard, far, size); err != nil {
 			t.Errorf("%s: %d bytes arrived: %v", ip, got, err)
 		}

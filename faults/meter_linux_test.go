@@ -12,16 +12,16 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestMetersSeeThroughFaultsThatDoNothing is what makes a run inconclusive
-// whose faults never bit.
+// No fault is injected, so no meter may verify its fault. This is what makes a run inconclusive if its faults had no
+// effect.
 func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind string
 		dose faults.Dose
-		want string // part of the reason
+		want string // part of the meter's reason
 	}{
 		{"net.delay", faults.Dose{"add_ns": 5 * ms}, "tolerance"},
 		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},
@@ -41,20 +41,21 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 			if strings.HasPrefix(tt.kind, "net.") {
 				site = faults.Site{Links: []faults.Link{{From: "n1", To: "n3"}}}
 			}
-			notFooled(t, bench, tt.kind, site, tt.dose, time.Second, tt.want)
+			checkNotVerified(t, bench, tt.kind, site, tt.dose, time.Second, tt.want)
 		})
 	}
 }
 
-// TestAWrongMechanismIsSeen: a freeze is no GC pause, a GC pause is no freeze.
-func TestAWrongMechanismIsSeen(t *testing.T) {
+// A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
+// GC pause.
+func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	pause := faults.Dose{"length_ns": 200 * ms}
 	for _, tt := range []struct {
-		name, kind, provider string // what is done
-		meter                string // of what
+		name, kind, provider string // the case's name, and the fault that is injected
+		meter                string // the kind of fault whose meter is used
 		dose                 faults.Dose
 		want                 string
 	}{
@@ -72,7 +73,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 		}, "apply lock wait"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if raced && tt.kind == "gc.pause" {
+			if raceEnabled && tt.kind == "gc.pause" {
 				t.Skip("the target is built with the race detector")
 			}
 			site := faults.Site{Nodes: []string{"n3"}}
@@ -98,7 +99,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Error(err)
 			}
-			// A pause that the host prolonged is rejected for its length first.
+			// If the host prolonged a pause, the meter rejects it for its length before it checks the mechanism.
 			if r.Yes || !strings.Contains(r.Why, tt.want) && !r.tookEffect() {
 				t.Errorf("Measure = %v, %q; want no, because of %q", r.Yes, r.Why, tt.want)
 			}
@@ -106,11 +107,10 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 	}
 }
 
-// TestACacheIsReachedByName: the box beside the nodes is none of them, and can
-// be hurt as they can.
-func TestACacheIsReachedByName(t *testing.T) {
+// The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
+func TestFaultsCanTargetTheCacheByName(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
 	if names := len(c.Nodes()); names != 1 || len(c.Boxes()) != 2 {
 		t.Fatalf("%d nodes, %d boxes", names, len(c.Boxes()))
 	}
@@ -139,39 +139,39 @@ func TestACacheIsReachedByName(t *testing.T) {
 	}
 }
 
-// TestAnInterruptedPauseThaws cancels in the middle of a pause.
-func TestAnInterruptedPauseThaws(t *testing.T) {
+// This test cancels the injection's context in the middle of a pause. The node must resume.
+func TestInterruptedPauseResumesTheNode(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
-	for _, how := range []string{"freezer2", "sigstop", "freezer1"} {
-		p := bench.Source("process.pause", how)
+	for _, provider := range []string{"freezer2", "sigstop", "freezer1"} {
+		p := bench.Source("process.pause", provider)
 		if err := p.Probe(t.Context()); err != nil {
-			t.Log(how, err)
+			t.Log(provider, err)
 			continue
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		inj, err := p.Inject(ctx, faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 60_000 * ms})
 		if err != nil {
-			t.Fatal(how, err)
+			t.Fatal(provider, err)
 		}
 		cancel()
 		if err := inj.Heal(t.Context()); err != nil {
-			t.Error(how, err)
+			t.Error(provider, err)
 		}
-		wait, cancel := context.WithTimeout(t.Context(), patience)
+		wait, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		if err := n.WaitReady(wait); err != nil {
-			t.Errorf("after a pause by %s: %v", how, err)
+			t.Errorf("after a pause by %s: %v", provider, err)
 		}
 		cancel()
 		if s := faults.Stopped(n); s != "" {
-			t.Error(how, s)
+			t.Error(provider, s)
 		}
 	}
 }
 
-func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
+func TestQuickCalibratesNetworkAndDiskDelay(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
@@ -179,7 +179,7 @@ func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	measured := map[string]bool{}
-	for _, r := range rows { // a busy host may be off, which is what it says then
+	for _, r := range rows { // ignore the verdict, since a busy host may make a row inaccurate
 		measured[r.Kind] = r.Provider != "" && r.Requested != "" && r.N > 0
 	}
 	for _, kind := range []string{"net.delay", "disk.delay"} {
@@ -190,7 +190,7 @@ func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
 }
 
 func TestCalibrate(t *testing.T) {
-	up(t, 1) // skips where there can be no cluster
+	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {
 		t.Fatal(err)

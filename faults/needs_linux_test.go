@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDisksAreWhatTheFaultsNeed(t *testing.T) {
+func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
 	f := func(kind, provider, op string) plan.Fault {
 		return plan.Fault{Kind: kind, Provider: provider, Params: plan.Params{"op": op}}
 	}
@@ -20,7 +20,7 @@ func TestDisksAreWhatTheFaultsNeed(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		faults        []plan.Fault
-		with, without cluster.Disk // FUSE
+		with, without cluster.Disk // the expected disks on a host with and without FUSE
 	}{
 		{
 			"none of disks",

@@ -9,9 +9,9 @@ import (
 	"brownout/internal/wire"
 )
 
-func TestProbePathSeesOneDirection(t *testing.T) {
+func TestProbePathMeasuresEachDirectionSeparately(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	n1, _ := c.Node("n1")
 	n2, _ := c.Node("n2")
@@ -37,11 +37,10 @@ func TestProbePathSeesOneDirection(t *testing.T) {
 	}
 }
 
-// TestProbePathOfALinkThatCarriesNothing: that nothing passes is what who asks
-// wants to know, and no reason to tell nothing.
-func TestProbePathOfALinkThatCarriesNothing(t *testing.T) {
+// If a link drops all packets, ProbePath must report that as its result instead of returning an error.
+func TestProbePathReportsTotalLossOnAPartitionedLink(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	n1, _ := c.Node("n1")
 	n2, _ := c.Node("n2")
 	at := faults.Places{"n1": {Index: 0, NetNS: n1.NetNS()}, "n2": {Index: 1, NetNS: n2.NetNS()}}

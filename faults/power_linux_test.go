@@ -15,7 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestOnlyPowerFaultsStartTheJournal(t *testing.T) {
+func TestOnlyPowerFaultsEnableTheSlowFSJournal(t *testing.T) {
 	for _, tt := range []struct {
 		faults []plan.Fault
 		want   *faultfs.Keep
@@ -34,11 +34,11 @@ func TestOnlyPowerFaultsStartTheJournal(t *testing.T) {
 	}
 }
 
-// TestPowerProbeSavesNoNameOfTheNode: a file in the node's own directory, synced without that
-// directory, is lost although the probe syncs beside it all the time.
-func TestPowerProbeSavesNoNameOfTheNode(t *testing.T) {
+// The test syncs a new file in the node's data directory, but not the directory itself. A power loss must lose the
+// file, although the meter's probe keeps syncing its own files next to it.
+func TestProbeForPowerLossDoesNotSyncTheNodeDirectory(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
+	c := startClusterWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
 		cfg.Keep = &faultfs.Keep{Names: true}
 	})
 	ctx, name := t.Context(), filepath.Join(c.Nodes()[0].Data(), "unsynced")

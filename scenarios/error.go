@@ -9,7 +9,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-// maxErrors bounds how many mistakes of one file are told.
+// maxErrors is the maximum number of errors that are printed for one file.
 const maxErrors = 20
 
 // An Error is a problem in a scenario, with its position.
@@ -43,9 +43,9 @@ func (e *Error) Error() string {
 	case e.Path != "":
 		fmt.Fprintf(&b, "%s: ", e.Path)
 	}
-	b.WriteString(shortened(e.Msg))
+	b.WriteString(shortenMessage(e.Msg))
 	if e.Hint != "" {
-		b.WriteString(" — " + shortened(e.Hint))
+		b.WriteString(" — " + shortenMessage(e.Hint))
 	}
 	if e.Excerpt != "" {
 		b.WriteString("\n" + e.Excerpt)
@@ -55,22 +55,22 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// maxMessage is how many characters of a message are told. It may quote what a file
-// has in place of a word, or what a file of recorded delays is in truth.
-const maxMessage = 1000
+// maxMessageRunes is the maximum number of characters that are printed of a message. A message may quote arbitrarily
+// long text from a scenario or from a trace file.
+const maxMessageRunes = 1000
 
-// shortened leaves out the middle of a text that nobody could read: what is said of a
-// quotation stands before and behind it.
-func shortened(s string) string {
+// shortenMessage masks the secrets in s and omits the middle of an overlong message. It keeps both ends, because the
+// explanation comes before and after the quoted text.
+func shortenMessage(s string) string {
 	s = secret.Mask(s)
-	if len(s) <= maxMessage {
+	if len(s) <= maxMessageRunes {
 		return s
 	}
 	runes := []rune(s)
-	if len(runes) <= maxMessage {
+	if len(runes) <= maxMessageRunes {
 		return s
 	}
-	return string(runes[:maxMessage/2]) + " ... " + string(runes[len(runes)-maxMessage/2:])
+	return string(runes[:maxMessageRunes/2]) + " ... " + string(runes[len(runes)-maxMessageRunes/2:])
 }
 
 // Errors lists all problems of one scenario, in file order.
@@ -100,30 +100,31 @@ func (e Errors) Unwrap() []error {
 	return out
 }
 
-// excerptWidth is how many characters of a line an excerpt shows.
+// excerptWidth is the maximum number of characters that an excerpt shows of a line.
 const excerptWidth = 100
 
-// excerpt prints the line before a place, its line, and a caret.
-func excerpt(lines []string, shown func(line int) int, line, col, width int) string {
+// excerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
+// number to the number that is printed.
+func excerpt(lines []string, userLine func(line int) int, line, col, width int) string {
 	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
 		return ""
 	}
-	from := max(0, col-1-excerptWidth*3/4) // of long lines, the part around the caret
+	from := max(0, col-1-excerptWidth*3/4) // show only the part of a long line that is around the carets
 	var b strings.Builder
-	if line > 1 && shown(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
-		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", shown(line-1), window(lines[line-2], from)), " "))
+	if line > 1 && userLine(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
+		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", userLine(line-1), printableWindow(lines[line-2], from)), " "))
 	}
-	text := window(lines[line-1], from)
+	text := printableWindow(lines[line-1], from)
 	at := min(col-1-from, len([]rune(text)))
 	width = min(max(width, 1), max(1, len([]rune(text))-at))
-	fmt.Fprintf(&b, ">%5d | %s\n", shown(line), text)
+	fmt.Fprintf(&b, ">%5d | %s\n", userLine(line), text)
 	fmt.Fprintf(&b, "%s%s", strings.Repeat(" ", 9+max(at, 0)), strings.Repeat("^", width))
 	return b.String()
 }
 
-// window returns a line's characters from one on, one cell each and none that
-// could play with a terminal.
-func window(line string, from int) string {
+// printableWindow returns at most excerptWidth characters of line, starting at index from, with secrets masked. It
+// replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
+func printableWindow(line string, from int) string {
 	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {
 		return ""

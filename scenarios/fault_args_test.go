@@ -66,8 +66,8 @@ func TestParseFault(t *testing.T) {
 	}
 }
 
-// TestMessagesAreAsTyped: no mistake of any fault by hand is answered in the form of a file.
-func TestMessagesAreAsTyped(t *testing.T) {
+// TestParseFaultErrorsUseArgumentSyntax checks that no error for a command-line fault shows a field in YAML syntax.
+func TestParseFaultErrorsUseArgumentSyntax(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

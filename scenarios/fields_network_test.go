@@ -9,12 +9,12 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestHealthyLinks(t *testing.T) {
+func TestParseNetworkSettings(t *testing.T) {
 	const file = "version: 1\nname: x\nnetwork: %s\nworkload: {load: {rate: 1/s}}\ntimeline: {baseline: 1s}\nexpect: [linearizable]\n"
 	for _, tt := range []struct {
 		text string
 		want plan.Network
-		err  string // part of it
+		err  string // substring of the expected error
 	}{
 		{"lan", plan.Network{Profile: "lan", Delay: 120 * time.Microsecond}, ""},
 		{"{profile: wan, delay: 50ms}", plan.Network{Profile: "wan", Delay: 50 * time.Millisecond, Jitter: 500 * time.Microsecond}, ""},

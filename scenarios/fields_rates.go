@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan/delaytrace"
 )
 
-// readRates is [Fault.readTrace] for a recorded bandwidth.
+// readRates is like [Fault.readTrace], but for a trace of bandwidths.
 func (f *Fault) readRates(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	name, isFile := strings.CutPrefix(text, "@")
@@ -23,29 +23,29 @@ func (f *Fault) readRates(p plan.Param) error {
 			return err
 		}
 	case f.traceOptions() == delaytrace.Options{}:
-		return outside(p, text)
+		return checkBounds(p, text)
 	default:
 		name = p.Name
 	}
 	t, source, err := delaytrace.ReadRates(name, data, f.traceOptions())
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
-		return &hinted{e.Error(), e.Hint}
+		return &hintedError{e.Error(), e.Hint}
 	}
-	if err := outside(p, t.String()); err != nil {
-		return &hinted{fmt.Sprintf("%s: %v", name, err), "check the unit and the column"}
+	if err := checkBounds(p, t.String()); err != nil {
+		return &hintedError{fmt.Sprintf("%s: %v", name, err), "check the unit and the column"}
 	}
 	f.setTrace(p, t.String(), source)
 	return nil
 }
 
-// ratesOutside is [outside] for a bandwidth trace, whose bounds are those of its peak.
-func ratesOutside(p plan.Param, list string) error {
+// checkRateBounds is [checkBounds] for a bandwidth trace. The bounds apply to the highest rate.
+func checkRateBounds(p plan.Param, list string) error {
 	t, err := plan.ParseRates(list)
 	if err != nil {
 		return err
 	}
 	p.Type = plan.BitRate
-	if err := outside(p, t.Peak()); err != nil {
+	if err := checkBounds(p, t.Peak()); err != nil {
 		return fmt.Errorf("the highest rate of the trace: %w", err)
 	}
 	return nil

@@ -14,11 +14,11 @@ import (
 	"brownout/internal/quantity"
 )
 
-// maxTraceBytes bounds a file of recorded delays; it has room for [plan.MostDurations] wide rows.
+// maxTraceBytes is the maximum size of a trace file. It is large enough for [plan.MostDurations] wide rows.
 const maxTraceBytes = 16 << 20
 
-// readTrace replaces the fault's parameter p, if it is @FILE or has options for reading, by the list of its delays. The
-// plan then needs neither the file nor the options.
+// readTrace replaces the fault's parameter p with the list of delays that it describes, if p is @FILE or the fault has
+// options such as unit or column. The plan then needs neither the file nor the options.
 func (f *Fault) readTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	o := f.traceOptions()
@@ -33,30 +33,30 @@ func (f *Fault) readTrace(p plan.Param) error {
 			return err
 		}
 	case o == delaytrace.Options{}:
-		f.Params[p.Name] = respellDurations(text)
-		return outside(p, f.Params[p.Name])
+		f.Params[p.Name] = normalizeDurations(text)
+		return checkBounds(p, f.Params[p.Name])
 	default:
 		name = p.Name
 	}
 	t, err := delaytrace.Read(name, data, o)
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
-		return &hinted{e.Error(), e.Hint}
+		return &hintedError{e.Error(), e.Hint}
 	}
 	if len(t.Delays) > plan.MostDurations {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
 			name, t.Lines[plan.MostDurations], len(t.Delays), plan.MostDurations)
-		return &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
+		return &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
 	}
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {
 		words[i] = strings.Replace(d.String(), "µ", "u", 1)
 	}
 	list := strings.Join(words, ", ")
-	if err := outside(p, list); err != nil {
+	if err := checkBounds(p, list); err != nil {
 		longest := slices.Max(t.Delays)
 		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)],
 			err)
-		return &hinted{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
+		return &hintedError{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
 	}
 	f.setTrace(p, list, t.Source)
 	return nil
@@ -68,7 +68,7 @@ func (f *Fault) traceOptions() delaytrace.Options {
 	}
 }
 
-// setTrace replaces the parameter p and its options by the list that was read.
+// setTrace sets the parameter p to the list that was read, and removes the options for reading it.
 func (f *Fault) setTrace(p plan.Param, list, source string) {
 	name, isFile := strings.CutPrefix(f.Params.String(p.Name), "@")
 	f.Params[p.Name] = list
@@ -89,7 +89,7 @@ func readTraceFile(name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(file, maxTraceBytes+1))
 	if err == nil && len(data) > maxTraceBytes {
 		msg := fmt.Sprintf("%s is larger than %s", name, quantity.Size(maxTraceBytes))
-		return nil, &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
+		return nil, &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
 	}
 	return data, err
 }

@@ -10,8 +10,9 @@ import (
 	"brownout/faults"
 )
 
-// TestRefusedFaultsAreToldWhereTheyAre, in the lines of the user's own file.
-func TestRefusedFaultsAreToldWhereTheyAre(t *testing.T) {
+// TestLocateAddsPositionsToRefusedFaults checks that the positions refer to the user's file, even if overrides add
+// lines.
+func TestLocateAddsPositionsToRefusedFaults(t *testing.T) {
 	const src = `version: 1
 name: big
 timeline:
@@ -65,7 +66,7 @@ timeline:
 	}
 }
 
-func TestARefusalInAFlattenedFileHasTheUsersLine(t *testing.T) {
+func TestLocateUsesTheOriginalLineForAFlattenedFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
 		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"

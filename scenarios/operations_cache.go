@@ -9,17 +9,17 @@ import (
 	"brownout/internal/workload"
 )
 
-// maxDescribed bounds the cache of [describeOps].
-const maxDescribed = 64
+// maxOpsCacheEntries is the maximum size of the cache of [describeOps].
+const maxOpsCacheEntries = 64
 
 type loadAndSeed struct {
-	load string // as in plan.json
+	load string // the load encoded as JSON
 	seed uint64
 }
 
 var (
-	describedMu sync.Mutex // guards described, and is not held while a stream is hashed
-	described   = map[loadAndSeed]plan.Ops{}
+	opsCacheMu sync.Mutex // guards opsCache; not held while operations are hashed
+	opsCache   = map[loadAndSeed]plan.Ops{}
 )
 
 // describeOps is [workload.Describe] with a cache. Hashing the operations is most of the cost of a plan, and the plans
@@ -30,18 +30,18 @@ func describeOps(l plan.Load, seed uint64) plan.Ops {
 		return workload.Describe(l, seed)
 	}
 	key := loadAndSeed{string(encoded), seed}
-	describedMu.Lock()
-	ops, ok := described[key]
-	describedMu.Unlock()
+	opsCacheMu.Lock()
+	ops, ok := opsCache[key]
+	opsCacheMu.Unlock()
 	if !ok {
 		ops = workload.Describe(l, seed)
-		describedMu.Lock()
-		if len(described) >= maxDescribed {
-			clear(described)
+		opsCacheMu.Lock()
+		if len(opsCache) >= maxOpsCacheEntries {
+			clear(opsCache)
 		}
-		described[key] = ops
-		describedMu.Unlock()
+		opsCache[key] = ops
+		opsCacheMu.Unlock()
 	}
-	ops.Rows = slices.Clone(ops.Rows) // the plan owns them
+	ops.Rows = slices.Clone(ops.Rows) // copy the rows, because the plan may modify them
 	return ops
 }

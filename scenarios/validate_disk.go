@@ -9,27 +9,26 @@ import (
 	"brownout/internal/plan"
 )
 
-// loopProviders work on a file system of the node's own on a loop device.
+// loopProviders are the providers that need each node to have its own file system on a loop device.
 var loopProviders = []string{"ext4", "io.max", "blkio.throttle"}
 
-// trapProvider works at the targets' calls, whatever their disk is.
-const trapProvider = "seccomp"
+// seccompProvider intercepts the target's system calls, so it works with any kind of disk.
+const seccompProvider = "seccomp"
 
-// needsSlowFS reports whether nothing but the file system of ours, or a device below
-// it, gives a fault.
+// needsSlowFS reports whether the fault can be injected only by slowfs or by a device below slowfs.
 func (f *Fault) needsSlowFS() bool {
 	switch {
 	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend",
 		f.Kind == plan.DiskDamage:
 		return false
 	case f.Provider == "":
-		return !slices.Contains(plan.Providers[f.Kind], trapProvider) || plan.Selects(f.Kind, f.Params) != ""
+		return !slices.Contains(plan.Providers[f.Kind], seccompProvider) || plan.Selects(f.Kind, f.Params) != ""
 	}
-	return f.Provider != trapProvider && !slices.Contains(loopProviders, f.Provider)
+	return f.Provider != seccompProvider && !slices.Contains(loopProviders, f.Provider)
 }
 
-// validatePlain says which faults cannot be given on the host's file system as it is.
-func (s *Scenario) validatePlain() (out []problem) {
+// validatePlainDisk rejects the faults that need slowfs if the target has disk: plain.
+func (s *Scenario) validatePlainDisk() (out []problem) {
 	if s.Target.Disk != diskPlain {
 		return nil
 	}
@@ -38,15 +37,14 @@ func (s *Scenario) validatePlain() (out []problem) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind),
 				msg:  f.Kind + " requires slowfs, but the target has disk: " + diskPlain,
-				hint: "target: {disk: " + diskSlowFS + "}", needs: []string{"target.disk"},
+				hint: "target: {disk: " + diskSlowFS + "}", dependsOn: []string{"target.disk"},
 			})
 		}
 	}
 	return out
 }
 
-// validateDisks says which faults want the nodes to have two kinds of disk: it is chosen
-// before they start.
+// validateDisks rejects faults that together need two kinds of disk. A node's disk is chosen before the node starts.
 func (t *Timeline) validateDisks() (out []problem) {
 	other := slices.IndexFunc(t.Faults, func(f Fault) bool { return f.needsSlowFS() })
 	for i, f := range t.Faults {
@@ -55,7 +53,7 @@ func (t *Timeline) validateDisks() (out []problem) {
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
 				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
 					f.Provider, faultID(other), t.Faults[other].Kind),
-				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
+				hint: "use two scenarios", remedies: remediesOf("provider: fuse"), dependsOn: []string{"timeline.faults"},
 			})
 		}
 	}
@@ -65,15 +63,15 @@ func (t *Timeline) validateDisks() (out []problem) {
 // validateFiles checks a disk fault's glob, and the parameters of each kind of damage.
 func (f *Fault) validateFiles() (out []problem) {
 	if err := checkGlob(f.Params.String("file")); err != nil {
-		out = append(out, problemAt(join(f.Kind, "file"), err))
+		out = append(out, problemAt(joinPath(f.Kind, "file"), err))
 	}
 	for _, p := range []struct{ name, key, how string }{
 		{"bits", "bits", "flip"}, {"size", "size_bytes", "truncate"}, {"age", "age_ns", "stale"},
 	} {
 		if f.Kind == plan.DiskDamage && f.Params.Has(p.key) && cmp.Or(f.Params.String("how"), "flip") != p.how {
 			out = append(out, problem{
-				path: join(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
-				remedies: anyOf("how: "+p.how, "no "+p.name),
+				path: joinPath(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
+				remedies: remediesOf("how: "+p.how, "no "+p.name),
 			})
 		}
 	}

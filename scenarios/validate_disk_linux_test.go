@@ -9,9 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestProvidersNeedTheDisksThatFilesAreCheckedFor: files are checked on any system, and
-// package faults decides on Linux.
-func TestProvidersNeedTheDisksThatFilesAreCheckedFor(t *testing.T) {
+// TestProviderDiskListsMatchPackageFaults compares the disks that validation assumes for each provider with those
+// that package faults requests. Validation has its own lists because it must also work on systems other than Linux.
+func TestProviderDiskListsMatchPackageFaults(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {
 			d := faults.Needs([]plan.Fault{{Kind: k.Name, Provider: p, Params: plan.Params{"op": "fsync"}}})
@@ -22,7 +22,7 @@ func TestProvidersNeedTheDisksThatFilesAreCheckedFor(t *testing.T) {
 			if got := slices.Contains(loopProviders, p); got != d.Loop {
 				t.Errorf("%s by %s: needs a file system of the node's own: %v, not %v", k.Name, p, got, d.Loop)
 			}
-			if got := p == trapProvider; got != (d.Trap != nil) {
+			if got := p == seccompProvider; got != (d.Trap != nil) {
 				t.Errorf("%s by %s: needs traps: %v, for %v", k.Name, p, got, d.Trap)
 			}
 		}

@@ -16,17 +16,18 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// MetricScope returns what the runs of a scenario can measure. Unlike a plan, the scenario need not be valid.
+// MetricScope returns the operations, phases, entries and nodes that metrics of this scenario can refer to. Unlike for
+// [Resolve], the scenario need not be valid.
 func MetricScope(s *Scenario) metric.Scope {
 	t := s.Timeline
-	load := s.load()
+	load := s.planLoad()
 	load.Entries = s.loadEntries(0)
 	scope := metric.Scope{
 		Repeats: t.Repeat != nil,
 		Ops:     metric.Operations(load),
 		Load:    load.Source(),
-		Cluster: s.extent(),
-		Target:  s.Target.planned(),
+		Cluster: s.selectorCluster(),
+		Target:  s.Target.toPlan(),
 	}
 	for _, e := range t.entries() {
 		scope.Entries = append(scope.Entries, metric.Entry{ID: e.id, Kind: e.kind, Name: e.name})
@@ -44,15 +45,15 @@ func MetricScope(s *Scenario) metric.Scope {
 	return scope
 }
 
-// validateSentence says what is wrong with one sentence of expect in this scenario.
-func (s *Scenario) validateSentence(path, text string) []problem {
+// validateExpectation validates one line of expect against this scenario.
+func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
 	sentence, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
 		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}
 	}
 	var out []problem
-	within := func(word, msg, hint string, needs ...string) {
+	report := func(word, msg, hint string, needs ...string) {
 		at := strings.Index(strings.Map(asciiLower, text), word)
 		width := len(word)
 		if word == "" || at < 0 {
@@ -60,27 +61,27 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 			width = 0
 		}
 		at = utf8.RuneCountInString(text[:at])
-		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})
+		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, dependsOn: needs})
 	}
 	if sentence.NeedsFault() && scope.Entries == nil && sentence.Period.Name == "" && !sentence.IsSeries() &&
 		!sentence.FromHeal() {
-		within("", "this expectation applies to the fault phase, but the timeline has no fault",
+		report("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), entryPaths...)
 	}
-	s.validateCheckName(sentence, within)
+	s.validateCheckName(sentence, report)
 	for _, p := range sentence.Condition.Check(scope) {
-		within(p.Word, p.Msg, p.Hint, p.Fields...)
+		report(p.Word, p.Msg, p.Hint, p.Fields...)
 	}
 	if sentence.Check == expect.Recovery && s.Timeline.Recovery == 0 {
-		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
+		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if msg, hint := locationProblem(sentence.At, scope.Cluster); msg != "" {
-		within(sentence.At, msg, hint, inExtent...)
+		report(sentence.At, msg, hint, clusterPaths...)
 	}
 	return out
 }
 
-// locationProblem says why a diagnosis cannot name a location; "" if it can.
+// locationProblem returns why a diagnosis cannot name the location at. msg is "" if the location is valid.
 func locationProblem(at string, in selector.Cluster) (msg, hint string) {
 	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
 	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
@@ -96,15 +97,15 @@ func locationProblem(at string, in selector.Cluster) (msg, hint string) {
 	return fmt.Sprintf("unknown location %q", at), cmp.Or(nearest.Hint(at, known), "write "+metric.OneOf(known))
 }
 
-// validateCheckName reports a check that this scenario does not have.
-func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word, msg, hint string, needs ...string)) {
+// validateCheckName calls report if the expectation names a check that this scenario does not have.
+func (s *Scenario) validateCheckName(sentence expect.Sentence, report func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
-		known = sentence.Check == expect.Named // the others are among the problems of the load
+		known = sentence.Check == expect.Named // unkeyedProblems reports the built-in checks
 	}
-	for _, c := range s.checks() {
+	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
 	}
 	if name := sentence.CheckName(workload); known && name != "" && !slices.Contains(names, name) {
@@ -112,11 +113,11 @@ func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word,
 		if names != nil {
 			hint += ", or name one of: " + strings.Join(names, ", ")
 		}
-		within(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
+		report(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
 	}
 }
 
-// asciiLower folds only ASCII letters, which keeps byte offsets.
+// asciiLower converts only ASCII letters to lower case, which preserves byte offsets.
 func asciiLower(r rune) rune {
 	if r < utf8.RuneSelf {
 		return unicode.ToLower(r)
@@ -124,7 +125,7 @@ func asciiLower(r rune) rune {
 	return r
 }
 
-// periodsHint names the periods of a timeline without faults that an expectation can be about.
+// periodsHint returns a hint that lists the periods that an expectation can refer to in a timeline without faults.
 func (t Timeline) periodsHint() string {
 	var periods []string
 	if t.Baseline > 0 {
@@ -147,5 +148,5 @@ func (s *Scenario) faultHint() string {
 	return "the timeline has " + strings.Join(words, ", ")
 }
 
-// faultID is the name of the fault at an index.
+// faultID returns the ID of the fault at index i, such as f1.
 func faultID(i int) string { return "f" + strconv.Itoa(i+1) }

@@ -9,43 +9,44 @@ import (
 	"brownout/internal/selector"
 )
 
-func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) {
-	at := func(name string, err error) {
+// validateSelectors checks the fault's selectors and its follow field against the cluster.
+func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []problem) {
+	report := func(name string, err error) {
 		if err != nil {
-			out = append(out, problemAt(join(k.Name, name), err, inExtent...))
+			out = append(out, problemAt(joinPath(k.Name, name), err, clusterPaths...))
 		}
 	}
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
 			out = append(out, problem{
-				path: join(k.Name, "on"), msg: k.Name + " requires on",
+				path: joinPath(k.Name, "on"), msg: k.Name + " requires on",
 				remedies: []remedy{{"on: leader", "on: " + in.Nodes.Example(0)}},
 			})
 		} else {
-			at("on", selector.Parse(f.On).Check(in))
+			report("on", selector.Parse(f.On).Check(in))
 		}
 		if f.From+f.To+f.Split+f.Plane != "" {
 			out = append(out, problem{path: k.Name, msg: k.Name + " does not take from, to, split or plane"})
 		}
 	} else {
 		for _, p := range f.validateLinks(k, in) {
-			p.path = strings.TrimSuffix(join(k.Name, p.path), ".")
+			p.path = strings.TrimSuffix(joinPath(k.Name, p.path), ".")
 			out = append(out, p)
 		}
 	}
 	if f.Follow != "" && f.Follow != "role" {
 		out = append(out, problem{
-			path: join(k.Name, "follow"),
+			path: joinPath(k.Name, "follow"),
 			msg:  fmt.Sprintf("invalid follow %q; the only value is role", f.Follow),
 		})
 	} else if f.Follow != "" && !f.mayNameRole() {
-		out = append(out, problem{path: join(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
+		out = append(out, problem{path: joinPath(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
 	}
 	return out
 }
 
-// mayNameRole reports whether a selector depends on who has which role. One with a
-// mistake might.
+// mayNameRole reports whether any of the fault's selectors depends on the nodes' roles. An invalid selector counts as
+// one that does.
 func (f *Fault) mayNameRole() bool {
 	return slices.ContainsFunc([]string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}, func(words string) bool {
 		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
@@ -54,7 +55,7 @@ func (f *Fault) mayNameRole() bool {
 	})
 }
 
-// validateLinks checks from, to, split and plane; paths are below the kind.
+// validateLinks checks from, to, split and plane. The paths of the problems are relative to the kind's mapping.
 func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 	if f.On != "" {
 		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
@@ -78,7 +79,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			})
 		}
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, inExtent...))
+			out = append(out, problemAt("split", err, clusterPaths...))
 		}
 		return out
 	}
@@ -93,7 +94,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		}
 		return append(out, problem{
 			msg: k.Name + " selects no links", remedies: remedies,
-			needs: []string{k.Name},
+			dependsOn: []string{k.Name},
 		})
 	}
 	senders := selector.Parse(f.From)
@@ -106,7 +107,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			continue
 		}
 		if err := side.Check(in, selector.Client, selector.EveryPair); err != nil {
-			out = append(out, problemAt(side.name, err, inExtent...))
+			out = append(out, problemAt(side.name, err, clusterPaths...))
 		} else if side.Has(selector.Client) && !side.Is(selector.Client) {
 			out = append(out, problem{path: side.name, msg: "client cannot be combined with nodes in from or to"})
 		}
@@ -119,27 +120,29 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			path = "from"
 		}
 		out = append(out, problem{path: path, msg: "there is no link from client to client", hint: "name the nodes: client is the other end on this plane"})
-	case f.Plane == "client": // from says who sends to the clients, to whom they send to: both may be the same
+	case f.Plane == "client":
+		// On the client plane, f.From selects the nodes that send to clients and f.To selects the nodes that receive
+		// from clients, so the two may be equal.
 	case from.Text == "" || from != to:
-	case from.Kind == selector.Fixed: // client, cache
+	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
 	case from.Kind == selector.Role:
-		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), needs: []string{"target.nodes"}})
+		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), dependsOn: []string{"target.nodes"}})
 	default:
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
-	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !beside(from) && !beside(to) &&
+	isClientOrCache := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
+	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !isClientOrCache(from) && !isClientOrCache(to) &&
 		(f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{
 			path: "", msg: "a single node has no peer links",
-			hint: "use plane: client, or more nodes", needs: []string{"target.nodes"},
+			hint: "use plane: client, or more nodes", dependsOn: []string{"target.nodes"},
 		})
 	}
 	return out
 }
 
-// validatePartition checks the words for shapes of a partition.
+// validatePartition checks the isolate and bridge parameters of a partition.
 func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (out []problem) {
 	shape := "isolate"
 	words := isolate
@@ -159,19 +162,20 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			msg:  shape + " cannot be combined with from or to: it names both sides; remove one",
 		})
 	}
-	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") // the other side, if nobody else is
+	// the clients can be the other side, even if all nodes are isolated
+	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both")
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
 		if s.words == "" {
 			continue
 		}
 		words := selector.Parse(s.words)
 		if err := words.Check(in); err != nil {
-			out = append(out, problemAt(s.name, err, inExtent...))
+			out = append(out, problemAt(s.name, err, clusterPaths...))
 		} else if words.Is(selector.All) && !withClient {
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	groups := 1 // of those who are left
+	groups := 1 // number of groups that the unselected nodes must form
 	switch {
 	case bridge != "":
 		groups = 2
@@ -180,11 +184,11 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	}
 	if out == nil && len(in.Nodes.Groups()) < 2 && in.Replicas()-selector.Parse(words).Least(in.Replicas()) < groups {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
-			shape, words, in.Replicas()), hint: "increase target.nodes", needs: []string{"target.nodes"}})
+			shape, words, in.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, inExtent...))
+			out = append(out, problemAt("split", err, clusterPaths...))
 		}
 	}
 	return out

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// problems of a target, and of what a scenario asks of it.
+// problems validates the target and its settings.
 func (t *Target) problems() (out []problem) {
 	k, ok := target.Named(t.Kind)
 	if !ok {
@@ -32,21 +32,21 @@ func (t *Target) problems() (out []problem) {
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
-	out = slices.Concat(out, t.validateAccess(k), t.validateRestarts(), t.validateShards(k))
+	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestarts(), t.validateShards(k))
 	if t.Downstream != nil && k.Cache == nil {
-		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", needs: []string{"target.kind"}})
+		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", dependsOn: []string{"target.kind"}})
 	}
-	return append(out, problemsOf("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
+	return append(out, mistakesToProblems("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
 }
 
-// validateProgram checks what describes a program of the user's, and that nothing else has such words.
+// validateProgram checks the fields that describe a user's program, and rejects them for a built-in target.
 func (t *Target) validateProgram() []problem {
 	if t.Kind == program.Kind.Name {
 		if len(t.Groups) > 0 {
-			return nil // see validateGroups
+			return nil // validateGroups checks the program of each group
 		}
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
-		return problemsOf("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
+		return mistakesToProblems("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
 	if t.Program == nil || slices.ContainsFunc(t.Groups, isService) {
 		return nil

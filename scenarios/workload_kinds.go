@@ -14,8 +14,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// kindFields returns the fields of workload that only some kinds have.
-func kindFields(w *Workload) (fields []field) {
+// workloadKindFields returns the fields of workload that only some workload kinds have.
+func workloadKindFields(w *Workload) (fields []field) {
 	for _, row := range catalog.Workloads {
 		for _, s := range row.Settings {
 			doc := fmt.Sprintf("%s: %s (default %s)", row.Name, s.Doc, s.Default)
@@ -33,9 +33,9 @@ func kindFields(w *Workload) (fields []field) {
 			switch s.Form {
 			case catalog.Count:
 				l.pattern = countPattern
-				l.integer = true
-				l.least = s.Least
-				l.most = s.Most
+				l.isNumber = true
+				l.minValue = s.Least
+				l.maxValue = s.Most
 			case catalog.Duration:
 				l.pattern = durationPattern
 			case catalog.Word:
@@ -49,12 +49,13 @@ func kindFields(w *Workload) (fields []field) {
 	return fields
 }
 
-// kindProblems validates the settings of the workload's kind, and that the target's client supports it.
-func (s *Scenario) kindProblems() (out []problem) {
+// workloadKindProblems validates the settings of the workload's kind, and checks that the target's client supports that
+// kind.
+func (s *Scenario) workloadKindProblems() (out []problem) {
 	w := s.Workload
 	row, err := catalog.Named(w.Kind)
 	if err != nil {
-		return nil // see Workload.problems
+		return nil // Workload.problems reports the unknown kind
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
 		out = append(out, settingProblems(row, name, w.Settings[name])...)
@@ -67,7 +68,7 @@ func (s *Scenario) kindProblems() (out []problem) {
 		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
 	}
 	if w.Kind == plan.HTTPKind {
-		return out // httpEntryProblems checks the target
+		return out // httpEndpointProblems checks the target
 	}
 	k, known := target.Named(s.Target.protocol())
 	workloads := append([]string{catalog.Default}, k.Workloads...)
@@ -79,27 +80,27 @@ func (s *Scenario) kindProblems() (out []problem) {
 		return out
 	}
 	if !slices.Contains(workloads, row.Name) {
-		hint := supporters(func(d target.Def) []string { return d.Workloads }, w.Kind)
+		hint := supportedByHint(func(d target.Def) []string { return d.Workloads }, w.Kind)
 		if !known {
 			hint = "write workload.kind: " + strings.Join(workloads, " or ")
 		}
 		return append(out, problem{
 			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, row.Name),
-			hint: hint, needs: []string{"target"},
+			hint: hint, dependsOn: []string{"target"},
 		})
 	}
 	for _, op := range row.Optional {
-		if s.sends(op) && !slices.Contains(k.Operations, op) {
+		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
-				hint: supporters(func(d target.Def) []string { return d.Operations }, op), needs: []string{"target"},
+				hint: supportedByHint(func(d target.Def) []string { return d.Operations }, op), dependsOn: []string{"target"},
 			})
 		}
 	}
 	return out
 }
 
-// unkeyedProblems refuses the expectations that need keys and values, if the load has none.
+// unkeyedProblems rejects the expectations that need keys and values, if the load has none.
 func (s *Scenario) unkeyedProblems() (out []problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
@@ -139,14 +140,15 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 	for _, other := range catalog.Workloads {
 		if slices.ContainsFunc(other.Settings, named) {
 			p.hint = "remove it, or write workload.kind: " + other.Name
-			p.needs = []string{"workload.kind"}
+			p.dependsOn = []string{"workload.kind"}
 		}
 	}
 	return []problem{p}
 }
 
-// supporters names the targets that list a workload or an operation.
-func supporters(list func(target.Def) []string, name string) string {
+// supportedByHint returns a hint that names the targets and client protocols that support the workload or operation
+// called name.
+func supportedByHint(list func(target.Def) []string, name string) string {
 	var names []string
 	for _, d := range target.Defs {
 		if slices.Contains(list(d), name) {
@@ -161,9 +163,10 @@ func supporters(list func(target.Def) []string, name string) string {
 	return "it runs on " + strings.Join(names, "") + "exec with a client program"
 }
 
-// protocol returns the target whose client sends the operations: exec for a client program.
+// protocol returns the name of the target kind or protocol whose client sends the operations. It returns "exec" for a
+// client program.
 func (t *Target) protocol() string {
-	if all := t.programs(); len(all) > 0 {
+	if all := t.replicaPrograms(); len(all) > 0 {
 		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
 			return c[0]
 		}
@@ -172,11 +175,11 @@ func (t *Target) protocol() string {
 	return t.Kind
 }
 
-// CheckWorkload returns an error if the target cannot serve the workload. [LoadCluster] leaves this check out.
+// CheckWorkload returns an error if the target cannot serve the workload. [LoadCluster] skips this check.
 func (s *Scenario) CheckWorkload() error {
 	loaded := *s
 	loaded.ClusterOnly = false
-	for _, p := range loaded.kindProblems() {
+	for _, p := range loaded.workloadKindProblems() {
 		if p.path == "workload.kind" {
 			return &Error{File: s.File, Path: p.path, Msg: p.path + ": " + p.msg, Hint: p.hint}
 		}

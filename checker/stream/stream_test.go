@@ -12,11 +12,11 @@ import (
 	"brownout/internal/history"
 )
 
-func open() checker.Checker { return New(Options{}) }
+func newChecker() checker.Checker { return New(Options{}) }
 
 type script []history.Op
 
-// publish adds the publish of vN, which takes 1 ms.
+// publish adds a publish of the value "v<n>", which takes 1 ms.
 func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
 	var reply any
 	if outcome == history.OK {
@@ -27,7 +27,7 @@ func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *hi
 	return op
 }
 
-// consume adds a batch of pairs: an offset, and the number of its message.
+// consume adds a batch. pairs holds two numbers for each message: its offset, and the n of its value "v<n>".
 func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	var b Batch
 	for pair := range slices.Chunk(pairs, 2) {
@@ -36,7 +36,7 @@ func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	return checktest.Add(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
 }
 
-// finalRead adds a marker at an offset, and a read that ends with it.
+// finalRead publishes a marker at the given offset, and adds a final read that returns pairs and then the marker.
 func (s *script) finalRead(at, offset int64, pairs ...int64) {
 	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
 	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
@@ -45,7 +45,7 @@ func (s *script) finalRead(at, offset int64, pairs ...int64) {
 func TestStreamAnomalies(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
-		rest       func(s *script) // after v1 and v2 were acknowledged at offsets 1 and 2
+		rest       func(s *script) // adds the operations after v1 and v2 were acknowledged at offsets 1 and 2
 	}{
 		{"all there", "", func(s *script) {
 			s.consume(30, 0, 1, 1)
@@ -131,15 +131,16 @@ func TestStreamAnomalies(t *testing.T) {
 			s.publish(10, 1, history.OK, 1)
 			s.publish(20, 2, history.OK, 2)
 			tt.rest(&s)
-			if report, got := checktest.Judge(t, s, open()); got != tt.want {
+			if report, got := checktest.Judge(t, s, newChecker()); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
 	}
 }
 
-// correctStream simulates a correct store: messages take effect at any time between their call and return, or later
-// after a timeout, and consumers lag. It returns the history without its final read, and the stream.
+// correctStream simulates a correct store. Messages take effect at any time between their call and return, or later
+// after a timeout, and consumers lag. It returns the history without a final read, and the stream's content as pairs of
+// offset and message number.
 func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 	var from [2]int64
 	for n := range int64(messages) {
@@ -161,13 +162,13 @@ func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 	return s, log
 }
 
-func TestGeneratedStreams(t *testing.T) {
+func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 	for n := range uint64(100) {
 		random := rand.New(rand.NewPCG(n, 0))
 		s, log := correctStream(random, 100)
 		whole, lossy := slices.Clone(s), slices.Clone(s)
 		whole.finalRead(9000, 9000, slices.Clone(log)...)
-		c := open()
+		c := newChecker()
 		report, got := checktest.Judge(t, whole, c)
 		if got != "" {
 			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report)
@@ -183,7 +184,7 @@ func TestGeneratedStreams(t *testing.T) {
 			continue
 		}
 		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
-		report, got = checktest.Judge(t, lossy, open())
+		report, got = checktest.Judge(t, lossy, newChecker())
 		if got != "lost message" || !strings.Contains(report[0].Why, victim+" ") {
 			t.Fatalf("seed %d: without %s: %+v", n, victim, report)
 		}
@@ -194,5 +195,5 @@ func TestGeneratedStreams(t *testing.T) {
 func BenchmarkStreamCheck(b *testing.B) {
 	s, log := correctStream(rand.New(rand.NewPCG(1, 0)), 250_000)
 	s.finalRead(1e8, 1e8, log...)
-	checktest.Benchmark(b, s, open, 250_000+3*len(log)/2)
+	checktest.Benchmark(b, s, newChecker, 250_000+3*len(log)/2)
 }

@@ -10,25 +10,26 @@ import (
 	"brownout/checker/internal/anomaly"
 )
 
-// A user is a committed transaction that used the key at hand.
-type user struct {
+// A keyUser is a committed transaction that accessed the key being analyzed.
+type keyUser struct {
 	*transaction
 	writes bool
 }
 
-// markOverlaps marks the commits that used a key at the same time as another, if at least one of the two appended.
+// markOverlaps marks the committed transactions that accessed key k concurrently with another, where at least one of
+// the two appended.
 func (a *analysis) markOverlaps(k *key) {
 	users := a.users[:0]
 	for own := range k.byTransaction {
 		if t := &a.txns[own[0].txn]; t.ok && !t.final {
-			users = append(users, user{t, slices.ContainsFunc(own, isWrite)})
+			users = append(users, keyUser{t, slices.ContainsFunc(own, isWrite)})
 		}
 	}
 	a.users = users
-	slices.SortFunc(users, func(x, y user) int { return cmp.Compare(x.call, y.call) })
+	slices.SortFunc(users, func(x, y keyUser) int { return cmp.Compare(x.call, y.call) })
 	var lastEnd, lastWriteEnd int64 = math.MinInt64, math.MinInt64
 	for _, u := range users {
-		u.overlap = u.overlap || u.call < lastWriteEnd || u.writes && u.call < lastEnd
+		u.overlaps = u.overlaps || u.call < lastWriteEnd || u.writes && u.call < lastEnd
 		lastEnd = max(lastEnd, u.ret)
 		if u.writes {
 			lastWriteEnd = max(lastWriteEnd, u.ret)
@@ -36,7 +37,7 @@ func (a *analysis) markOverlaps(k *key) {
 	}
 	var nextStart, nextWriteStart int64 = math.MaxInt64, math.MaxInt64
 	for _, u := range slices.Backward(users) {
-		u.overlap = u.overlap || nextWriteStart < u.ret || u.writes && nextStart < u.ret
+		u.overlaps = u.overlaps || nextWriteStart < u.ret || u.writes && nextStart < u.ret
 		nextStart = u.call
 		if u.writes {
 			nextWriteStart = u.call
@@ -48,7 +49,7 @@ func (a *analysis) markOverlaps(k *key) {
 type evidence struct {
 	checker.Evidence
 	text    string
-	missing string // why there may be none
+	missing string // the reason to report if the count is 0
 }
 
 func (a *analysis) evidence() (e evidence) {
@@ -59,10 +60,10 @@ func (a *analysis) evidence() (e evidence) {
 			continue
 		}
 		committed++
-		if t.depends {
+		if t.hasDependency {
 			dependent++
 		}
-		if t.depends && t.overlap {
+		if t.hasDependency && t.overlaps {
 			concurrent++
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// findWriters links each version with the append of its last value. A failed append may be repeated.
+// findWriters links each version to the append of its last value. It returns an error if a value was appended twice,
+// except that the value of a failed append may be used again.
 func (a *analysis) findWriters(k *key) error {
 	writes := a.indexes[:0]
 	for i, w := range k.accesses {
@@ -30,8 +31,8 @@ func (a *analysis) findWriters(k *key) error {
 		case a.txns[k.accesses[distinct[last]].txn].failed:
 			distinct[last] = i
 		case !a.txns[w.txn].failed:
-			why := fmt.Sprintf("%s, and so did %s: the values of a key must be unique", a.did(k, w),
-				a.name(k.accesses[distinct[last]].txn))
+			why := fmt.Sprintf("%s, and so did %s: the values of a key must be unique", a.describeAccess(k, w),
+				a.txnName(k.accesses[distinct[last]].txn))
 			return &checker.InvalidError{Index: int(w.txn), Op: a.txns[w.txn].id, Why: why}
 		}
 	}
@@ -47,34 +48,34 @@ func (a *analysis) findWriters(k *key) error {
 	return nil
 }
 
-// zeros returns n zeros, which are valid until the next call.
+// zeros returns a scratch slice of n zeros, which is valid until the next call.
 func (a *analysis) zeros(n int) []int32 {
 	a.counts = slices.Grow(a.counts[:0], n)[:n]
 	clear(a.counts)
 	return a.counts
 }
 
-// checkVersions checks the lists that were read. It reports whether they give the key's appends one order. If so, the
-// index of a version is its length. If not, the history violates snapshot isolation.
+// checkVersions checks the lists that were read. It reports whether they agree on one order of the key's appends. If
+// so, the index of a version equals its length. If not, the history violates snapshot isolation.
 func (a *analysis) checkVersions(k *key) (ordered bool) {
 	ordered = k.forks == nil
-	report := func(c class, format string, steps ...access) {
+	report := func(c anomalyClass, format string, steps ...access) {
 		ordered = false
-		a.noteSteps(c, k, format, steps...)
+		a.recordSteps(c, k, format, steps...)
 	}
-	inList := a.zeros(len(k.accesses)) // how often each append is in the list at hand
+	inList := a.zeros(len(k.accesses)) // by access: how often the append occurs in the current list
 	k.walk(func(v *version) {
 		read := k.accesses[v.reader]
 		if v.write == none {
 			ordered = false
-			a.noteUnwritten(k, v)
+			a.recordUnwritten(k, v)
 			return
 		}
 		w := k.accesses[v.write]
 		inList[v.write]++
-		switch previous := k.neighbour(v.write, -1); {
+		switch previous := k.adjacentAppend(v.write, -1); {
 		case inList[v.write] > 1:
-			report(duplicate, "%s once, but %s, which has it twice", w, read)
+			report(duplicateValue, "%s once, but %s, which has it twice", w, read)
 		case a.txns[w.txn].failed:
 			report(abortedRead, "%s and failed, but %s", w, read)
 		case previous != none && inList[previous] == 0:
@@ -88,27 +89,28 @@ func (a *analysis) checkVersions(k *key) (ordered bool) {
 	return ordered
 }
 
-// checkReads compares each read with the other steps of its transaction, and with those of the last writer.
+// checkReads compares each read with the other steps of its transaction, and with the steps of the transaction that
+// appended its last value.
 func (a *analysis) checkReads(k *key, ordered bool) {
 	for own := range k.byTransaction {
-		previous := none // read
-		longest := none  // read
+		previous := none // the index of the transaction's previous read
+		longest := none  // the index of its longest read so far
 		for i, s := range own {
 			if s.write {
-				if longest != none && k.saw(own[longest], s, ordered) {
-					a.noteSteps(futureRead, k, "%s before %s", own[longest], s)
+				if longest != none && k.readContains(own[longest], s, ordered) {
+					a.recordSteps(futureRead, k, "%s before %s", own[longest], s)
 				}
 				continue
 			}
 			if w := k.versions[s.version].write; w != none && k.accesses[w].txn != s.txn {
-				if next := k.neighbour(w, 1); next != none {
-					a.noteSteps(intermediate, k, "%s and then %s, and between the two %s", k.accesses[w],
+				if next := k.adjacentAppend(w, 1); next != none {
+					a.recordSteps(intermediateRead, k, "%s and then %s, and between the two %s", k.accesses[w],
 						k.accesses[next], s)
 				}
 			}
-			base, ok := a.withoutOwn(k, s, own[previous+1:i])
+			base, ok := a.withoutOwnAppends(k, s, own[previous+1:i])
 			if ok && previous != none && base != own[previous].version {
-				a.noteSteps(nonRepeatable, k, "%s, and later %s", own[previous], s)
+				a.recordSteps(nonRepeatableRead, k, "%s, and later %s", own[previous], s)
 			}
 			previous = i
 			if longest == none || k.versions[s.version].length > k.versions[own[longest].version].length {
@@ -118,20 +120,21 @@ func (a *analysis) checkReads(k *key, ordered bool) {
 	}
 }
 
-// saw reports whether a read returned an append's value.
-func (k *key) saw(read, write access, ordered bool) bool {
+// readContains reports whether a read returned the value of an append.
+func (k *key) readContains(read, write access, ordered bool) bool {
 	if ordered {
 		return write.version != none && write.version <= read.version
 	}
 	return k.contains(read.version, write.value)
 }
 
-// withoutOwn returns a read's version without the transaction's own appends, in which it must end.
-func (a *analysis) withoutOwn(k *key, read access, appends []access) (at int32, ok bool) {
+// withoutOwnAppends returns a read's version without the transaction's own appends. If the read does not end in those
+// appends, it records an anomaly and returns false.
+func (a *analysis) withoutOwnAppends(k *key, read access, appends []access) (at int32, ok bool) {
 	at = read.version
 	for _, w := range slices.Backward(appends) {
 		if at == 0 || k.versions[at].value != w.value {
-			a.noteSteps(ownWrite, k, "%s, but then %s, which does not end in its own appends", w, read)
+			a.recordSteps(ownWriteNotRead, k, "%s, but then %s, which does not end in its own appends", w, read)
 			return 0, false
 		}
 		at = k.versions[at].parent
@@ -140,23 +143,23 @@ func (a *analysis) withoutOwn(k *key, read access, appends []access) (at int32, 
 }
 
 // checkUpdates finds two transactions that read the same version and then appended. Either order of their appends
-// closes a cycle with one rw dependency, so that order need not be known.
+// closes a cycle with one rw dependency, so the order need not be known.
 func (a *analysis) checkUpdates(k *key, ordered bool) {
-	updater := a.zeros(len(k.versions)) // of each version, plus 1
+	updater := a.zeros(len(k.versions)) // by version: 1 + the first transaction that read it and then appended
 	for own := range k.byTransaction {
 		i := slices.IndexFunc(own, isWrite)
 		if i <= 0 {
 			continue
 		}
 		base := own[i-1].version
-		if k.saw(own[i-1], own[i], ordered) {
-			continue // a future read
+		if k.readContains(own[i-1], own[i], ordered) {
+			continue // checkReads reports this as a future read
 		}
 		if updater[base] == 0 {
 			updater[base] = own[i].txn + 1
 			continue
 		}
-		other := k.of(updater[base] - 1)
+		other := k.accessesOf(updater[base] - 1)
 		first := other[slices.IndexFunc(other, isWrite)]
 		second := own[i]
 		if first.version == none || second.version != none && second.version < first.version {
@@ -166,6 +169,6 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 		if ordered && first.version != none && second.version != none {
 			cycle[1].kind = ww
 		}
-		a.noteCycle(lostUpdate, cycle)
+		a.recordCycle(lostUpdate, cycle)
 	}
 }

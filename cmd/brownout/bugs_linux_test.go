@@ -17,11 +17,11 @@ import (
 	"brownout/scenarios"
 )
 
-// plantedBugs are the bugs of kvserver and how they may show. The first three
-// are sought in every test.
+// plantedBugs lists the bugs that can be enabled in kvserver, with the symptoms of each. Without BROWNOUT_BUGS, only
+// the first is tested.
 var plantedBugs = []struct {
 	name   string
-	labels []string // one of them at least must be seen
+	labels []string // the run must report at least one of these labels
 }{
 	{"cas-ignores-expected", []string{"cas ignored its expectation"}},
 	{"stale-follower-read", []string{"stale read", "non-monotonic read"}},
@@ -41,8 +41,8 @@ var plantedBugs = []struct {
 	{"stale-term-accepted", []string{"hang", "lost acknowledged write", "lost append", "diverging appends", "stale read"}},
 }
 
-// seen are the labels of what a run showed to be wrong, as it puts them first.
-func seen(res run.Result) (out []string) {
+// failureLabels returns the distinct labels of the failures that a run reported.
+func failureLabels(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
 			out = append(out, label)
@@ -66,14 +66,14 @@ func seen(res run.Result) (out []string) {
 	return out
 }
 
-// TestPlantedBugs finds every bug, and nothing in the same scenario without it.
-// BROWNOUT_BUGS=N seeks all bugs once, and runs without each N times, which must
-// pass; without it, the fastest is sought once.
+// TestPlantedBugs checks that the scenario of each planted bug detects the bug, and passes without it. With
+// BROWNOUT_BUGS=N, each scenario runs once with its bug and N times without. By default, only the fastest scenario
+// runs, once and with its bug.
 func TestPlantedBugs(t *testing.T) {
 	needs.Host(t, needs.Root)
-	clean, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
+	runsWithoutBug, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
-	if clean == 0 {
+	if runsWithoutBug == 0 {
 		t.Parallel()
 		bugs = bugs[:1]
 	}
@@ -81,22 +81,22 @@ func TestPlantedBugs(t *testing.T) {
 	fmt.Fprintln(table, "BUG\tSCENARIO\tCAUGHT\tAS\tSEEN AFTER\tRUN TOOK\tCLEAN WITHOUT IT")
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
-			res, took := runBug(t, bug.name)
-			got := seen(res)
+			res, took := runBugScenario(t, bug.name)
+			got := failureLabels(res)
 			caught := slices.ContainsFunc(got, func(l string) bool { return slices.Contains(bug.labels, l) }) && (res.ExitCode == 3 || res.ExitCode == 1)
 			if !caught {
 				t.Errorf("%s: %s %v, want one of %v: %s", bug.name, res.Verdict, got, bug.labels, res.Why)
 			}
 			passed := 0
-			for range clean {
-				if res, _ := runBug(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
+			for range runsWithoutBug {
+				if res, _ := runBugScenario(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
 					passed++
 				} else {
-					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, seen(res), res.Why)
+					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, failureLabels(res), res.Why)
 				}
 			}
 			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name, map[bool]string{true: "yes", false: "no"}[caught],
-				strings.Join(got, ", "), seenAfter(res), took.Seconds(), passed, clean)
+				strings.Join(got, ", "), detectionTime(res), took.Seconds(), passed, runsWithoutBug)
 		})
 	}
 	fmt.Println()
@@ -105,15 +105,15 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// seenAfter says when a violation was seen, from the first operation on.
-func seenAfter(res run.Result) string {
+// detectionTime formats the time from the first operation until a violation stopped the run.
+func detectionTime(res run.Result) string {
 	if st := res.Stopped; st != nil {
 		return fmt.Sprintf("%.2f s", float64(st.Returned+st.StoppedIn)/1e9)
 	}
 	return "its end"
 }
 
-func runBug(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
+func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()
 	stdout, stderr, _ := brownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"}, args...)...)
@@ -124,11 +124,11 @@ func runBug(t *testing.T, name string, args ...string) (run.Result, time.Duratio
 	return res, time.Since(began)
 }
 
-// Every bug that kvserver has is sought, by the scenario of its name.
-func TestEveryBugHasItsScenario(t *testing.T) {
-	var sought, listed []string
+// Every planted bug of kvserver must be in plantedBugs, and must have a scenario named after it.
+func TestEveryPlantedBugHasAScenario(t *testing.T) {
+	var tested, listed []string
 	for _, b := range plantedBugs {
-		sought = append(sought, b.name)
+		tested = append(tested, b.name)
 	}
 	for _, e := range scenarios.ListBugs() {
 		listed = append(listed, strings.TrimPrefix(e.Name, "bug-"))
@@ -137,9 +137,9 @@ func TestEveryBugHasItsScenario(t *testing.T) {
 			t.Errorf("%s: named %q, with the bug %q, %v", e.Name, s.Name, s.Target.Config["bug"], err)
 		}
 	}
-	slices.Sort(sought)
+	slices.Sort(tested)
 	all := slices.Sorted(slices.Values(kvserver.Bugs))
-	if !slices.Equal(sought, all) || !slices.Equal(listed, all) {
-		t.Errorf("bugs %v, sought %v, scenarios %v", all, sought, listed)
+	if !slices.Equal(tested, all) || !slices.Equal(listed, all) {
+		t.Errorf("bugs %v, sought %v, scenarios %v", all, tested, listed)
 	}
 }

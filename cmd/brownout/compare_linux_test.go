@@ -9,9 +9,9 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestComparedTargetsTakeTurns makes two pairs of runs, the least that has an interval. What
-// they find depends on the host; that each of them is a whole run does not.
-func TestComparedTargetsTakeTurns(t *testing.T) {
+// The test makes two pairs of runs, the minimum for a confidence interval. The measurements depend on the host, but
+// each run must be complete enough for "brownout check".
+func TestCompareRunsPairsAndStoresResults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
@@ -32,8 +32,8 @@ func TestComparedTargetsTakeTurns(t *testing.T) {
 	}
 	for _, p := range e.Pairs {
 		for _, arm := range []compare.Arm{p.A, p.B} {
-			if out, talk, code := brownoutIn(t, dir, "check", filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
-				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, talk)
+			if out, stderr, code := brownoutIn(t, dir, "check", filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
+				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, stderr)
 			}
 		}
 	}

@@ -17,8 +17,8 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		return &usageError{errors.New(
 			"two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
 	}
-	checking.Store(true)
-	defer checking.Store(false)
+	onlyChecking.Store(true)
+	defer onlyChecking.Store(false)
 	var both [2]compare.StoredRun
 	for i, word := range words {
 		dir, err := findRun(word)
@@ -26,11 +26,11 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 			return &usageError{err}
 		}
 		res, err := run.ReadResult(run.FS(dir))
-		if err != nil { // it was cut short, or is damaged there: its other files may do
-			var again error
-			res, again = runner.Judge(ctx, dir, judge.Options{})
-			if again != nil {
-				return &usageError{errors.Join(err, again)}
+		if err != nil { // the result is missing or damaged, so judge the run from its other files
+			var judgeErr error
+			res, judgeErr = runner.Judge(ctx, dir, judge.Options{})
+			if judgeErr != nil {
+				return &usageError{errors.Join(err, judgeErr)}
 			}
 		}
 		both[i] = compare.LoadRun(dir, res)

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestCrashtestRecordsAndTriesAPoint on a correct store: the shortest crashtest is the recording and one point.
-func TestCrashtestRecordsAndTriesAPoint(t *testing.T) {
+// The test runs the shortest possible crashtest on a correct store: the recording run and one crash point.
+func TestCrashtestRecordsAndTriesOneCrashPoint(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	stdout, stderr, code := brownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",

@@ -15,7 +15,7 @@ func demoCommand() *cobra.Command {
 		Short: "Run a guided first scenario (root)",
 		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opt.given(cmd)
+			opt.noteFlags(cmd)
 			return demo(cmd.Context(), opt)
 		},
 	}
@@ -23,14 +23,14 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// demo is a run with a guide: what to expect before, what to do next after.
+// demo runs the quickstart scenario. It prints an introduction before the run, and suggests the next commands after it.
 func demo(ctx context.Context, opt runOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
 	if !opt.dryRun {
-		fmt.Fprint(o.talk, demoIntro)
+		fmt.Fprint(o.diag, demoIntro)
 	}
 	opt.epilogue = "Try next   " + commandLine("init") + "    write your own scenario\n" +
 		"           " + commandLine("list") + "    list the built-in scenarios\n"

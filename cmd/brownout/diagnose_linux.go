@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	lookAgain   = 500 * time.Millisecond
-	knownWithin = 15 * time.Second // for a new cluster to have been measured for long enough
-	longAgo     = 5 * time.Second  // what began earlier is told with its time
+	diagnosePollInterval = 500 * time.Millisecond
+	baselineTimeout      = 15 * time.Second // time for a new cluster to collect enough data for a baseline
+	minAgeForStartTime   = 5 * time.Second  // a slowdown older than this is printed with its start time
 )
 
-const passiveHelp = "the target has no client, so brownout measures your own requests. " +
+const noClientHelp = "the target has no client, so brownout measures your own requests. " +
 	"Run a load tool with brownout enter client -- COMMAND, at first without a fault"
 
-// diagnoseLive says what is slow in a running cluster, and again whenever that changes.
+// diagnoseLive prints the diagnosis of a running cluster, and prints it again whenever it changes.
 func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -35,52 +35,54 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	following.Store(true)
+	onlyWatching.Store(true)
 	if opt.length > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx) // a deadline would fail a request just before ctx reports its end
+		// not WithTimeout: a deadline would fail a request just before ctx.Err reports it
+		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer time.AfterFunc(opt.length, cancel).Stop()
 	}
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(diagnosePollInterval)
 	defer tick.Stop()
 	began := time.Now()
-	told := false
-	// what was told, and the answer before this one
-	last := ""
-	before := ""
+	printed := false
+	// These are the fingerprints of the last printed diagnosis and of the previous poll's diagnosis.
+	lastPrinted := ""
+	previous := ""
 	for {
 		now, err := r.Diagnose(ctx, opt.blackbox)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && told && r.Gone():
-			fmt.Fprintln(o.talk, "the cluster was stopped")
+		case err != nil && printed && r.Gone():
+			fmt.Fprintln(o.diag, "the cluster was stopped")
 			return nil
 		case err != nil:
 			return err
-		case !now.Known && now.Passive && opt.once && time.Since(began) > knownWithin:
-			return errors.New("no requests to measure: " + passiveHelp)
+		case !now.Known && now.Passive && opt.once && time.Since(began) > baselineTimeout:
+			return errors.New("no requests to measure: " + noClientHelp)
 		case !now.Known && now.Passive:
-			if !told || last != "" {
-				fmt.Fprintln(o.talk, "waiting for a few seconds of requests:", passiveHelp)
+			if !printed || lastPrinted != "" {
+				fmt.Fprintln(o.diag, "waiting for a few seconds of requests:", noClientHelp)
 			}
-			told = true
-			last = ""
-		case !now.Known && time.Since(began) > knownWithin:
+			printed = true
+			lastPrinted = ""
+		case !now.Known && time.Since(began) > baselineTimeout:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
-		case !now.Known && !told:
-			fmt.Fprintln(o.talk, "the cluster just started: measuring the baseline for a few seconds")
-			told = true
+		case !now.Known && !printed:
+			fmt.Fprintln(o.diag, "the cluster just started: measuring the baseline for a few seconds")
+			printed = true
 		case now.Known:
-			told = true
-			this := fingerprint(now.Diagnosis)
-			if this != before { // the first half second of a fault may look like another one
-				before = this
+			printed = true
+			current := fingerprint(now.Diagnosis)
+			// require two equal polls: in its first half second, a fault may look like a different one
+			if current != previous {
+				previous = current
 				break
 			}
-			if this != last {
-				last = this
+			if current != lastPrinted {
+				lastPrinted = current
 				if err := printLive(o, now); err != nil {
 					return err
 				}
@@ -97,7 +99,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	}
 }
 
-// fingerprint is what must change for an answer to be told again.
+// fingerprint returns the parts of a diagnosis that must change for it to be printed again.
 func fingerprint(d run.Diagnosis) string {
 	words := []string{string(d.Answer)}
 	for _, s := range d.Suspects {
@@ -107,7 +109,7 @@ func fingerprint(d run.Diagnosis) string {
 	return strings.Join(slices.Compact(words), ", ")
 }
 
-// printLive prints an answer: a line for each slow time, or an object.
+// printLive prints a live diagnosis: one line for each slowdown, or one JSON object.
 func printLive(o *output, now standing.Now) error {
 	at := time.Now()
 	if o.json {
@@ -129,7 +131,7 @@ func printLive(o *output, now standing.Now) error {
 	}
 	for _, t := range now.Diagnosis.Slow {
 		since := ""
-		if ago := now.Up - time.Duration(t.Start); ago > longAgo {
+		if ago := now.Up - time.Duration(t.Start); ago > minAgeForStartTime {
 			since = fmt.Sprintf(" (since %s)", at.Add(-ago).Format(time.TimeOnly))
 		}
 		if _, err := fmt.Fprintf(o.out, "%s  %s%s\n", at.Format(time.TimeOnly), t.Text, since); err != nil {

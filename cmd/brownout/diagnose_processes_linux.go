@@ -12,7 +12,7 @@ import (
 
 // diagnoseProcesses diagnoses processes that brownout did not start.
 func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt liveOptions) error {
-	// Detaching and printing are part of the time that the user allows.
+	// Stop observing a little early, because detaching and printing also count towards --for.
 	watch, cancel := context.WithTimeout(ctx, opt.length-min(opt.length/20, 250*time.Millisecond))
 	defer cancel()
 	o, err := newOutput(opt.output)
@@ -23,12 +23,12 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt li
 	if err != nil {
 		return &usageError{err}
 	}
-	following.Store(true)
+	onlyWatching.Store(true)
 	var names []string
 	for _, p := range processes {
 		names = append(names, p.Name)
 	}
-	fmt.Fprintf(o.talk, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
+	fmt.Fprintf(o.diag, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
 	inspection, err := observe.Inspect(watch, processes)
 	if err != nil {
 		return err

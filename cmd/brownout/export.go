@@ -54,24 +54,24 @@ stacks, for go tool pprof and flame graph tools).`,
 }
 
 func exportRuns(ctx context.Context, o *output, words []string, format export.Format, outDir string) error {
-	dirs, err := runsNamed(words)
+	dirs, err := expandRunDirs(words)
 	if err != nil {
 		return &usageError{err}
 	}
-	seen := map[string]bool{} // a run may have several names, as latest
+	seen := map[string]bool{} // skips duplicates: a run can have several names, such as "latest"
 	written, err := export.Write(outDir, format, func(yield func(export.Run, error) bool) {
 		for _, dir := range dirs {
 			if err := context.Cause(ctx); err != nil {
 				yield(export.Run{}, err)
 				return
 			}
-			res, err := resultOf(ctx, dir)
+			res, err := readOrJudgeResult(ctx, dir)
 			if err == nil && seen[res.Run] {
 				continue
 			}
 			seen[res.Run] = true
-			files, done, unread := runner.Record(dir)
-			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, unread))
+			files, done, recordErr := runner.Record(dir)
+			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, recordErr))
 			done()
 			if !more {
 				return
@@ -90,16 +90,16 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 	return nil
 }
 
-// isSweepResult reports whether a directory has the page of a sweep, and so its table.
+// isSweepResult reports whether dir contains the HTML page of a sweep, and therefore its table too.
 func isSweepResult(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, sweeppage.File))
 	return err == nil
 }
 
-// runsNamed returns the directories of runs, and of all runs in a sweep or in a directory that is no run itself.
-func runsNamed(words []string) (dirs []string, err error) {
+// expandRunDirs resolves arguments to run directories. A sweep or a directory of runs expands to all the runs in it.
+func expandRunDirs(words []string) (dirs []string, err error) {
 	for _, word := range words {
-		swept, err := sweep.RunDirs(word)
+		sweepDirs, err := sweep.RunDirs(word)
 		if err != nil {
 			return nil, err
 		}
@@ -109,13 +109,13 @@ func runsNamed(words []string) (dirs []string, err error) {
 			continue
 		}
 		ids := run.Members(word)
-		if len(ids)+len(swept) == 0 {
+		if len(ids)+len(sweepDirs) == 0 {
 			if isSweepResult(word) {
 				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", word)
 			}
 			return nil, err
 		}
-		dirs = append(dirs, swept...)
+		dirs = append(dirs, sweepDirs...)
 		for _, id := range ids {
 			dirs = append(dirs, filepath.Join(word, id))
 		}
@@ -123,8 +123,8 @@ func runsNamed(words []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// resultOf reads a run's result. A run that was not judged, as it was killed, is judged now.
-func resultOf(ctx context.Context, dir string) (run.Result, error) {
+// readOrJudgeResult reads a run's result. If the run has none because it was killed, it judges the run.
+func readOrJudgeResult(ctx context.Context, dir string) (run.Result, error) {
 	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return runner.Judge(ctx, dir, judge.Options{})

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// exitCodesHelp ends "help all" and the top-level manual page.
+// exitCodesHelp is the last section of "help all" and of the top-level manual page.
 const exitCodesHelp = `Exit codes:
   0    pass          every fault was verified and every expectation was met
   1    fail          an expectation was missed, or the store failed
@@ -24,7 +24,7 @@ const exitCodesHelp = `Exit codes:
   5    unsupported   this host cannot run it; see brownout doctor
   130  interrupted`
 
-const firstSteps = `First steps:
+const firstStepsHelp = `First steps:
   sudo brownout demo                  run a guided example
   brownout init                       write scenario.yaml
   sudo brownout run scenario.yaml     run it
@@ -35,7 +35,7 @@ const moreHelp = `More help:
   brownout help all                   all commands, and the exit codes
   brownout help faults                all faults; for one: help disk.delay`
 
-// mainCommands are those that the top-level help lists.
+// mainCommands are the commands that the top-level help lists.
 var mainCommands = []string{"init", "run", "test", "list", "show", "report", "diagnose", "compare", "hunt", "doctor"}
 
 // addCommands adds all commands to root, grouped by purpose, and sets the layout of the help.
@@ -67,18 +67,18 @@ func addCommands(root *cobra.Command) {
 			full(cmd, args)
 			return
 		}
-		shortHelp(root)
+		printShortHelp(root)
 	})
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 }
 
-// shortHelp prints the top-level help, which fits on one screen.
-func shortHelp(root *cobra.Command) {
-	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstSteps)
+// printShortHelp prints the top-level help, which fits on one screen.
+func printShortHelp(root *cobra.Command) {
+	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstStepsHelp)
 	for _, cmd := range root.Commands() {
 		if slices.Contains(mainCommands, cmd.Name()) {
-			helpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
+			printHelpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
 		}
 	}
 	fmt.Fprintf(stdout, "\n%s\n", moreHelp)
@@ -109,7 +109,7 @@ func showHelp(root *cobra.Command, args []string) error {
 		return root.Help()
 	}
 	topic := strings.ToLower(args[len(args)-1])
-	if faultHelp(stdout, topic) {
+	if printFaultHelp(stdout, topic) {
 		return nil
 	}
 	if cmd, _, err := root.Find(args); err == nil {
@@ -123,12 +123,12 @@ func showHelp(root *cobra.Command, args []string) error {
 		return nil
 	}
 	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {
-		return tryNext(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), typed("init"))
+		return usageErrorWithHint(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), suggestedCommand("init"))
 	}
 	next := "all"
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
 	next = cmp.Or(nearest.Word(topic, helpTopics(root)), next)
-	return tryNext(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), typed("help", next))
+	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), suggestedCommand("help", next))
 }

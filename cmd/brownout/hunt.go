@@ -85,9 +85,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	h.Generator = s.generator(opt.seed, &h.Report)
 	if !opt.noActions {
-		h.Generator.UseActions(s.valid)
+		h.Generator.UseActions(s.isValidTimeline)
 	}
-	if !opt.noTriggers && s.able("power.loss") { // both need slowfs
+	if !opt.noTriggers && s.hostSupports("power.loss") { // triggers need slowfs, which is available if power.loss is
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
@@ -99,21 +99,21 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return s.printCase(o, h.First())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
+		fmt.Fprintf(o.diag, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
 			opt.seed, len(h.Generator.Cells()), h.Dir)
-		s.noteResumed(o, h.Report.Runs, h.Report.Findings)
+		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
 	})
 }
 
-// choosesWorkload reports whether an override decides the workload's operations.
+// choosesWorkload reports whether a --set override determines the workload's operations.
 func choosesWorkload(set string) bool {
 	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
 		strings.HasPrefix(set, "workload=")
 }
 
-// A huntTestbed makes the runs of a hunt, of a scenario with the user's overrides.
+// A huntTestbed executes the runs of a hunt or a crashtest, based on a scenario file and the user's overrides.
 type huntTestbed struct {
 	o      *output
 	file   string
@@ -141,7 +141,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	opt.Lean = !r.Again
 	opt.Trials = r.Trials
 	opt.FileOps = r.FileOps
-	opt.Disposable = func(res run.Result) bool { return r.Again || disposable(r, res) }
+	opt.Disposable = func(res run.Result) bool { return r.Again || isDisposable(r, res) }
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" && r.Again {
 		opt.Status = live.load
@@ -150,8 +150,8 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
-		if !r.Again { // else it was told the first time
-			fmt.Fprintln(b.o.talk, "brownout:", run.FirstLine(run.Summary(err)))
+		if !r.Again { // a repeated run would print the same warning again
+			fmt.Fprintln(b.o.diag, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
 	var done text.Outcome
@@ -163,7 +163,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	_, unjudged := errors.AsType[*runner.UnjudgedError](done.Err)
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
-	case full, diskFull(r.Dir): // a store that ends or hangs then has broken no promise
+	case full, diskFull(r.Dir): // a store that exits or hangs on a full host disk has violated no guarantee
 		return res, fmt.Errorf("the disk of %s is full; free some space, or choose another directory with --out", r.Dir)
 	case unjudged:
 		return run.Result{Why: done.Err.Error()}, nil
@@ -177,8 +177,8 @@ func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 	return runner.Judge(ctx, dir, judge.Options{SkipDiagnosis: func(run.Result) bool { return true }})
 }
 
-// disposable reports whether a search removes the directory of a run with this result.
-func disposable(r hunt.Round, res run.Result) bool {
+// isDisposable reports whether the search will remove the directory of a run with this result.
+func isDisposable(r hunt.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
 	return err == nil && (o.Kept || res.Interrupted && o.Broken == "")

@@ -21,7 +21,7 @@ import (
 var composeTemplate string
 
 // composeStarter returns a scenario for a compose file, and the commands that produce its missing images.
-func (opt initOptions) composeStarter(file string) (source []byte, supply []string, err error) {
+func (opt initOptions) composeStarter(file string) (source []byte, imageCommands []string, err error) {
 	if opt.from != "" || opt.target != "" && opt.target != compose.Kind.Name {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
 	}
@@ -29,14 +29,14 @@ func (opt initOptions) composeStarter(file string) (source []byte, supply []stri
 	files, notes := composeFiles(opt.compose)
 	var spec compose.Spec
 	for _, path := range files {
-		spec.Files = append(spec.Files, beside(dir, path))
+		spec.Files = append(spec.Files, relativePath(dir, path))
 	}
 	for _, entry := range opt.images {
 		_, path := compose.SplitEntry(entry)
-		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+beside(dir, path))
+		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+relativePath(dir, path))
 	}
 	if spec.Images == nil {
-		spec.Images = []string{beside(dir, filepath.Join(filepath.Dir(files[0]), compose.DefaultArchive))}
+		spec.Images = []string{relativePath(dir, filepath.Join(filepath.Dir(files[0]), compose.DefaultArchive))}
 	}
 	draft, err := compose.NewDraft(spec, dir)
 	if err != nil {
@@ -64,14 +64,14 @@ func composeFiles(given []string) (files, notes []string) {
 	if len(given) > 1 {
 		return given, nil
 	}
-	usual := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
+	defaultNames := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 	file := append(given, ".")[0]
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
-		file = cmp.Or(firstExisting(file, usual...), filepath.Join(file, usual[0]))
+		file = cmp.Or(firstExisting(file, defaultNames...), filepath.Join(file, defaultNames[0]))
 	}
 	override := firstExisting(filepath.Dir(file), "compose.override.yml", "compose.override.yaml",
 		"docker-compose.override.yml", "docker-compose.override.yaml")
-	if override == "" || !slices.Contains(usual, filepath.Base(file)) {
+	if override == "" || !slices.Contains(defaultNames, filepath.Base(file)) {
 		return []string{file}, nil
 	}
 	note := fmt.Sprintf("The scenario lists %s and %s, because docker compose reads both.", file, override)
@@ -87,7 +87,7 @@ func firstExisting(dir string, names ...string) string {
 	return ""
 }
 
-// draftSummary names the faults' targets and the load.
+// draftSummary describes which services a draft scenario injects faults into, and which load it uses.
 func draftSummary(d compose.Draft) string {
 	var victims []string
 	for _, v := range d.Victims {
@@ -103,7 +103,7 @@ func draftSummary(d compose.Draft) string {
 	return fmt.Sprintf("The faults are on %s. The load %s.", strings.Join(victims, ", "), load)
 }
 
-// starterFaults slows each stateful service in turn, and then crashes the first.
+// starterFaults returns timeline entries that slow each stateful service in turn, and then kill or pause the first.
 func starterFaults(d compose.Draft) (faults []string) {
 	add := func(format, on string) {
 		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, yamlText(on)))
@@ -123,7 +123,7 @@ func starterFaults(d compose.Draft) (faults []string) {
 	return faults
 }
 
-// roleEntry returns a value of target.services.
+// roleEntry formats a service's role as a YAML value for target.services.
 func roleEntry(r compose.Role) string {
 	var fields []string
 	switch {
@@ -143,7 +143,7 @@ func roleEntry(r compose.Role) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// yamlText returns a scalar that a scenario reads as exactly this text.
+// yamlText returns a YAML scalar that the scenario parser reads as exactly this text.
 func yamlText(text string) string {
 	if regexp.MustCompile(`^[A-Za-z./][\w./-]*$`).MatchString(text) && !strings.EqualFold(text, "null") {
 		return text
@@ -159,12 +159,13 @@ func yamlList(texts []string) string {
 	return "[" + strings.Join(items, ", ") + "]"
 }
 
-// beside returns a path of the command line as a scenario in dir must write it.
-func beside(dir, path string) string {
+// relativePath converts a path from the command line into the path that a scenario in dir must use. An absolute path is
+// returned unchanged.
+func relativePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
-	from, _ := filepath.Abs(dir) // without a working directory, the file cannot be read either
+	from, _ := filepath.Abs(dir) // fails only without a working directory, and then the file cannot be read either
 	to, _ := filepath.Abs(path)
 	rel, err := filepath.Rel(from, to)
 	if err != nil || strings.HasPrefix(rel, "../") {

@@ -8,14 +8,14 @@ import (
 	"brownout/scenarios"
 )
 
-// The starter of every target is valid as it is, and with its commented suggestions enabled.
-func TestStartersAreValid(t *testing.T) {
+// The starter scenario of every target must be valid, both unchanged and with its commented-out suggestions enabled.
+func TestStarterScenariosAreValid(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {
 		if def.Name == "compose" { // needs a compose file; see TestInitCompose
 			continue
 		}
-		source, err := starter("a.yaml", def)
+		source, err := starterScenario("a.yaml", def)
 		if err != nil {
 			t.Fatal(err)
 		}

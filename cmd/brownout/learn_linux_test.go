@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A lesson goes from calm to broken to fixed, and says so while it does.
+// A lesson must explain its baseline, fault and fix phases, in that order.
 func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -37,7 +37,7 @@ func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 		t.Errorf("exit %d, of a run that came to %d", code, res.ExitCode)
 	}
 	// The lesson expects latencies and a diagnosis, and a busy host changes both.
-	if !disturbed(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
+	if !hostWasBusy(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}
 	if left := awaitClean(t, before); len(left) > 0 {

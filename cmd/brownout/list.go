@@ -16,8 +16,9 @@ import (
 	"brownout/scenarios"
 )
 
-// starters are the scenarios that list shows on a terminal. They need no other program.
-var starters = []string{
+// featuredScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
+// program.
+var featuredScenarios = []string{
 	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
 	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
 }
@@ -39,7 +40,7 @@ func listCommand() *cobra.Command {
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutput(cmd, "", func(_ context.Context, o *output, args []string) error {
 		if len(args) == 1 {
-			if args[0] == "faults" && !o.json && faultHelp(o.out, args[0]) {
+			if args[0] == "faults" && !o.json && printFaultHelp(o.out, args[0]) {
 				return nil
 			}
 			return printBuiltin(o, args[0])
@@ -48,7 +49,7 @@ func listCommand() *cobra.Command {
 		if bugs {
 			all = scenarios.ListBugs()
 		}
-		all, err := tagged(all, tags)
+		all, err := filterByTags(all, tags)
 		if err != nil {
 			return err
 		}
@@ -56,7 +57,7 @@ func listCommand() *cobra.Command {
 			return o.print(all)
 		}
 		if isTerminal(os.Stdout) && !everything && !bugs && tags == nil {
-			printStarters(o.out, all)
+			printFeaturedScenarios(o.out, all)
 			return nil
 		}
 		const nameWidth = 29
@@ -71,8 +72,8 @@ func listCommand() *cobra.Command {
 	})
 }
 
-// tagged returns the scenarios that have all tags.
-func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
+// filterByTags returns the scenarios that have all of the given tags.
+func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 	for _, tag := range tags {
 		var known []string
 		for _, s := range all {
@@ -82,21 +83,21 @@ func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 			slices.Sort(known)
 			known = slices.Compact(known)
 			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
-			return nil, tryNext(problem, typed("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
+			return nil, usageErrorWithHint(problem, suggestedCommand("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
 		}
 		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
 	}
 	return all, nil
 }
 
-func printStarters(w io.Writer, all []scenarios.Entry) {
+func printFeaturedScenarios(w io.Writer, all []scenarios.Entry) {
 	for _, s := range all {
-		if slices.Contains(starters, s.Name) {
-			helpRow(w, 21, s.Name, s.Summary)
+		if slices.Contains(featuredScenarios, s.Name) {
+			printHelpRow(w, 21, s.Name, s.Summary)
 		}
 	}
 	fmt.Fprintf(w, "\n%d more: brownout list --all, or --tag disk. To run one: sudo brownout run NAME\n",
-		len(all)-len(starters))
+		len(all)-len(featuredScenarios))
 }
 
 // printBuiltin prints the YAML of a built-in scenario.

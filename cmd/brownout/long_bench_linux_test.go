@@ -13,9 +13,10 @@ import (
 	"brownout/internal/run"
 )
 
-var shortRun = flag.Duration("short-run", 15*time.Second, "length of the shortest run in BenchmarkLongRun")
+var shortRunLength = flag.Duration("short-run", 15*time.Second, "length of the shortest run in BenchmarkLongRun")
 
-// longScenario has a baseline, one fault and a recovery of a third of its length each.
+// longScenario is a format string for a scenario with a baseline, one fault and a recovery. Its argument is the length
+// of each of the three phases.
 const longScenario = `version: 1
 name: long
 target: {kind: kvserver, nodes: 3}
@@ -44,28 +45,29 @@ seed: 1
 func BenchmarkLongRun(b *testing.B) {
 	needs.Host(b, needs.Root)
 	b.Run("ten_times", func(b *testing.B) {
-		_, _, short := recordLong(b, *shortRun)
-		dir, ops, long := recordLong(b, 10**shortRun)
+		_, _, short := recordLong(b, *shortRunLength)
+		dir, ops, long := recordLong(b, 10**shortRunLength)
 		b.ReportMetric(short, "short-MB")
 		b.ReportMetric(long, "long-MB")
 		b.ReportMetric(long/short, "memory-ratio")
-		reportCheck(b, dir, ops)
+		reportCheckMetrics(b, dir, ops)
 	})
 	b.Run("ten_minutes", func(b *testing.B) {
-		dir, ops, peak := recordLong(b, 40**shortRun)
+		dir, ops, peak := recordLong(b, 40**shortRunLength)
 		b.ReportMetric(peak, "peak-MB")
-		reportCheck(b, dir, ops)
+		reportCheckMetrics(b, dir, ops)
 	})
 }
 
-// recordLong runs the scenario for a length, and returns the run, its operations and its peak memory in MB.
+// recordLong runs longScenario for the given total length. It returns the working directory, the number of operations
+// and the peak memory in MB.
 func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak float64) {
 	dir = b.TempDir()
 	scenario := fmt.Appendf(nil, longScenario, (length / 3).Round(time.Millisecond))
 	if err := os.WriteFile(filepath.Join(dir, "scenario.yaml"), scenario, 0o644); err != nil {
 		b.Fatal(err)
 	}
-	state := passesOrIsInconclusive(b, dir, "run", "scenario.yaml", "--out", "r")
+	state := runAllowingInconclusive(b, dir, "run", "scenario.yaml", "--out", "r")
 	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))
 	if err != nil {
 		b.Fatal(err)
@@ -76,19 +78,21 @@ func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak f
 	return dir, res.Consistency.Ops, peakMB(state)
 }
 
-// reportCheck measures brownout check of the run in dir, from the start of its process.
-func reportCheck(b *testing.B, dir string, ops int) {
+// reportCheckMetrics measures the time and memory that "brownout check" needs for the run in dir, including process
+// startup.
+func reportCheckMetrics(b *testing.B, dir string, ops int) {
 	start := time.Now()
-	state := passesOrIsInconclusive(b, dir, "check", "r")
+	state := runAllowingInconclusive(b, dir, "check", "r")
 	b.ReportMetric(float64(time.Since(start).Microseconds())/float64(ops), "check-us/op")
 	b.ReportMetric(float64((state.UserTime()+state.SystemTime()).Microseconds())/float64(ops), "check-cpu-us/op")
 	b.ReportMetric(peakMB(state), "check-MB")
 }
 
-func passesOrIsInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
-	cmd := cli(b.Context(), dir, args...)
+func runAllowingInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
+	cmd := cliCommand(b.Context(), dir, args...)
 	out, err := cmd.CombinedOutput()
-	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() { // a busy host does not matter here
+	// accept an inconclusive run, which a busy host can cause
+	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() {
 		b.Fatalf("%v: %v\n%s", args, err, out)
 	}
 	return cmd.ProcessState

@@ -19,7 +19,7 @@ import (
 // version is set by the Makefile.
 var version = "dev"
 
-// Exit codes; the table of README.md. Those of verdicts are in run.Verdict.
+// Exit codes that do not come from a verdict. [run.Verdict] defines the others, and exitCodesHelp lists them all.
 const (
 	exitUsage       = runner.ExitUsage
 	exitUnsupported = runner.ExitUnsupported
@@ -27,18 +27,19 @@ const (
 )
 
 func main() {
-	if code, ok := runner.Helper(os.Args); ok { // helper processes are this binary, started again
+	if code, ok := runner.Helper(os.Args); ok { // helper processes re-execute this binary
 		os.Exit(code)
 	}
 	runner.GuardCrashes()
-	os.Exit(start(os.Args[1:]))
+	os.Exit(runCLI(os.Args[1:]))
 }
 
-func start(args []string) int {
-	ctx := interruptible()
-	cobra.EnableCommandSorting = false // help lists commands in the order of use
+// runCLI executes a command line and returns its exit code.
+func runCLI(args []string) int {
+	ctx := interruptibleContext()
+	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := rootCommand()
-	args = goFlags(root, args)
+	args = expandSingleDashFlags(root, args)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, args, err) })
 	cmd, err := root.ExecuteContextC(ctx)
@@ -60,7 +61,7 @@ func rootCommand() *cobra.Command {
 	root.PersistentPreRun = limitDryRun
 	addCommands(root)
 	root.InitDefaultCompletionCmd()
-	for _, group := range root.Commands() { // else an unknown subcommand is a success with help
+	for _, group := range root.Commands() { // without this, an unknown subcommand would print help and exit with 0
 		if group.HasSubCommands() && group.RunE == nil {
 			group.Args = usageArgs(cobra.NoArgs)
 			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -75,37 +76,36 @@ type usageError struct{ err error }
 func (u *usageError) Error() string { return u.err.Error() }
 func (u *usageError) Unwrap() error { return u.err }
 
-// judged is an error that maps a verdict other than pass to its exit code.
-type judged struct{ verdict run.Verdict }
+// A verdictError carries a verdict other than pass, which determines the exit code.
+type verdictError struct{ verdict run.Verdict }
 
-func (j *judged) Error() string { return string(j.verdict) }
+func (j *verdictError) Error() string { return string(j.verdict) }
 
-// silent is an error with an exit code whose reason was already printed.
-type silent struct{ code int }
+// A silentError carries an exit code whose reason has already been printed.
+type silentError struct{ code int }
 
-func (s *silent) Error() string { return fmt.Sprintf("exit %d", s.code) }
+func (s *silentError) Error() string { return fmt.Sprintf("exit %d", s.code) }
 
-// exitCode maps an error to the documented exit code, and is the only place
-// that prints one.
+// exitCode maps an error to the documented exit code. It also prints the error, which commands leave to this function.
 func exitCode(err error) int {
 	if err == nil {
 		return 0
 	}
-	if s, ok := errors.AsType[*silent](err); ok {
+	if s, ok := errors.AsType[*silentError](err); ok {
 		return s.code
 	}
-	if j, ok := errors.AsType[*judged](err); ok {
+	if j, ok := errors.AsType[*verdictError](err); ok {
 		return j.verdict.ExitCode()
 	}
 	if u, ok := errors.AsType[*runner.UnjudgedError](err); ok {
 		fmt.Fprintln(stderr, "brownout:", quoteLog(u.Error()))
 		return run.Inconclusive.ExitCode()
 	}
-	if i, ok := errors.AsType[*interrupted](err); ok {
+	if i, ok := errors.AsType[*interruptError](err); ok {
 		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainly(err)))
+	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainErrorMessage(err)))
 	if _, ok := err.(*testbed.DirError); ok {
 		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
 	}
@@ -115,7 +115,8 @@ func exitCode(err error) int {
 	return exitUsage
 }
 
-// worstCode merges the exit codes of several runs: 3 > 1 > 4 > 5 > 0.
+// worstCode combines the exit codes of several runs. The precedence is 130 (interrupted), 2 (usage error), 3
+// (violation), 1 (fail), 4 (inconclusive), 5 (unsupported), 0 (pass).
 func worstCode(codes ...int) int {
 	for _, c := range []int{exitInterrupted, exitUsage, 3, 1, 4, exitUnsupported} {
 		for _, got := range codes {

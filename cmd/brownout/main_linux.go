@@ -8,17 +8,17 @@ import (
 	"brownout/internal/runner"
 )
 
-// self is this binary, to start helpers from.
-const self = runner.Self
+// selfExe is the path of the running binary, from which helper processes are started.
+const selfExe = runner.Self
 
-// foreground reports whether the terminal is ours: the kernel stops a process in the
-// background that changes how its terminal works.
-func foreground(terminal *os.File) bool {
+// isForeground reports whether this process is in the terminal's foreground process group. The kernel stops a
+// background process that changes the terminal's mode.
+func isForeground(terminal *os.File) bool {
 	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && group == unix.Getpgrp()
 }
 
-func needRoot(what string) error { return runner.NeedRoot(what) }
+func needRoot(command string) error { return runner.NeedRoot(command) }
 
 // terminalWidth returns the number of columns of a terminal, or 0 if it is unknown.
 func terminalWidth(terminal *os.File) int {

@@ -11,12 +11,12 @@ import (
 	"brownout/internal/runner"
 )
 
-// errNeedsLinux is what every command of the live half says elsewhere.
+// errNeedsLinux is returned on other platforms by every command that needs a cluster.
 var errNeedsLinux = runner.ErrNeedsLinux
 
 func terminalWidth(*os.File) int { return 0 }
 
-func foreground(*os.File) bool { return false } // no run to watch
+func isForeground(*os.File) bool { return false } // there is no live view without Linux
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
 func try(context.Context, *output, string, upOptions) error         { return errNeedsLinux }
@@ -33,7 +33,7 @@ func pcap(context.Context, string, pcapOptions) error               { return err
 func runningClusters(context.Context) []runRow                      { return []runRow{} }
 func traceLive(context.Context, string, string, traceOptions) error { return errNeedsLinux }
 func hostUsage() func() hunt.HostUsage                              { return nil }
-func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }
+func hostFaultSupport(context.Context) (func(string) bool, error)   { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, liveOptions) error       { return errNeedsLinux }
 
 func maxClusters(*plan.Plan) int { return 0 }

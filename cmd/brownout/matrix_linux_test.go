@@ -20,9 +20,9 @@ import (
 	"brownout/scenarios"
 )
 
-// The matrix crosses the commands with the rows of target.Defs, program.Protocols, catalog.Workloads and
-// metric.Statistics, and with the load sources and node layouts below. Each cell validates, or is refused for a reason
-// that is inherent in it.
+// The test matrix combines each command with the rows of target.Defs, program.Protocols, catalog.Workloads and
+// metric.Statistics, and with the load sources and node layouts below. Each cell must either pass validation, or be
+// rejected for a reason that is inherent in the combination.
 
 const (
 	openLoop   = "load: {rate: 20/s, clients: 4}"
@@ -30,7 +30,8 @@ const (
 	loadTool   = "command: sleep 9"
 )
 
-// A nodeLayout holds the fields of target that arrange its nodes.
+// A nodeLayout is one arrangement of nodes. fields holds its YAML fields for target, and replica selects a node for the
+// fault.
 type nodeLayout struct{ name, fields, replica string }
 
 func layoutsOf(kind string) []nodeLayout {
@@ -50,27 +51,28 @@ func layoutsOf(kind string) []nodeLayout {
 	return []nodeLayout{{"one node", "nodes: 1", "n1"}, {"three nodes", "nodes: 3", "leader"}}
 }
 
-// A system is a scenario of the matrix.
-type system struct {
-	kind, client, source, workload string
-	layout                         nodeLayout
+// A matrixScenario is one combination of target, client, load source, workload and node layout.
+type matrixScenario struct {
+	kind, client, loadSource, workload string
+	layout                             nodeLayout
 }
 
-func bringsProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
+// runsUserProgram reports whether a target kind runs a program that the user supplies.
+func runsUserProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
 
-func allSystems() (all []system) {
+func allMatrixScenarios() (all []matrixScenario) {
 	for _, kind := range target.Names() {
 		for _, layout := range layoutsOf(kind) {
-			all = append(all, system{kind: kind, layout: layout, source: loadTool})
+			all = append(all, matrixScenario{kind: kind, layout: layout, loadSource: loadTool})
 			for _, workload := range catalog.Names() {
 				clients := []string{""}
-				if bringsProgram(kind) && workload != plan.HTTPKind {
+				if runsUserProgram(kind) && workload != plan.HTTPKind {
 					clients = append([]string{"cat"}, program.Protocols...)
 				}
 				for _, client := range clients {
 					all = append(all,
-						system{kind, client, openLoop, workload, layout},
-						system{kind, client, closedLoop, workload, layout})
+						matrixScenario{kind, client, openLoop, workload, layout},
+						matrixScenario{kind, client, closedLoop, workload, layout})
 				}
 			}
 		}
@@ -78,12 +80,12 @@ func allSystems() (all []system) {
 	return all
 }
 
-func (s system) text() string {
+func (s matrixScenario) yaml() string {
 	fields := s.layout.fields
 	if s.client != "" {
 		fields += ", client: " + s.client
 	}
-	load := s.source
+	load := s.loadSource
 	if s.workload != "" {
 		load += ", kind: " + s.workload
 	}
@@ -98,26 +100,27 @@ timeline:
 `, s.kind, fields, load, s.layout.replica)
 }
 
-// refusal returns a part of the reason why no command takes the system, or "".
-func (s system) refusal() string {
-	speaks, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
-	only := plan.ProtocolOf(s.client).Workloads
+// refusal returns a substring of the error with which every command must reject the scenario, or "" if it is valid.
+func (s matrixScenario) refusal() string {
+	def, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
+	supported := plan.ProtocolOf(s.client).Workloads
 	switch {
-	case only != nil && !slices.Contains(only, s.workload):
+	case supported != nil && !slices.Contains(supported, s.workload):
 		return "does not support the workload " + s.workload
-	case s.workload == "" || s.workload == catalog.Default || !builtIn || bringsProgram(speaks.Name):
+	case s.workload == "" || s.workload == catalog.Default || !builtIn || runsUserProgram(def.Name):
 		return ""
-	case !slices.Contains(speaks.Workloads, s.workload):
+	case !slices.Contains(def.Workloads, s.workload):
 		return "does not support the workload " + s.workload
 	}
 	return ""
 }
 
-// A matrixCommand validates cell.yaml or sweep.yaml, which have the statistic as an expectation and as a limit.
+// A matrixCommand is a command line of the matrix. It validates system.yaml, cell.yaml or sweep.yaml. cell.yaml has the
+// statistic as an expectation, and sweep.yaml has it as a limit.
 type matrixCommand struct {
-	args     []string
-	measures bool // it takes the statistic
-	use      metric.Use
+	args          []string
+	usesStatistic bool // whether the command uses the statistic
+	use           metric.Use
 }
 
 func matrixCommands(stat metric.Statistic) []matrixCommand {
@@ -125,27 +128,27 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 		{args: []string{"try", "system.yaml"}},
 		{args: []string{"hunt", "system.yaml", "--seed=1"}},
 		{args: []string{"crashtest", "system.yaml"}},
-		{args: []string{"run", "cell.yaml"}, measures: true},
-		{args: []string{"test", "cell.yaml"}, measures: true},
-		{args: []string{"sweep", "sweep.yaml"}, measures: true},
+		{args: []string{"run", "cell.yaml"}, usesStatistic: true},
+		{args: []string{"test", "cell.yaml"}, usesStatistic: true},
+		{args: []string{"sweep", "sweep.yaml"}, usesStatistic: true},
 		{args: []string{"whatif", "system.yaml"}},
-		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, measures: true, use: metric.ForRanking},
+		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, usesStatistic: true, use: metric.ForRanking},
 		{args: []string{"compare", "system.yaml", "--b", "network.delay=1ms"}},
 		{
-			args:     []string{"compare", "system.yaml", "--b", "network.delay=1ms", "--gate", stat.Example + " < +10%"},
-			measures: true, use: metric.ForGate,
+			args:          []string{"compare", "system.yaml", "--b", "network.delay=1ms", "--gate", stat.Example + " < +10%"},
+			usesStatistic: true, use: metric.ForGate,
 		},
 	}
 }
 
-// validate runs the command up to the start of a cluster. An error includes what the command printed.
+// validate runs the command as a dry run, which starts no cluster. An error includes the command's output.
 func (c matrixCommand) validate(t *testing.T) error {
 	if c.args[0] == "try" {
 		_, _, err := clusterPlan(c.args[1], upOptions{sendsLoad: true})
 		return err
 	}
 	var printed strings.Builder
-	defer func(out, talk *escape.Writer) { stdout, stderr = out, talk }(stdout, stderr)
+	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
 	stdout = escape.NewWriter(&printed)
 	stderr = stdout
 	root := rootCommand()
@@ -185,19 +188,19 @@ func writeMatrixFile(t *testing.T, name, text string) {
 	}
 }
 
-// A matrixCell is one command on one system.
+// A matrixCell is one command with one scenario and one statistic.
 type matrixCell struct {
-	system
+	matrixScenario
 	stat    metric.Statistic
-	command int // in matrixCommands
+	command int // index into the result of matrixCommands
 }
 
 func allCells() (all []matrixCell) {
-	for _, s := range allSystems() {
+	for _, s := range allMatrixScenarios() {
 		for i, stat := range metric.Statistics {
 			for k, c := range matrixCommands(stat) {
-				if i == 0 || c.measures && s.refusal() == "" {
-					all = append(all, matrixCell{system: s, stat: stat, command: k})
+				if i == 0 || c.usesStatistic && s.refusal() == "" {
+					all = append(all, matrixCell{matrixScenario: s, stat: stat, command: k})
 				}
 			}
 		}
@@ -205,14 +208,15 @@ func allCells() (all []matrixCell) {
 	return all
 }
 
-// pairs returns each two of the cell's coordinates. A refused system covers no pair of the others.
+// pairs returns all pairs of the cell's coordinates. A cell whose scenario is rejected has separate pairs, so that it
+// does not count as covering those of valid cells.
 func (c matrixCell) pairs() (all [][2]string) {
 	command := fmt.Sprint("command ", c.command)
 	if c.refusal() != "" {
 		return [][2]string{{"refused", command}, {"refused " + c.kind + c.client, c.workload}}
 	}
-	at := []string{command, c.kind, "client " + c.client, c.source, c.workload, c.layout.name}
-	if matrixCommands(c.stat)[c.command].measures {
+	at := []string{command, c.kind, "client " + c.client, c.loadSource, c.workload, c.layout.name}
+	if matrixCommands(c.stat)[c.command].usesStatistic {
 		at = append(at, c.stat.Name)
 	}
 	for i, a := range at {
@@ -223,8 +227,8 @@ func (c matrixCell) pairs() (all [][2]string) {
 	return all
 }
 
-// pairwise returns few cells that cover all pairs of coordinates, greedily.
-func pairwise(cells []matrixCell) (sample []matrixCell) {
+// pairwiseSample greedily selects a small set of cells that covers all pairs of coordinates.
+func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
 		pairs[i] = c.pairs()
@@ -245,34 +249,34 @@ func pairwise(cells []matrixCell) (sample []matrixCell) {
 	return sample
 }
 
-// check validates the cell, and reports whether the command took its statistic.
+// check validates the cell, and reports whether the command accepted its statistic.
 func (c matrixCell) check(t *testing.T) (measured bool) {
 	condition := fmt.Sprintf("['%s %s']\n", c.stat.Example, c.stat.Limit)
 	const vary = "vary: {'timeline.faults[0].disk.delay.add': [5ms, 9ms]}\n"
-	writeMatrixFile(t, "system.yaml", c.text())
-	writeMatrixFile(t, "cell.yaml", c.text()+"expect: "+condition)
-	writeMatrixFile(t, "sweep.yaml", c.text()+vary+"limits: "+condition)
+	writeMatrixFile(t, "system.yaml", c.yaml())
+	writeMatrixFile(t, "cell.yaml", c.yaml()+"expect: "+condition)
+	writeMatrixFile(t, "sweep.yaml", c.yaml()+vary+"limits: "+condition)
 	command := matrixCommands(c.stat)[c.command]
 	want := c.refusal()
-	if want == "" && command.measures {
+	if want == "" && command.usesStatistic {
 		want = command.refusal(t, c.stat)
 	}
 	switch err := command.validate(t); {
 	case want == "" && err != nil:
-		t.Errorf("%v, %s, %q: refused: %v", c.system, c.stat.Example, command.args, err)
+		t.Errorf("%v, %s, %q: refused: %v", c.matrixScenario, c.stat.Example, command.args, err)
 	case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
-		t.Errorf("%v, %s, %q: error %v, want %q", c.system, c.stat.Example, command.args, err, want)
+		t.Errorf("%v, %s, %q: error %v, want %q", c.matrixScenario, c.stat.Example, command.args, err, want)
 	}
-	return want == "" && command.measures
+	return want == "" && command.usesStatistic
 }
 
-// The gate validates every pair of coordinates, and make bugs every cell.
+// By default, the test validates a sample that covers every pair of coordinates. "make bugs" validates every cell.
 func TestFeaturesCombine(t *testing.T) {
 	if testing.Short() {
 		t.Skip("validates hundreds of cells: left out by -short")
 	}
 	t.Chdir(t.TempDir())
-	t.Setenv(unlimitedEnv, "1") // the budget of a dry run is that of a process
+	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
 	t.Setenv(image.DirEnv, t.TempDir())
 	layer := imagetest.Tar(imagetest.File("serve", []byte("#!/bin/sh\n")))
 	writeMatrixFile(t, "images.tar", string(imagetest.Save(imagetest.Image{Name: "store:1", Layers: [][]byte{layer}})))
@@ -285,7 +289,7 @@ func TestFeaturesCombine(t *testing.T) {
 	cells := allCells()
 	total := len(cells)
 	if os.Getenv("BROWNOUT_BUGS") == "" {
-		cells = pairwise(cells)
+		cells = pairwiseSample(cells)
 	}
 	t.Logf("validating %d of %d cells", len(cells), total)
 	for _, c := range cells {

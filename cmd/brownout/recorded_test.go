@@ -12,8 +12,8 @@ import (
 	"brownout/internal/analysis/judge"
 )
 
-// The histories that ship with porcupine have the verdicts its tests state.
-func TestRecordedHistoriesOfOthers(t *testing.T) {
+// The histories that ship with porcupine must get the verdicts that porcupine's own tests expect.
+func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -37,14 +37,14 @@ func TestRecordedHistoriesOfOthers(t *testing.T) {
 		t.Fatalf("%d histories with verdicts, want 108", len(want))
 	}
 	var seen bytes.Buffer
-	o := &output{out: &seen, talk: &seen}
+	o := &output{out: &seen, diag: &seen}
 	for name, code := range want {
 		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)), checkOptions{budget: judge.Options{}})
 		if err != nil || got.code != code {
 			t.Errorf("check %s = %d, %v; want %d", name, got.code, err, code)
 		}
 	}
-	// One is empty: nothing follows from it.
+	// This history is empty, so its verdict is inconclusive.
 	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"),
 		checkOptions{}); err != nil || got.code != 4 {
 		t.Errorf("check of an empty history = %d, %v; want 4", got.code, err)

@@ -8,8 +8,9 @@ import (
 	"brownout/scenarios"
 )
 
-// TestReplicaSetsAreJudgedApart: each set has its own leader and data, so neither clients nor digests may mix them.
-func TestReplicaSetsAreJudgedApart(t *testing.T) {
+// Each replica set has its own leader and data, so neither the clients nor the comparison of replica digests may mix
+// the sets.
+func TestReplicaSetsAreJudgedSeparately(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	res, _ := runForResult(t, scenarios.Hunted, "target={groups: {a: {set: east}, b: {set: west}}}",

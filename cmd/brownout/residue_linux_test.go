@@ -20,9 +20,9 @@ import (
 	"brownout/internal/seed"
 )
 
-// cli returns a command that is brownout, which this test binary is when it is
-// called so (see TestMain).
-func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
+// cliCommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when it
+// is invoked under that name (see TestMain).
+func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Args[0] = "brownout"
 	cmd.Dir = dir
@@ -30,19 +30,19 @@ func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// A footprint is everything on the host that a run could leave behind.
+// A footprint is the set of host resources of the kinds that a run could leave behind.
 type footprint map[string]bool
 
-// ours tells names of brownout's from those of whoever else uses the host.
-func ours(name string) bool {
+// isBrownoutName reports whether a resource's name looks like one that brownout creates.
+func isBrownoutName(name string) bool {
 	return strings.Contains(name, "bo-") || strings.Contains(name, "brownout") || strings.Contains(name, "slowfs")
 }
 
-// another reports whether a name or an environment belongs to a run whose
-// supervisor is alive: somebody else's, on a host that several use. What a dead
-// supervisor left counts, whoever's it was.
-func another(text string) bool {
-	for _, m := range ownerName.FindAllStringSubmatch(text, -1) {
+// belongsToLiveRun reports whether a resource name or a process environment belongs to a run whose supervisor is still
+// alive. On a shared host, such a run is another test's or another user's. The resources of any dead supervisor count
+// as leftovers.
+func belongsToLiveRun(text string) bool {
+	for _, m := range supervisorPIDPattern.FindAllStringSubmatch(text, -1) {
 		if _, err := os.Stat("/proc/" + m[1]); err == nil {
 			return true
 		}
@@ -50,9 +50,9 @@ func another(text string) bool {
 	return false
 }
 
-var ownerName = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
+var supervisorPIDPattern = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
-// hostFootprint looks for itself: it uses nothing of the code under test.
+// hostFootprint returns the host's current footprint. It inspects the host directly, without the code under test.
 func hostFootprint(t *testing.T) footprint {
 	t.Helper()
 	f := footprint{}
@@ -70,7 +70,7 @@ func hostFootprint(t *testing.T) footprint {
 		environ, _ := os.ReadFile(p + "/environ")
 		mine := (exe == self && bytes.Contains(environ, []byte("TMPDIR="+testDirs))) ||
 			bytes.Contains(environ, []byte("BROWNOUT_RUN="))
-		if p == fmt.Sprintf("/proc/%d", os.Getpid()) || !mine || another(string(environ)) {
+		if p == fmt.Sprintf("/proc/%d", os.Getpid()) || !mine || belongsToLiveRun(string(environ)) {
 			continue
 		}
 		cmdline, _ := os.ReadFile(p + "/cmdline")
@@ -98,7 +98,7 @@ func hostFootprint(t *testing.T) footprint {
 		}
 	}
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && ours(path) && !another(path) {
+		if err == nil && d.IsDir() && isBrownoutName(path) && !belongsToLiveRun(path) {
 			f["cgroup "+path] = true
 		}
 		return nil
@@ -113,7 +113,7 @@ func hostFootprint(t *testing.T) footprint {
 	for _, dir := range []string{"/run", "/dev/shm", "/tmp", "/var/tmp", "/var/lib", "/etc"} {
 		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
-			if ours(e.Name()) && dir != "/tmp" || dir == "/tmp" && strings.Contains(e.Name(), "brownout") {
+			if isBrownoutName(e.Name()) && dir != "/tmp" || dir == "/tmp" && strings.Contains(e.Name(), "brownout") {
 				f["file "+filepath.Join(dir, e.Name())] = true
 			}
 		}
@@ -121,7 +121,7 @@ func hostFootprint(t *testing.T) footprint {
 	return f
 }
 
-// since returns what is there now and was not before.
+// since returns the resources that are in f but not in before.
 func (f footprint) since(before footprint) []string {
 	var out []string
 	for k := range f {
@@ -133,10 +133,11 @@ func (f footprint) since(before footprint) []string {
 	return out
 }
 
-// awaitClean polls until nothing is left but what was there before.
+// awaitClean polls until the host has no resources beyond those in before. It returns the resources that remain after
+// waitTimeout.
 func awaitClean(t *testing.T, before footprint) []string {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for {
 		left := hostFootprint(t).since(before)
 		if len(left) == 0 || time.Now().After(deadline) {
@@ -146,7 +147,7 @@ func awaitClean(t *testing.T, before footprint) []string {
 	}
 }
 
-const killedScenario = `version: 1
+const allMechanismsScenario = `version: 1
 name: killed
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -171,30 +172,30 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledAtAnyInstantLeavesNothing kills brownout itself, not its cluster
-// package, at random instants of a run with faults of every mechanism.
+// TestKilledAtAnyInstantLeavesNothing kills the whole brownout process at random instants of a run that has faults of
+// every mechanism, and checks that no host resources remain.
 func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	rounds := 6 // `make bugs` has more
+	rounds := 6 // `make bugs` runs more rounds
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		rounds = 50
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "killed.yaml")
-	if err := os.WriteFile(file, []byte(killedScenario), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(allMechanismsScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	seedOfInstants := uint64(time.Now().UnixNano()) // others each time; a failure tells its instant
+	seedOfInstants := uint64(time.Now().UnixNano()) // differs in each test run; a failure prints the time of the kill
 	t.Logf("seed of the instants: %d", seedOfInstants)
 	instants := seed.Stream(seedOfInstants, "kill instants")
 	before := hostFootprint(t)
 	for i := range rounds {
-		// Most of the state is made and unmade in the first second and around the faults.
+		// Most host state is created and removed in the first second and around the faults.
 		at := time.Duration(instants.Uint64() % uint64(2500*time.Millisecond))
-		var talk bytes.Buffer
-		cmd := cli(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
-		cmd.Stdout, cmd.Stderr = &talk, &talk
+		var combined bytes.Buffer
+		cmd := cliCommand(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
+		cmd.Stdout, cmd.Stderr = &combined, &combined
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -202,8 +203,8 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 		_ = cmd.Wait()
 		timer.Stop()
 		if left := awaitClean(t, before); len(left) > 0 {
-			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), talk.String())
-			out, err := cli(t.Context(), dir, "clean").CombinedOutput()
+			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), combined.String())
+			out, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
 			t.Logf("brownout clean: %v\n%s", err, out)
 			if left := awaitClean(t, before); len(left) > 0 {
 				t.Fatalf("and brownout clean did not find:\n  %s", strings.Join(left, "\n  "))
@@ -212,7 +213,7 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	}
 }
 
-const hungScenario = `version: 1
+const diskHangScenario = `version: 1
 name: hung
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -230,43 +231,42 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledDuringAHangLeavesNothing kills brownout when the disk of the node
-// that writes most answers nothing any more.
+// TestKilledDuringAHangLeavesNothing kills brownout while the leader's disk hangs.
 func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
-	if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(diskHangScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	before := hostFootprint(t)
-	var talk bytes.Buffer
-	cmd := cli(t.Context(), dir, "run", file, "--out", out)
-	cmd.Stdout, cmd.Stderr = &talk, &talk
+	var combined bytes.Buffer
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", out)
+	cmd.Stdout, cmd.Stderr = &combined, &combined
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = cmd.Wait() }()
-	hung := awaitEvent(ended, filepath.Join(out, "events.jsonl"), `"fault.measured"`)
+	hung := awaitFileContains(ended, filepath.Join(out, "events.jsonl"), `"fault.measured"`)
 	_ = cmd.Process.Signal(syscall.SIGKILL)
 	<-ended
 	if !hung {
-		t.Fatalf("the disk did not hang; it had said:\n%s", talk.String())
+		t.Fatalf("the disk did not hang; it had said:\n%s", combined.String())
 	}
 	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-		said, err := cli(t.Context(), dir, "clean").CombinedOutput()
-		t.Logf("brownout clean: %v\n%s", err, said)
+		printed, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
+		t.Logf("brownout clean: %v\n%s", err, printed)
 	}
-	if said, err := cli(t.Context(), dir, "trace", out).CombinedOutput(); err != nil || !bytes.Contains(said, []byte("fsync")) {
-		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, said)
+	if printed, err := cliCommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil || !bytes.Contains(printed, []byte("fsync")) {
+		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, printed)
 	}
 }
 
-// awaitEvent says whether a file came to hold a word before ended was closed.
-func awaitEvent(ended <-chan struct{}, file, word string) bool {
+// awaitFileContains polls file until it contains word. It returns false if ended is closed first.
+func awaitFileContains(ended <-chan struct{}, file, word string) bool {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -19,16 +19,17 @@ func detailsFlag(cmd *cobra.Command, details *bool) {
 		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
 
-// result prints a run's result, ending with the verdict.
-func (o *output) result(res run.Result, dir string) error {
-	if err := o.findings(res, dir); err != nil {
+// printResult prints a run's result, ending with the verdict.
+func (o *output) printResult(res run.Result, dir string) error {
+	if err := o.printFindings(res, dir); err != nil {
 		return err
 	}
-	return o.verdict(res)
+	return o.printVerdict(res)
 }
 
-// findings prints all of a result except its verdict, and where to find more. With -o json it prints the result.
-func (o *output) findings(res run.Result, dir string) error {
+// printFindings prints a result without its verdict, and tells the user where to find more detail. With -o json it prints
+// the whole result.
+func (o *output) printFindings(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
 	}
@@ -43,29 +44,30 @@ func (o *output) findings(res run.Result, dir string) error {
 	return term.Findings(o.out, res)
 }
 
-// verdict prints a result's verdict and reason, unless the output is JSON.
-func (o *output) verdict(res run.Result) error {
+// printVerdict prints a result's verdict and reason, unless the output is JSON.
+func (o *output) printVerdict(res run.Result) error {
 	if o.json {
 		return nil
 	}
 	return o.term.Verdict(o.out, res)
 }
 
-// unlessClosed drops the error of a closed pipe: a caller that stopped reading may still want the exit code.
-func unlessClosed(err error) error {
+// ignoreClosedPipe returns nil if err is EPIPE, because a caller that has stopped reading may still want the exit code.
+func ignoreClosedPipe(err error) error {
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
 	}
 	return err
 }
 
-// commandLine returns a brownout command for the user to copy. It names this program as the user did.
+// commandLine returns a brownout command for the user to copy. It uses the program name that the user invoked.
 func commandLine(args ...string) string {
 	return text.ShellWords(append([]string{os.Args[0]}, args...)...)
 }
 
-// asRoot is [commandLine] for a command that needs root.
-func asRoot(args ...string) string {
+// rootCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
+// root.
+func rootCommandLine(args ...string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {
 		return commandLine(args...)
 	}
@@ -77,8 +79,8 @@ func isFile(name string) bool {
 	return err == nil && !st.IsDir()
 }
 
-// serveLine returns the command that serves the directory that contains a run.
-func serveLine(dir string) string {
+// serveCommandLine returns the "brownout serve" command for the parent directory of the run in dir.
+func serveCommandLine(dir string) string {
 	if parent := filepath.Dir(dir); parent != run.StoreDir {
 		return commandLine("serve", parent)
 	}

@@ -26,16 +26,16 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// Prey is a run that is going on, as somebody else on this host sees it: it is
-// found by what it has in /proc and /sys, with nothing of the code under test.
-type prey struct {
+// A saboteur interferes with a run in progress, as another program on the host could. It finds the run's resources
+// through /proc and /sys, without the code under test.
+type saboteur struct {
 	cmd   *exec.Cmd
-	dir   string // of the run
+	dir   string // the run directory
 	ended <-chan struct{}
 }
 
-// pids are the processes in a cgroup of the run: "n1", or "" for all below it.
-func (p prey) pids(group string) (out []int) {
+// pids returns the processes in one of the run's cgroups, such as "n1".
+func (p saboteur) pids(group string) (out []int) {
 	for _, root := range []string{"/sys/fs/cgroup/cpu", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s/cgroup.procs", root, p.cmd.Process.Pid, group))
 		for _, f := range files {
@@ -53,11 +53,13 @@ func (p prey) pids(group string) (out []int) {
 	return out
 }
 
-// put writes to a file of a node's cgroup, whichever hierarchy has it.
-func (p prey) put(file, value string) error { return p.set("n1/"+file, value) }
+// writeNodeCgroup writes to a file of n1's cgroup, in whichever hierarchy has the file.
+func (p saboteur) writeNodeCgroup(file, value string) error {
+	return p.writeRunCgroup("n1/"+file, value)
+}
 
-// set writes to a file below the run's cgroup.
-func (p prey) set(file, value string) error {
+// writeRunCgroup writes to a file below the run's cgroup.
+func (p saboteur) writeRunCgroup(file, value string) error {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s", root, p.cmd.Process.Pid, file))
 		if len(files) > 0 {
@@ -67,24 +69,25 @@ func (p prey) set(file, value string) error {
 	return fmt.Errorf("no %s in a cgroup of the run", file)
 }
 
-// limit lets all of the run have a tenth of a CPU.
-func (p prey) limit() error {
-	if err := p.set("cpu.cfs_quota_us", "10000"); err == nil {
+// limitRunCPU limits the whole run to a tenth of a CPU.
+func (p saboteur) limitRunCPU() error {
+	if err := p.writeRunCgroup("cpu.cfs_quota_us", "10000"); err == nil {
 		return nil
 	}
-	return p.set("cpu.max", "10000 100000")
+	return p.writeRunCgroup("cpu.max", "10000 100000")
 }
 
-// either puts what works: the file names of one cgroup version, or the other's.
-func (p prey) either(fileA, a, fileB, b string) error {
-	if err := p.put(fileA, a); err == nil {
+// writeNodeCgroupV1OrV2 writes a value to a cgroup v1 file of n1 or, if that fails, another value to a cgroup v2 file.
+func (p saboteur) writeNodeCgroupV1OrV2(fileA, a, fileB, b string) error {
+	if err := p.writeNodeCgroup(fileA, a); err == nil {
 		return nil
 	}
-	return p.put(fileB, b)
+	return p.writeNodeCgroup(fileB, b)
 }
 
-// burners are a file of each cgroup of those that take CPU time from nodes.
-func (p prey) burners(file string) (files []string) {
+// burnerFiles returns the path of the named file in each cgroup of the CPU burners, the processes that take CPU time
+// from nodes.
+func (p saboteur) burnerFiles(file string) (files []string) {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		more, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/t*/%s", root, p.cmd.Process.Pid, file))
 		files = append(files, more...)
@@ -92,9 +95,9 @@ func (p prey) burners(file string) (files []string) {
 	return files
 }
 
-// quota is the file that limits a burner, in whichever form this host has it.
-func (p prey) quota() (file string, words []string, err error) {
-	for _, f := range append(p.burners("cpu.cfs_quota_us"), p.burners("cpu.max")...) {
+// burnerQuota returns the cgroup v1 or v2 file that holds a CPU burner's quota, and the fields in that file.
+func (p saboteur) burnerQuota() (file string, words []string, err error) {
+	for _, f := range append(p.burnerFiles("cpu.cfs_quota_us"), p.burnerFiles("cpu.max")...) {
 		b, err := os.ReadFile(f)
 		if err != nil {
 			return "", nil, err
@@ -107,20 +110,20 @@ func (p prey) quota() (file string, words []string, err error) {
 	return "", nil, errors.New("no burner has a quota")
 }
 
-// halve halves a burner's quota.
-func (p prey) halve() error {
-	file, words, err := p.quota()
+// halveBurnerQuota halves a CPU burner's quota.
+func (p saboteur) halveBurnerQuota() error {
+	file, words, err := p.burnerQuota()
 	if err != nil {
 		return err
 	}
-	us, _ := strconv.Atoi(words[0]) // it is one
+	us, _ := strconv.Atoi(words[0]) // burnerQuota has checked that it is a number
 	words[0] = strconv.Itoa(us / 2)
 	return os.WriteFile(file, []byte(strings.Join(words, " ")), 0)
 }
 
-// release moves a burner out of the cgroup that limits it.
-func (p prey) release() error {
-	file, _, err := p.quota()
+// moveBurnerOutOfCgroup moves a CPU burner out of the cgroup that limits it.
+func (p saboteur) moveBurnerOutOfCgroup() error {
+	file, _, err := p.burnerQuota()
 	if err != nil {
 		return err
 	}
@@ -132,22 +135,23 @@ func (p prey) release() error {
 	return os.WriteFile(filepath.Join(group, "../../cgroup.procs"), bytes.TrimSpace(pid), 0)
 }
 
-// freeze freezes burners for good: those of a v1 freezer cannot be killed then.
-func (p prey) freeze() error {
-	if files := p.burners("freezer.state"); len(files) > 0 {
+// freezeBurners freezes a cgroup of CPU burners and never thaws it. With the cgroup v1 freezer, they cannot even be
+// killed.
+func (p saboteur) freezeBurners() error {
+	if files := p.burnerFiles("freezer.state"); len(files) > 0 {
 		return os.WriteFile(files[0], []byte("FROZEN"), 0)
 	}
-	files := p.burners("cgroup.freeze")
+	files := p.burnerFiles("cgroup.freeze")
 	if len(files) == 0 {
 		return errors.New("no burner has a freezer")
 	}
 	return os.WriteFile(files[0], []byte("1"), 0)
 }
 
-// thaw lets n1 run whenever the run has frozen it, and want all of a CPU, until
-// the fault is over.
-func (p prey) thaw() error {
-	groups, err := p.groups()
+// keepNodeThawed thaws n1 whenever the run freezes it, until the fault's final measurement. It also runs a busy loop in
+// n1's cgroups, so that n1 demands a whole CPU.
+func (p saboteur) keepNodeThawed() error {
+	groups, err := p.joinCgroupsScript()
 	if err != nil {
 		return err
 	}
@@ -157,9 +161,9 @@ func (p prey) thaw() error {
 	}
 	defer func() { _ = spin.Process.Kill(); _ = spin.Wait() }()
 	over := make(chan struct{})
-	go func() { p.await(final); close(over) }()
+	go func() { p.await(isFinalMeasurement); close(over) }()
 	for {
-		if err := p.put("cgroup.freeze", "0"); err != nil {
+		if err := p.writeNodeCgroup("cgroup.freeze", "0"); err != nil {
 			return err
 		}
 		select {
@@ -170,12 +174,12 @@ func (p prey) thaw() error {
 	}
 }
 
-// slacken takes n1's limit of memory away whenever the run has set one.
-func (p prey) slacken() error {
+// keepMemoryUnlimited removes n1's memory limit whenever the run sets one, until the fault's final measurement.
+func (p saboteur) keepMemoryUnlimited() error {
 	over := make(chan struct{})
-	go func() { p.await(final); close(over) }()
+	go func() { p.await(isFinalMeasurement); close(over) }()
 	for {
-		if err := p.either("memory.limit_in_bytes", "-1", "memory.high", "max"); err != nil {
+		if err := p.writeNodeCgroupV1OrV2("memory.limit_in_bytes", "-1", "memory.high", "max"); err != nil {
 			return err
 		}
 		select {
@@ -186,11 +190,13 @@ func (p prey) slacken() error {
 	}
 }
 
-// final tells the last event of a fault's dose.
-func final(e run.Event) bool { return e.Type == run.FaultMeasured && e.Data["final"] == nil }
+// isFinalMeasurement reports whether e is the last measurement of a fault's intensity.
+func isFinalMeasurement(e run.Event) bool {
+	return e.Type == run.FaultMeasured && e.Data["final"] == nil
+}
 
-// groups are the commands by which a shell joins n1's cgroups.
-func (p prey) groups() (string, error) {
+// joinCgroupsScript returns shell commands that move the shell into n1's cgroups.
+func (p saboteur) joinCgroupsScript() (string, error) {
 	var join strings.Builder
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, err := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/n1/cgroup.procs", root, p.cmd.Process.Pid))
@@ -207,8 +213,8 @@ func (p prey) groups() (string, error) {
 	return join.String(), nil
 }
 
-// free moves n1's processes out of its cgroup, in the hierarchy that limits memory.
-func (p prey) free() error {
+// moveNodeOutOfMemoryCgroup moves n1's processes out of its cgroup in the hierarchy that limits memory.
+func (p saboteur) moveNodeOutOfMemoryCgroup() error {
 	for _, root := range []string{"/sys/fs/cgroup/memory", "/sys/fs/cgroup"} {
 		runs, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*", root, p.cmd.Process.Pid))
 		if len(runs) == 0 {
@@ -225,13 +231,13 @@ func (p prey) free() error {
 	return fmt.Errorf("no cgroup of the run")
 }
 
-// adminSocket is that of a process in a box, as it is seen from outside.
+// adminSocket returns the host's path to the admin socket of a process in a node's sandbox.
 func adminSocket(pid int) string {
 	return filepath.Join("/proc", strconv.Itoa(pid), "root", "run", "admin.sock")
 }
 
-// deafen hides the admin socket of n1's program until the fault is healed.
-func (p prey) deafen() error {
+// hideAdminSocket renames the admin socket of n1's program until the fault's final measurement.
+func (p saboteur) hideAdminSocket() error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -240,17 +246,18 @@ func (p prey) deafen() error {
 	if err := os.Rename(sock, sock+".away"); err != nil {
 		return err
 	}
-	p.await(final)
+	p.await(isFinalMeasurement)
 	return os.Rename(sock+".away", sock)
 }
 
-// respawn kills n1's program and starts it again in its box, with the host's clocks.
-func (p prey) respawn() error {
-	return p.revive(func(pid int) error { return unix.Kill(pid, unix.SIGKILL) })
+// killAndRestartNode kills n1's program and restarts it in its sandbox, but with the host's clocks.
+func (p saboteur) killAndRestartNode() error {
+	return p.restartNodeAfterExit(func(pid int) error { return unix.Kill(pid, unix.SIGKILL) })
 }
 
-// revive starts n1's program again in its box, once something has ended it.
-func (p prey) revive(end func(pid int) error) error {
+// restartNodeAfterExit calls end with the pid of n1's program, waits until the program has exited, and restarts it in
+// its sandbox.
+func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -260,49 +267,49 @@ func (p prey) revive(end func(pid int) error) error {
 	env, err2 := os.ReadFile(proc + "environ")
 	st, err3 := os.ReadFile(proc + "stat")
 	info, err4 := os.Stat(proc)
-	groups, err5 := p.groups()
-	exe, err6 := os.Readlink(proc + "exe") // as its box has it
+	groups, err5 := p.joinCgroupsScript()
+	exe, err6 := os.Readlink(proc + "exe") // the path as seen inside the sandbox
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
 		return err
 	}
 	_, rest, _ := strings.Cut(string(st), ") ")
-	box := strings.Fields(rest)[1] // its parent
+	parentPID := strings.Fields(rest)[1] // the parent pid, which is in the sandbox's namespaces
 	uid := strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
 	if err := end(pids[0]); err != nil {
 		return err
 	}
 	p.await(func(e run.Event) bool { return e.Type == run.NodeExited })
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
-	const tries, lives = 5, 300 * time.Millisecond
-	for range tries { // the first may end with what its predecessor left behind, which is cleared away now
-		again := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, box, uid, exe}, argv[1:]...)...)
-		again.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
-		again.Env = append(again.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
-		if err := again.Start(); err != nil {
+	const tries, minUptime = 5, 300 * time.Millisecond
+	for range tries { // an attempt may be killed by the cleanup of the previous process's leftovers
+		restart := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, parentPID, uid, exe}, argv[1:]...)...)
+		restart.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
+		restart.Env = append(restart.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
+		if err := restart.Start(); err != nil {
 			return err
 		}
 		ended := make(chan struct{})
-		go func() { _ = again.Wait(); close(ended) }() // with the box
+		go func() { _ = restart.Wait(); close(ended) }() // the process ends when the sandbox does
 		select {
 		case <-ended:
-		case <-time.After(lives):
+		case <-time.After(minUptime):
 			return nil
 		}
 	}
 	return errors.New("n1 does not stay alive")
 }
 
-// kill ends processes of the run whose command line has a word.
-func (p prey) kill(word string) error { return p.signal(word, unix.SIGKILL) }
+// kill sends SIGKILL to the run's processes that have word as an argument.
+func (p saboteur) kill(word string) error { return p.signal(word, unix.SIGKILL) }
 
-// signal sends a signal to processes of the run whose command line has a word.
-func (p prey) signal(word string, sig unix.Signal) error {
+// signal sends sig to the run's processes that have word as an argument.
+func (p saboteur) signal(word string, sig unix.Signal) error {
 	n := 0
 	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range all {
 		b, _ := os.ReadFile(f)
 		pid, _ := strconv.Atoi(strings.Split(f, "/")[2])
-		if !bytes.Contains(b, []byte("\x00"+word+"\x00")) || !p.has(pid) {
+		if !bytes.Contains(b, []byte("\x00"+word+"\x00")) || !p.isDescendant(pid) {
 			continue
 		}
 		if err := unix.Kill(pid, sig); err != nil {
@@ -316,16 +323,16 @@ func (p prey) signal(word string, sig unix.Signal) error {
 	return nil
 }
 
-// stall stops the wire, does something and lets it go on.
-func (p prey) stall(meanwhile func() error) error {
+// pauseLinkEmulator stops the link emulator, calls meanwhile, and resumes the emulator.
+func (p saboteur) pauseLinkEmulator(meanwhile func() error) error {
 	if err := p.signal("_wire", unix.SIGSTOP); err != nil {
 		return err
 	}
 	return errors.Join(meanwhile(), p.signal("_wire", unix.SIGCONT))
 }
 
-// flood sends so many datagrams from n1 to an address, where nobody listens.
-func (p prey) flood(to netip.AddrPort, datagrams int) error {
+// flood sends the given number of UDP datagrams from n1 to an address without a listener.
+func (p saboteur) flood(to netip.AddrPort, datagrams int) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -346,8 +353,8 @@ func (p prey) flood(to netip.AddrPort, datagrams int) error {
 	return nil
 }
 
-// has reports whether a process descends from the run.
-func (p prey) has(pid int) bool {
+// isDescendant reports whether a process is a descendant of the run's process.
+func (p saboteur) isDescendant(pid int) bool {
 	for pid > 1 && pid != p.cmd.Process.Pid {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		_, rest, _ := strings.Cut(string(b), ") ")
@@ -360,11 +367,11 @@ func (p prey) has(pid int) bool {
 	return pid == p.cmd.Process.Pid
 }
 
-// unfilter takes all that steers packets off the ports of the run's switch.
-func (p prey) unfilter() error { return p.unfilterAt("bo-port") }
+// removeFilters removes the tc filters from all ports of the run's switch.
+func (p saboteur) removeFilters() error { return p.removeFiltersAt("bo-port") }
 
-// unfilterAt does so at the ports whose names begin like this.
-func (p prey) unfilterAt(name string) error {
+// removeFiltersAt removes the tc filters from the switch ports whose names begin with prefix.
+func (p saboteur) removeFiltersAt(prefix string) error {
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.cmd.Process.Pid))
 	if err != nil {
 		return err
@@ -385,7 +392,7 @@ func (p prey) unfilterAt(name string) error {
 		}
 		links, _ := h.LinkList()
 		for _, l := range links {
-			if !strings.HasPrefix(l.Attrs().Name, name) {
+			if !strings.HasPrefix(l.Attrs().Name, prefix) {
 				continue
 			}
 			qdiscs, _ := h.QdiscList(l)
@@ -403,35 +410,36 @@ func (p prey) unfilterAt(name string) error {
 	return nil
 }
 
-// uncover mounts n1's real directory over the file system that makes it slow.
-func (p prey) uncover() error {
-	return p.inside(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
+// bypassSlowfs bind-mounts n1's real data directory over the file system that slows it down.
+func (p saboteur) bypassSlowfs() error {
+	return p.inMountNamespace(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
 }
 
-// cover mounts a tmpfs over n1's directory, or one in it.
-func (p prey) cover(dir string) error {
-	return p.inside(func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0777") })
+// mountTmpfs mounts a tmpfs over dir in n1's mount namespace.
+func (p saboteur) mountTmpfs(dir string) error {
+	return p.inMountNamespace(func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0777") })
 }
 
-// abort has the kernel give up the connection of n1's FUSE file system.
-func (p prey) abort() error {
-	return p.inside(func() error {
-		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY { // it is in use, and aborted all the same
+// abortFUSE makes the kernel abort the connection of n1's FUSE file system.
+func (p saboteur) abortFUSE() error {
+	return p.inMountNamespace(func() error {
+		// the unmount fails with EBUSY, but still aborts the connection
+		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY {
 			return fmt.Errorf("umount -f: %w", err)
 		}
 		return nil
 	})
 }
 
-// inside does something where n1's program has its mounts.
-func (p prey) inside(do func() error) error {
+// inMountNamespace calls do in the mount namespace of n1's program.
+func (p saboteur) inMountNamespace(do func() error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
 		done <- func() error {
 			f, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pids[0]))
 			if err != nil {
@@ -450,8 +458,8 @@ func (p prey) inside(do func() error) error {
 	return <-done
 }
 
-// tell posts to the admin socket of n1's program.
-func (p prey) tell(path, body string) error {
+// postAdmin sends an HTTP POST request to the admin socket of n1's program.
+func (p saboteur) postAdmin(path, body string) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -471,17 +479,17 @@ func (p prey) tell(path, body string) error {
 	return nil
 }
 
-// shown reports whether the run has written an event that is wanted.
-func (p prey) shown(wanted func(run.Event) bool) bool {
-	events, _ := run.ReadEvents(os.DirFS(p.dir)) // the last line may be half written
-	return slices.ContainsFunc(events, wanted)
+// hasEvent reports whether the run has written an event that satisfies match.
+func (p saboteur) hasEvent(match func(run.Event) bool) bool {
+	events, _ := run.ReadEvents(os.DirFS(p.dir)) // ignore the error: the last line may be half written
+	return slices.ContainsFunc(events, match)
 }
 
-// await polls until the run has shown an event that is wanted, or has ended.
-func (p prey) await(wanted func(run.Event) bool) bool {
+// await polls until the run has written an event that satisfies match. It returns false if the run ends first.
+func (p saboteur) await(match func(run.Event) bool) bool {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for !p.shown(wanted) {
+	for !p.hasEvent(match) {
 		select {
 		case <-p.ended:
 			return false

@@ -28,16 +28,16 @@ import (
 // searchOptions are the flags that hunt and crashtest share.
 type searchOptions struct {
 	hunt.Options
-	output  string
-	seed    uint64
-	seedSet bool
-	jobsSet bool
-	set     []string
-	target  string
-	nodes   int
-	shard   string
-	dryRun  bool
-	recover time.Duration
+	output         string
+	seed           uint64
+	seedSet        bool
+	jobsSet        bool
+	set            []string
+	target         string
+	nodes          int
+	shard          string
+	dryRun         bool
+	recoverTimeout time.Duration
 
 	noStrictNames, noActions, noTriggers bool
 }
@@ -55,13 +55,13 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
-	usual := hunt.MinRecover.String()
+	defaults := hunt.MinRecover.String()
 	for _, d := range target.Defs {
 		if d.RecoverWithin > hunt.MinRecover {
-			usual += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
+			defaults += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
 		}
 	}
-	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
+	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
 	f.IntVar(&opt.Jobs, "jobs", 0, "number of parallel runs (default: by idle CPU time; at most 3 in a hunt)")
 	shardFlag(cmd, &opt.shard)
@@ -75,15 +75,15 @@ func (opt *searchOptions) noteFlags(cmd *cobra.Command) {
 
 // A search is a hunt or a crashtest that is ready to start.
 type search struct {
-	plan *plan.Plan // of the scenario as written
+	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
 	hunt.Lab
-	base   *scenarios.Scenario
-	source []byte
-	series runner.Series
-	able   func(kind string) bool // whether this host can inject a fault
+	base         *scenarios.Scenario
+	source       []byte
+	series       runner.Series
+	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 }
 
-// newSearch checks the flags and the scenario, and probes the host's faults.
+// newSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
 func newSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*search, error) {
 	if opt.Tries < 1 {
 		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
@@ -91,8 +91,8 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if opt.Jobs < 1 && opt.jobsSet {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
-	if opt.recover != 0 && opt.recover < hunt.MinRecover {
-		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.MinRecover)}
+	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecover {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecover)}
 	}
 	part, err := shardOf(opt.shard)
 	if err != nil {
@@ -105,7 +105,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		opt.set = append(opt.set, fmt.Sprint("target.nodes=", opt.nodes))
 	}
 	base, source, err := scenarios.Load(file, opt.set)
-	if err != nil && file == scenarios.Hunted { // its expectations do not suit every workload
+	if err != nil && file == scenarios.Hunted { // the default scenario's expectations do not suit every workload
 		base, source, err = scenarios.Load(file, append(slices.Clip(opt.set), "expect=[]"))
 	}
 	if err != nil {
@@ -116,27 +116,28 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		return nil, &usageError{err}
 	}
 	live := newProgress(o, "")
-	s := &search{base: base, plan: p, source: source, able: func(string) bool { return true }, Lab: hunt.Lab{
+	s := &search{base: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like:     hunt.CaseOf(p, opt.recover), NotChecked: hunt.NotChecked(p), Files: filesOf(base),
+		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p), Files: possibleRelativePaths(base),
 		Status: live.status, Usage: hostUsage(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
 			live.done()
-			fmt.Fprintln(o.talk, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.talkWidth))
+			fmt.Fprintln(o.diag, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.diagWidth))
 		},
 	}}
 	s.Testbed = huntTestbed{o, file, opt.set, &s.series}
-	if c := base.Target.Compose; c != nil { // a search must not resume on other services
+	// hash the compose files too, so that a search cannot resume with different services
+	if c := base.Target.Compose; c != nil {
 		for _, name := range c.Files {
 			if !filepath.IsAbs(name) {
 				name = filepath.Join(s.From, name)
 			}
-			services, _ := os.ReadFile(name) // the scenario has just read it
+			services, _ := os.ReadFile(name) // loading the scenario has just read this file successfully
 			s.Campaign.Hash = shard.Hash(s.Campaign.Hash + string(services))
 		}
 	}
-	if err := s.check(nil); err != nil {
+	if err := s.validateTimeline(nil); err != nil {
 		return nil, &usageError{fmt.Errorf("%s replaces the timeline, which this scenario needs: %w", command, err)}
 	}
 	if opt.seedSet {
@@ -149,14 +150,16 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if err := runner.NeedRoot(command); err != nil {
 		return nil, err
 	}
-	s.able, err = hostFaults(ctx)
+	s.hostSupports, err = hostFaultSupport(ctx)
 	return s, err
 }
 
-// valid reports whether the target accepts a timeline.
-func (s *search) valid(entries []hunt.Fault) bool { return s.check(entries) == nil }
+// isValidTimeline reports whether the target accepts a timeline with these entries.
+func (s *search) isValidTimeline(entries []hunt.Fault) bool {
+	return s.validateTimeline(entries) == nil
+}
 
-func (s *search) check(entries []hunt.Fault) error {
+func (s *search) validateTimeline(entries []hunt.Fault) error {
 	c := s.Like
 	c.Before = time.Second
 	c.Faults = entries
@@ -164,8 +167,8 @@ func (s *search) check(entries []hunt.Fault) error {
 	return err
 }
 
-// filesOf returns the words of a scenario that may be paths relative to its directory.
-func filesOf(s *scenarios.Scenario) (files []string) {
+// possibleRelativePaths returns the words in a scenario that may be paths relative to the scenario's directory.
+func possibleRelativePaths(s *scenarios.Scenario) (files []string) {
 	var texts []string
 	if c := s.Target.Compose; c != nil {
 		texts = slices.Concat(c.Files, c.Images, c.EnvFallback)
@@ -192,8 +195,10 @@ func filesOf(s *scenarios.Scenario) (files []string) {
 	return slices.DeleteFunc(files, func(name string) bool { return filepath.IsAbs(name) || name == "." })
 }
 
-// can reports whether the host and the target support a fault.
-func (s *search) can(f hunt.Fault) bool { return s.valid([]hunt.Fault{f}) && s.able(f.Kind) }
+// supportsFault reports whether both the host and the target support a fault.
+func (s *search) supportsFault(f hunt.Fault) bool {
+	return s.isValidTimeline([]hunt.Fault{f}) && s.hostSupports(f.Kind)
+}
 
 // printCase prints the scenario of a run, for --dry-run.
 func (s *search) printCase(o *output, c hunt.Case) error {
@@ -210,7 +215,8 @@ type searchReport interface {
 	WriteText(w io.Writer)
 }
 
-// execute locks the output directory, searches, and prints the report. search also returns its number of runs.
+// execute locks the output directory, calls search and prints the report. search returns the report and its number of
+// runs.
 func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
 	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
 		return &usageError{err}
@@ -222,33 +228,34 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	defer lock.Close()
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
-		fmt.Fprintln(o.talk, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.talkWidth))
+		fmt.Fprintln(o.diag, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.diagWidth))
 	}
-	if err := s.series.Close(); err != nil { // a search that was killed has left its saved disks
+	if err := s.series.Close(); err != nil { // remove the saved disks that a killed search may have left
 		return &usageError{err}
 	}
 	r, runs, stopped := search()
 	if err := s.series.Close(); err != nil {
-		fmt.Fprintln(o.talk, "brownout: warning:", err)
+		fmt.Fprintln(o.diag, "brownout: warning:", err)
 	}
 	if runs == 0 {
 		_ = os.Remove(lock.Name())
-		_ = os.Remove(s.Dir) // if nothing is in it
+		_ = os.Remove(s.Dir) // succeeds only if the directory is empty
 		if errors.Is(stopped, errors.ErrUnsupported) {
 			return stopped
 		}
 	}
 	if stopped != nil {
-		fmt.Fprintf(o.talk, "brownout: the %s ended early: %v\n", s.Command, stopped)
+		fmt.Fprintf(o.diag, "brownout: the %s ended early: %v\n", s.Command, stopped)
 	}
 	err = o.concludeSearch(r)
-	if _, verdict := errors.AsType[*silent](err); ctx.Err() != nil && (err == nil || verdict) {
+	if _, verdict := errors.AsType[*silentError](err); ctx.Err() != nil && (err == nil || verdict) {
 		return context.Cause(ctx)
 	}
 	return err
 }
 
-// checkDir refuses an output directory with files that the search would replace, but that it has not written.
+// checkDir rejects an output directory that holds another command's results, or unrelated files that the search would
+// overwrite.
 func (s *search) checkDir() error {
 	entries, err := os.ReadDir(s.Dir)
 	has := func(names ...string) bool {
@@ -260,16 +267,16 @@ func (s *search) checkDir() error {
 		}
 	}
 	for _, e := range entries {
-		if searchFile.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
+		if searchOutputName.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
 			return fmt.Errorf("%s holds %s, but no %s; choose another directory with --out", s.Dir, e.Name(), s.Command)
 		}
 	}
 	return err
 }
 
-var searchFile = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
+var searchOutputName = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
-// concludeSearch prints a report, and returns its exit code as an error.
+// concludeSearch prints a report. It returns a nonzero exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {
 	if !o.json {
 		var rows strings.Builder
@@ -279,17 +286,17 @@ func (o *output) concludeSearch(r searchReport) error {
 		return err
 	}
 	if v := r.Verdict(); v != run.Pass {
-		return &silent{v.ExitCode()}
+		return &silentError{v.ExitCode()}
 	}
 	return nil
 }
 
-// noteResumed prints what a resumed search has done before.
-func (s *search) noteResumed(o *output, runs int, before hunt.Findings) {
+// printResumeNote prints the number of earlier runs of a resumed search, and whether they already have a finding.
+func (s *search) printResumeNote(o *output, runs int, before hunt.Findings) {
 	if runs > 0 {
-		fmt.Fprintf(o.talk, "resuming after run %d\n", runs)
+		fmt.Fprintf(o.diag, "resuming after run %d\n", runs)
 	}
 	if len(before.Found) > 0 && !s.Collect {
-		fmt.Fprintf(o.talk, "%s already has a finding; add --collect to continue\n", s.Dir)
+		fmt.Fprintf(o.diag, "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

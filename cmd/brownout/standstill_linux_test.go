@@ -16,7 +16,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-const mildScenario = `version: 1
+const mildFaultScenario = `version: 1
 name: mild
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -34,32 +34,32 @@ expect:
 seed: 3
 `
 
-// servers returns the nodes' programs below a process.
-func servers(t *testing.T, pid int) (found []int) {
+// kvserverPIDs returns the pids of the kvserver processes among the descendants of pid.
+func kvserverPIDs(t *testing.T, pid int) (found []int) {
 	t.Helper()
 	children, err := proc.Children(pid)
 	if err != nil {
-		return nil // it has ended
+		return nil // the process has exited
 	}
 	for _, child := range children {
 		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); err == nil && bytes.Contains(line, []byte("kvserver")) {
 			found = append(found, child)
 		}
-		found = append(found, servers(t, child)...)
+		found = append(found, kvserverPIDs(t, child)...)
 	}
 	return found
 }
 
-// TestNodesStoppedByHandAreNotTheFaultsDoing stops all nodes for a moment while a
-// fault is in force that does next to nothing.
-func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
+// The test briefly stops all nodes with SIGSTOP while a negligible fault is active. The resulting latency must not be
+// attributed to the fault.
+func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	dir, file := writeScenario(t, mildScenario)
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
+	dir, file := writeScenario(t, mildFaultScenario)
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
 	var out bytes.Buffer
 	cmd.Stdout = &out
-	talk, err := cmd.StderrPipe()
+	errPipe, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +67,11 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 		t.Fatal(err)
 	}
 	stopped := 0
-	for lines := bufio.NewScanner(talk); lines.Scan(); {
-		if !strings.Contains(lines.Text(), "▼ f1") { // it is in force
+	for lines := bufio.NewScanner(errPipe); lines.Scan(); {
+		if !strings.Contains(lines.Text(), "▼ f1") { // this line means that the fault is active
 			continue
 		}
-		pids := servers(t, cmd.Process.Pid)
+		pids := kvserverPIDs(t, cmd.Process.Pid)
 		for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
 			for _, pid := range pids {
 				if err := syscall.Kill(pid, sig); err != nil {
@@ -87,9 +87,9 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	if err := json.Unmarshal(out.Bytes(), &res); err != nil || stopped != 3 {
 		t.Fatalf("%d nodes were stopped, %v", stopped, err)
 	}
-	// The reason names the longest disturbance, which may be one of the host.
+	// The reason names the longest disturbance, which may come from the host.
 	const want = "were stopped for"
-	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !disturbed(res) {
+	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !hostWasBusy(res) {
 		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)
 	}
 }

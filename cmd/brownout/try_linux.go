@@ -25,25 +25,25 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	}
 	id := runner.NewID("try")
 	dir := opt.out
-	if dir == "" { // in the store, so that brownout clean finds its journal after kill -9
+	if dir == "" { // use the run store, so that "brownout clean" finds the cleanup journal after kill -9
 		dir = filepath.Join(run.StoreDir, id)
 		if _, err := os.Stat(run.StoreDir); err != nil {
-			defer os.Remove(run.StoreDir) // unless a run has used it meanwhile
+			defer os.Remove(run.StoreDir) // succeeds only if no run has used the directory in the meantime
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	keeping.Store(true)
-	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Progress: o.talk}
+	keepingNodes.Store(true)
+	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.diag}
 	tried, err := standing.Try(ctx, so, func(s standing.Step) {
 		if !o.json {
 			printStep(o.out, s)
 		}
 	})
 	if err := owner.Release(dir); err != nil {
-		fmt.Fprintln(o.talk, "brownout: warning:", err)
+		fmt.Fprintln(o.diag, "brownout: warning:", err)
 	}
 	if o.json {
 		if err := o.print(tried); err != nil {
@@ -54,11 +54,11 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err == nil:
-		fmt.Fprintln(o.talk, "ok: the cluster started and was stopped again")
+		fmt.Fprintln(o.diag, "ok: the cluster started and was stopped again")
 		return nil
 	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
 		return scenarios.Locate(err, p, source)
 	}
-	printFailure(o.talk, tried)
-	return &silent{run.Inconclusive.ExitCode()}
+	printFailure(o.diag, tried)
+	return &silentError{run.Inconclusive.ExitCode()}
 }

@@ -19,37 +19,38 @@ import (
 	"brownout/scenarios"
 )
 
-// tryNext returns a usage error that ends with the command to type next.
-func tryNext(problem, command string) error {
+// usageErrorWithHint returns a usage error that ends with the command to try next.
+func usageErrorWithHint(problem, command string) error {
 	if !strings.HasSuffix(problem, "?") && !strings.HasSuffix(problem, ".") {
 		problem += "."
 	}
 	return &usageError{fmt.Errorf("%s Try: %s", problem, command)}
 }
 
-// typed returns a brownout command with its arguments quoted for a shell.
-func typed(args ...string) string {
+// suggestedCommand returns a brownout command with its arguments quoted for a shell.
+func suggestedCommand(args ...string) string {
 	return runner.CommandLine(append([]string{"brownout"}, args...)...)
 }
 
-// retyped is [typed] for a correction of this command line. It keeps the user's sudo.
-func retyped(args []string) string {
+// correctedCommand is like [suggestedCommand], for a corrected version of the current command line. It keeps the user's
+// sudo.
+func correctedCommand(args []string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") != "" {
-		return "sudo " + typed(args...)
+		return "sudo " + suggestedCommand(args...)
 	}
-	return typed(args...)
+	return suggestedCommand(args...)
 }
 
-// A reworded error has another message, and the exit code of its cause.
-type reworded struct {
+// A rewordedError replaces the message of its cause, and keeps the cause's exit code.
+type rewordedError struct {
 	msg   string
 	cause error
 }
 
-func (r *reworded) Error() string { return r.msg }
-func (r *reworded) Unwrap() error { return r.cause }
+func (r *rewordedError) Error() string { return r.msg }
+func (r *rewordedError) Unwrap() error { return r.cause }
 
-// withNextStep makes the error of a command line name the next command, unless it does already.
+// withNextStep appends a suggestion for the next command to a command's error, unless the error already has one.
 func withNextStep(cmd *cobra.Command, args []string, err error) error {
 	if err == nil {
 		return nil
@@ -58,20 +59,20 @@ func withNextStep(cmd *cobra.Command, args []string, err error) error {
 		return unknownCommand(cmd, args)
 	}
 	msg := err.Error()
-	mistake, inScenario := errors.AsType[*scenarios.Error](err)
+	scenarioErr, inScenario := errors.AsType[*scenarios.Error](err)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-	case inScenario && mistake.Path == "vary":
+	case inScenario && scenarioErr.Path == "vary":
 		msg += "\nA sweep needs the values to vary. See: brownout sweep --help"
-	case inScenario && mistake.Line > 0:
-		msg += "\nCorrect the file, then repeat: " + retyped(args)
-	case !namesCommand(cmd.Root(), msg):
+	case inScenario && scenarioErr.Line > 0:
+		msg += "\nCorrect the file, then repeat: " + correctedCommand(args)
+	case !mentionsCommand(cmd.Root(), msg):
 		msg += "\nSee: " + cmd.CommandPath() + " --help"
 	}
-	return &reworded{msg, err}
+	return &rewordedError{msg, err}
 }
 
-func namesCommand(root *cobra.Command, msg string) bool {
+func mentionsCommand(root *cobra.Command, msg string) bool {
 	names := append(commandNames(root), "--help")
 	return regexp.MustCompile(`brownout (` + strings.Join(names, "|") + `)\b`).MatchString(msg)
 }
@@ -83,13 +84,13 @@ func commandNames(parent *cobra.Command) (names []string) {
 	return names
 }
 
-var failedCall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
+var failedSyscall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
 	`(no such file or directory|not a directory|is a directory|permission denied|read-only file system)`)
 
-// plainly returns an error's message without the names of the system calls that failed.
-func plainly(err error) string {
-	return failedCall.ReplaceAllStringFunc(err.Error(), func(call string) string {
-		m := failedCall.FindStringSubmatch(call)
+// plainErrorMessage returns an error's message without the names of the system calls that failed.
+func plainErrorMessage(err error) string {
+	return failedSyscall.ReplaceAllStringFunc(err.Error(), func(call string) string {
+		m := failedSyscall.FindStringSubmatch(call)
 		switch {
 		case m[2] == "permission denied" && os.Geteuid() != 0:
 			m[2] += " for this user; use sudo, or another path"
@@ -100,8 +101,9 @@ func plainly(err error) string {
 	})
 }
 
-// otherCommands maps the commands of other tools to ours. FILE stands for a scenario.
-var otherCommands = map[string]string{
+// commandSuggestions maps command names from other tools to the equivalent brownout commands. FILE stands for a
+// scenario.
+var commandSuggestions = map[string]string{
 	"validate": "run FILE --dry-run", "lint": "run FILE --dry-run", "verify": "run FILE --dry-run",
 	"plan": "run FILE --dry-run", "inspect": "run FILE --dry-run", "dry-run": "run FILE --dry-run",
 	"apply": "run FILE", "execute": "run FILE", "bench": "run FILE",
@@ -118,52 +120,54 @@ var otherCommands = map[string]string{
 	"target install": "target build --list",
 }
 
-// unknownCommand is the error for args, whose first word is no command below parent.
+// unknownCommand returns the error for args, whose first word is not a subcommand of parent. It suggests what the user
+// may have meant.
 func unknownCommand(parent *cobra.Command, args []string) error {
 	word := args[0]
 	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
 	if strings.HasPrefix(word, "-") && at > 0 {
-		return tryNext("flags follow the command", retyped(slices.Concat(args[at:], args[:at])))
+		return usageErrorWithHint("flags follow the command", correctedCommand(slices.Concat(args[at:], args[:at])))
 	}
 	path := strings.Fields(parent.CommandPath())[1:]
 	_, builtin := scenarios.Get(word)
 	_, fault := plan.KindNamed(word)
-	other := strings.Fields(otherCommands[strings.Join(append(slices.Clip(path), word), " ")])
+	other := strings.Fields(commandSuggestions[strings.Join(append(slices.Clip(path), word), " ")])
 	similar := nearest.Word(strings.ToLower(word), commandNames(parent))
 	next := parent.CommandPath() + " --help"
 	switch {
 	case len(other) > 0:
 		if i := slices.Index(other, "FILE"); i >= 0 {
-			other[i] = someScenario()
+			other[i] = exampleScenario()
 			if len(args) > 1 && !strings.HasPrefix(args[1], "-") {
 				other[i] = args[1]
 			}
 		}
-		next = typed(other...)
+		next = suggestedCommand(other...)
 	case fault && len(args) > 1:
-		next = typed(append([]string{"fault", "add"}, args...)...)
+		next = suggestedCommand(append([]string{"fault", "add"}, args...)...)
 	case fault:
-		next = typed("help", word)
+		next = suggestedCommand("help", word)
 	case builtin || isYAML(word):
-		next = retyped(append([]string{"run"}, args...))
+		next = correctedCommand(append([]string{"run"}, args...))
 	case similar != "":
-		next = retyped(slices.Concat(path, []string{similar}, args[1:]))
+		next = correctedCommand(slices.Concat(path, []string{similar}, args[1:]))
 	}
-	return tryNext(fmt.Sprintf("unknown command %q", word), next)
+	return usageErrorWithHint(fmt.Sprintf("unknown command %q", word), next)
 }
 
 func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
 
-// someScenario names a scenario in the working directory, or else a built-in one.
-func someScenario() string {
-	files, _ := suite.Match([]string{"."}) // an error means that there is none
+// exampleScenario returns a scenario file from the working directory or, if there is none, the name of a built-in
+// scenario.
+func exampleScenario() string {
+	files, _ := suite.Match([]string{"."}) // an error means that there are no scenario files
 	if slices.Contains(files, "scenario.yaml") {
 		return "scenario.yaml"
 	}
 	return append(files, "quickstart")[0]
 }
 
-// usageArgs makes a wrong number of arguments a usage error with an example.
+// usageArgs wraps an argument validator, so that a wrong number of arguments yields a usage error with an example.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {
@@ -181,21 +185,21 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 			if n == 0 && cmd.Flag("cluster") != nil {
 				kept = append(kept, "--cluster", args[0])
 			}
-			return tryNext(fmt.Sprintf("unexpected argument %q", args[n]), typed(kept...))
+			return usageErrorWithHint(fmt.Sprintf("unexpected argument %q", args[n]), suggestedCommand(kept...))
 		}
 		switch cmd.Name() {
 		case "run", "try", "whatif":
-			return tryNext("which scenario?", typed(cmd.Name(), someScenario()))
+			return usageErrorWithHint("which scenario?", suggestedCommand(cmd.Name(), exampleScenario()))
 		case "rm":
-			return tryNext("which fault? It needs the ID from the list of active faults", typed("fault", "ls"))
+			return usageErrorWithHint("which fault? It needs the ID from the list of active faults", suggestedCommand("fault", "ls"))
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
-		return tryNext(strings.Join(path, " ")+" needs "+wanted, example(cmd))
+		return usageErrorWithHint(strings.Join(path, " ")+" needs "+wanted, firstExample(cmd))
 	}
 }
 
-// example returns the first example of a command, or else the way to its help.
-func example(cmd *cobra.Command) string {
+// firstExample returns the first example of a command or, if it has none, the command line that prints its help.
+func firstExample(cmd *cobra.Command) string {
 	line := regexp.MustCompile(`(sudo )?` + cmd.CommandPath() + ` [^#\n]*`).FindString(cmd.Example)
 	return cmp.Or(strings.TrimSpace(line), cmd.CommandPath()+" --help")
 }

@@ -16,12 +16,12 @@ type Fix struct {
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
 
-	For      time.Duration `json:"for_ns,omitempty"` // of an action: the least length of its period
+	For      time.Duration `json:"for_ns,omitempty"` // for an action: the minimum length of its period
 	Commands *Commands     `json:"commands,omitempty"`
 }
 
-// A FixKind describes a fix that a scenario can name. Package faults implements it, unless the nemesis or the load
-// generator does.
+// A FixKind describes a fix that a scenario can name. Most kinds are implemented in package faults; the others are
+// implemented by the nemesis or the load generator.
 type FixKind struct {
 	Name      string
 	Doc       string
@@ -39,7 +39,7 @@ type FixKind struct {
 // A Change is the effect of a fix on an active fault.
 type Change string
 
-// Changes.
+// These are the values of [Change].
 const (
 	NoFault    Change = ""      // changes no fault
 	EndsFault  Change = "ends"  // heals a fault of any kind
@@ -81,7 +81,7 @@ var mitigations = []FixKind{
 		Name: "collector.set", Asks: "/collector", Doc: "change the nodes' GC settings, without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "the settings that each node's runtime reports",
-		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogc, memory}, AnyOf: []string{"gogc", "memory"},
+		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogcParam, goMemLimitParam}, AnyOf: []string{"gogc", "memory"},
 	},
 	{
 		Name: "load.thin", Doc: "shed load for the rest of the run",
@@ -96,11 +96,11 @@ var mitigations = []FixKind{
 	},
 }
 
-// Settings of a Go program's collector.
+// These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
-	gogc = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
+	gogcParam = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
 		"that triggers the next GC cycle"}
-	memory = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
+	goMemLimitParam = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
 		"the memory use above which the GC runs more often"}
 )
 
@@ -113,13 +113,13 @@ func FixNamed(name string) (FixKind, bool) {
 	return FixKinds[i], true
 }
 
-// limits are the parameters of faults that a fix can raise.
-var limits = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
+// limitParams maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
+var limitParams = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
 
 // LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
 func LimitOf(kind string) (Param, bool) {
 	k, _ := KindNamed(kind)
-	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limits[kind] })
+	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limitParams[kind] })
 	if i < 0 {
 		return Param{}, false
 	}
@@ -129,14 +129,14 @@ func LimitOf(kind string) (Param, bool) {
 // Limits returns the kinds of faults that set a limit, in the order of [Kinds].
 func Limits() (names []string) {
 	for _, k := range Kinds {
-		if _, ok := limits[k.Name]; ok {
+		if _, ok := limitParams[k.Name]; ok {
 			names = append(names, k.Name)
 		}
 	}
 	return names
 }
 
-// A Thin reduces the offered load from a time on.
+// A Thin is the load shedding of a load.thin fix: it reduces the offered load from the time At onwards.
 type Thin struct {
 	At time.Duration `json:"at_ns"`
 	To float64       `json:"to"` // remaining share of the load, 0..1

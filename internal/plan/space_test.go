@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-func TestSpace(t *testing.T) {
+func TestDiskSpaceEstimate(t *testing.T) {
 	const mib = 1 << 20
 	for _, tt := range []struct {
 		name        string
 		change      func(*Plan)
-		least, most float64 // MiB
+		least, most float64 // bounds of the expected total, in MiB
 		remedy      string
 	}{
 		{"a minute", func(*Plan) {}, 250, 400, "target.nodes"},

@@ -10,22 +10,24 @@ const (
 	StackFsync         = "fsync"         // makes written data durable
 	StackFile          = "file"          // reads, writes or opens files
 	StackNetwork       = "network"       // sends or receives
-	StackMemory        = "memory"        // page faults, swap, the kernel looking for free memory
+	StackMemory        = "memory"        // page faults, swapping and memory reclaim
 	StackIdle          = "idle"          // has nothing to do: waits for events, timers or work
 	StackOther         = "other"
 )
 
-// StackKind returns the category of a stack in a [StackSample]; on is true if the thread was on a CPU.
+// StackKind returns the category of a stack in a [StackSample]; onCPU is true if the thread was on a CPU.
 //
-// The innermost function in the table decides: an encoder that writes to a socket is network, one that assists the GC
-// is gc. Generic names, such as a condition wait, count only if nothing else matches. An unexplained futex wait is a
-// lock, since a stripped binary shows no other sign of one. A thread that holds a request is never idle.
-func StackKind(frames string, on bool) string {
-	tiers := stacksOff
-	if on {
-		tiers = stacksOn
+// The innermost function that matches a known pattern decides: an encoder that writes to a socket is network, and an
+// encoder that assists the GC is gc. Generic names, such as a condition wait, count only if nothing else matches. An
+// unexplained futex wait counts as a lock, since a stripped binary shows no other sign of a lock. A thread that holds a
+// request is never idle.
+func StackKind(frames string, onCPU bool) string {
+	tiers := offCPUTiers
+	if onCPU {
+		tiers = onCPUTiers
 	}
-	if _, kind, ok := strings.Cut(frames, "[other];["); ok { // those that were too short to be written one by one
+	// Stacks with too little time to be listed separately are merged as "[other];[kind]".
+	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
 		return strings.TrimSuffix(kind, "]")
 	}
 	frames = ";" + frames + ";"
@@ -34,7 +36,8 @@ func StackKind(frames string, on bool) string {
 		innermost := -1
 		for _, h := range tier {
 			for _, name := range h.names {
-				if strings.Contains(frames, name) { // much quicker than LastIndex, and most are not
+				// Contains is much faster than LastIndex, and most names do not match
+				if strings.Contains(frames, name) {
 					if at := strings.LastIndex(frames, name); at > innermost {
 						kind = h.kind
 						innermost = at
@@ -52,39 +55,39 @@ func StackKind(frames string, on bool) string {
 	return StackOther
 }
 
-// A stackHint lists parts of names of functions that tell a kind. A ";" stands for
-// the beginning or the end of a name.
-type stackHint struct {
+// A stackPatterns lists substrings of function names that indicate one category of stack. A ";" matches the beginning
+// or the end of a name.
+type stackPatterns struct {
 	kind  string
 	names []string
 }
 
-// Functions of the kernel that tell the same on and off the CPU.
+// Kernel functions that indicate the same category in on-CPU and off-CPU stacks.
 var (
-	kernelFsync = stackHint{StackFsync, []string{
+	kernelFsyncPatterns = stackPatterns{StackFsync, []string{
 		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;", "_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
 	}}
-	kernelFile = stackHint{StackFile, []string{
+	kernelFilePatterns = stackPatterns{StackFile, []string{
 		";vfs_", ";do_sys_open", ";do_filp_open", ";path_openat", ";do_unlinkat", ";do_renameat", ";do_mkdirat", ";iterate_dir", ";io_write;", ";io_read;", ";generic_file_",
 		";ext4_", ";xfs_", ";btrfs_", ";fuse_", ";ovl_", ";nfs_", ";f2fs_", ";blkdev_", ";do_writepages", ";balance_dirty_pages", ";filemap_",
 	}}
-	kernelNetwork = stackHint{StackNetwork, []string{
+	kernelNetworkPatterns = stackPatterns{StackNetwork, []string{
 		";sock_", ";__sock_", ";sk_", ";tcp_", ";__tcp_", ";udp_", ";unix_", ";inet_", ";inet6_", ";ip_", ";ip6_", ";__sys_send", ";__sys_recv", ";___sys_send", ";___sys_recv",
 		";net_rx_action", ";net_tx_action", ";__dev_queue_xmit", ";__netif_receive_skb", ";process_backlog", ";tun_", ";veth_", ";tap_",
 	}}
-	kernelMemory = stackHint{StackMemory, []string{
+	kernelMemoryPatterns = stackPatterns{StackMemory, []string{
 		";try_to_free_", ";do_try_to_free_", ";shrink_", ";do_swap_page", ";swap_read", ";swapin_", ";throttle_direct_reclaim", ";mem_cgroup_oom", ";mem_cgroup_handle_over_high",
 		";__mem_cgroup_handle_over_high", ";reclaim_high", ";out_of_memory", ";try_to_compact", ";compact_zone", ";__alloc_pages_slowpath", ";memory_reclaim",
 	}}
-	faults = stackHint{StackMemory, []string{
+	pageFaultPatterns = stackPatterns{StackMemory, []string{
 		"exc_page_fault", ";do_user_addr_fault", ";handle_mm_fault", ";do_page_fault", ";do_mem_abort", ";do_madvise", "_sys_madvise", "_sys_mmap", "_sys_munmap", "_sys_brk",
 	}}
 )
 
-// Collectors. Those of Go have one prefix, those of the JVM a class or, where its
-// library has no symbols, the name of their thread.
+// Functions of garbage collectors. Those of Go have a common prefix. Those of the JVM are matched by class or, if its
+// library has no symbols, by the name of their thread.
 var (
-	collectors = []string{
+	gcFrames = []string{
 		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock", ";runtime.scanstack", ";runtime.scanSpan", ";runtime.greyobject", ";runtime.markroot",
 		";runtime.bgsweep", ";runtime.sweepone", ";runtime.(*sweepLock", ";runtime.(*mspan).sweep", ";runtime.bgscavenge", ";runtime.wbBufFlush", ";runtime.(*gcWork)", ";runtime.(*gcControllerState)",
 		";runtime.deductAssistCredit", ";runtime.deductSweepCredit", ";runtime.tryDeferToSpanScan", ";runtime.(*spanInlineMarkBits)", ";runtime.(*spanQueue)",
@@ -93,24 +96,26 @@ var (
 		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow", ";ConcurrentMark",
 		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
 	}
-	stopped = []string{ // waits for a collector
+	gcWaitFrames = []string{ // functions in which a thread waits for the GC
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
 		";SafepointSynchronize::block", ";SafepointMechanism::", ";CollectedHeap::collect", "::mem_allocate_work", ";MemAllocator::mem_allocate_slow", "CollectForAllocation::", ";GCLocker::stall",
 	}
 )
 
-var codecs = []string{
+// codecFrames matches the functions of well-known serialization libraries.
+var codecFrames = []string{
 	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf", "protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
 	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo", "ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
 	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize", "::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
 }
 
-// codecWords are how programs without a known library call such functions.
+// codecWords matches typical names of encoding and decoding functions, for programs that use no known library.
 var codecWords = []string{
 	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode", "_decode", ";decode", "::decode",
 }
 
-var spinning = []string{
+// lockFrames matches the functions that acquire a lock or spin on it.
+var lockFrames = []string{
 	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow", ";internal/sync.(*Mutex).Lock", ";sync.(*RWMutex)", ";sync.runtime_doSpin", ";runtime.lock2",
 	"queued_spin_lock_slowpath", ";rwsem_", ";__mutex_lock", ";mutex_spin", ";osq_lock",
 	"pthread_mutex_lock", "pthread_rwlock_", "pthread_spin_lock", "_lll_lock_", "lll_mutex_lock", "parking_lot", "std::sys::sync::mutex", "std::sys::sync::rwlock", "std::sync::mutex", "std::mutex::lock", "folly::SharedMutex",
@@ -118,34 +123,37 @@ var spinning = []string{
 	"Monitor::lock", "Mutex::lock",
 }
 
-// stacksOn and stacksOff are tried one tier after the other.
-var stacksOn = [][]stackHint{
-	{kernelFsync, kernelMemory}, // whatever the file system does for them
+// onCPUTiers and offCPUTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
+// first tier that has a match.
+var onCPUTiers = [][]stackPatterns{
+	{kernelFsyncPatterns, kernelMemoryPatterns}, // these outrank the file system functions that they call
 	{
-		kernelNetwork, kernelFile,
-		{StackGC, collectors},
-		{StackSerialization, codecs},
-		{StackLock, spinning},
+		kernelNetworkPatterns, kernelFilePatterns,
+		{StackGC, gcFrames},
+		{StackSerialization, codecFrames},
+		{StackLock, lockFrames},
 	},
 	{
 		{StackSerialization, codecWords},
 		{StackNetwork, []string{";net.(*", ";internal/poll.(*FD).Write", ";internal/poll.(*FD).Read", ";crypto/tls.", "SocketChannelImpl", "SocketDispatcher"}},
 		{StackIdle, []string{";runtime.findRunnable", ";runtime.schedule;", ";runtime.mcall;runtime.park_m", ";runtime.sysmon", ";do_epoll_wait", ";ep_poll", ";schedule;", ";do_futex"}},
 	},
-	{faults},
+	{pageFaultPatterns},
 }
 
-var stacksOff = [][]stackHint{
+var offCPUTiers = [][]stackPatterns{
 	{
-		kernelFsync, kernelMemory,
-		{StackGC, []string{";runtime.stopTheWorldWithSema;"}}, // which sleeps as those do that are idle
-		{StackIdle, []string{";[condition];"}},                // the kernel told this of the wait itself; the frames before it are a guess
+		kernelFsyncPatterns, kernelMemoryPatterns,
+		// this function sleeps in the same calls as an idle thread
+		{StackGC, []string{";runtime.stopTheWorldWithSema;"}},
+		// This marker comes from the kernel's record of the wait itself, whereas the frames before it are only a guess.
+		{StackIdle, []string{";[condition];"}},
 	},
 	{
-		kernelFile,
+		kernelFilePatterns,
 		{StackNetwork, []string{";tcp_", ";sk_wait_data", ";sk_stream_wait", ";sock_alloc_send", ";unix_stream_", ";unix_dgram_", ";udp_", ";__skb_wait_for_more_packets", ";inet_stream_connect", ";inet_csk_accept"}},
-		{StackGC, stopped},
-		{StackLock, append([]string{";runtime.semacquire", ";rt_mutex", ";down_read", ";down_write", ";futex_lock_pi", ";locks_lock_inode_wait", ";fcntl_setlk", "[mutex]"}, spinning...)},
+		{StackGC, gcWaitFrames},
+		{StackLock, append([]string{";runtime.semacquire", ";rt_mutex", ";down_read", ";down_write", ";futex_lock_pi", ";locks_lock_inode_wait", ";fcntl_setlk", "[mutex]"}, lockFrames...)},
 		{StackIdle, []string{
 			";[idle];", ";ep_poll", ";do_epoll_", ";do_poll", ";do_sys_poll", ";do_select", "nanosleep", ";do_wait;", ";do_sigtimedwait", "_sys_pause", ";io_cqring_wait", ";read_events", ";pipe_read", ";anon_pipe_read", ";eventfd_read",
 			";signalfd_", ";timerfd_read", ";inotify_read", ";do_signal_stop", ";do_freezer_trap", ";ptrace_stop",
@@ -158,5 +166,5 @@ var stacksOff = [][]stackHint{
 	{{StackIdle, []string{
 		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar", "Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
 	}}},
-	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, faults},
+	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, pageFaultPatterns},
 }

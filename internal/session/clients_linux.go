@@ -19,16 +19,16 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// rolesEvery is how often client programs get the roles that the cluster last observed.
-const rolesEvery = 25 * time.Millisecond
+// rolesInterval is how often the nodes' roles are checked for changes to send to the load generator.
+const rolesInterval = 25 * time.Millisecond
 
 // A generatedLoad is the [loadSource] of brownout's own clients.
 type generatedLoad struct {
 	*workload.Generator
-	s          *session
-	workload   catalog.Workload
-	programs   bool // the clients are processes of the user's
-	unanswered bool // some operations of the load did not succeed; set when Run returns
+	s            *session
+	workload     catalog.Workload
+	userPrograms bool // the clients are the user's own programs
+	hadFailures  bool // some operations of the load did not succeed; set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -38,8 +38,8 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
 	entry := testbed.EntryOf(s.Plan, s.cluster)
-	g := &generatedLoad{Generator: generator, s: s, programs: entry.Protocol == program.Lines}
-	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown one
+	g := &generatedLoad{Generator: generator, s: s, userPrograms: entry.Protocol == program.Lines}
+	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown workload
 	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
 	g.OnKeys(func(p workload.KeyProgress) {
 		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
@@ -49,14 +49,14 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	if entry.Replicas || s.readsReplicas {
 		g.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	if g.programs || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
+	if g.userPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
 		go g.sendRoles()
 	}
 	return g, nil
 }
 
 func (g *generatedLoad) Prepare(ctx context.Context) error {
-	if err := g.Dial(ctx, g.s.spec()); err != nil {
+	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
 		return fmt.Errorf("create clients: %w", err)
 	}
 	if err := g.firstWrite(ctx); err != nil {
@@ -69,14 +69,14 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 }
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
-	report, err := g.Generator.Run(ctx, g.s.spec())
-	g.unanswered = report.Fail+report.Unknown > 0
+	report, err := g.Generator.Run(ctx, g.s.loadSpec())
+	g.hadFailures = report.Fail+report.Unknown > 0
 	return report, err
 }
 
 func (g *generatedLoad) CPUTime() time.Duration {
 	sum := telemetry.CPUTime(g.PID())
-	if g.programs {
+	if g.userPrograms {
 		sum += g.ProgramsCPU()
 	}
 	return sum
@@ -85,18 +85,19 @@ func (g *generatedLoad) CPUTime() time.Duration {
 // errNoFirstWrite ends a run before its timeline. The store or the scenario may be at fault.
 var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
-// firstWrite makes sure that the store serves the load, and decides where durability is read behind a proxy.
+// firstWrite verifies that the store serves the load. For a load that uses a proxy, it also decides whether durability
+// is checked through the proxy or at the replicas.
 func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	s := g.s
-	within := cmp.Or(s.Plan.Target.StartTimeout, recoverWithin)
+	timeout := cmp.Or(s.Plan.Target.StartTimeout, minRecoveryTimeout)
 	wait := cluster.StartWait(s.events.Emit, "the first write")
-	first, err := g.FirstWrite(ctx, s.spec(), within)
+	first, err := g.FirstWrite(ctx, s.loadSpec(), timeout)
 	wait.End()
 	if err != nil {
 		return fmt.Errorf("first write: %w", err)
 	}
 	if r := first.Refusal; r != nil {
-		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, within, r.Error,
+		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
 			s.lastLogLine(cmp.Or(r.Node, s.firstNode())))
 	}
 	s.readsReplicas = first.AtReplicas
@@ -112,7 +113,7 @@ func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	return nil
 }
 
-// lastLogLine returns a clause with the end of a node's log, or "".
+// lastLogLine returns a suffix for an error message that quotes the last line of a node's log, or "" if there is none.
 func (s *session) lastLogLine(node string) string {
 	if n, ok := s.cluster.Node(node); ok {
 		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
@@ -130,7 +131,7 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	}
 	s.note("preload    writing %d keys", s.Plan.Load.Keys)
 	began := time.Now()
-	if err := g.Preload(ctx, s.spec()); err != nil {
+	if err := g.Preload(ctx, s.loadSpec()); err != nil {
 		return err
 	}
 	s.note("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
@@ -140,29 +141,31 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// calibrate turns a load that is a share of the maximum into a rate.
+// calibrate sets the load's rate. If the load is a share of the maximum rate, calibrate first measures that maximum
+// unless it is known.
 func (g *generatedLoad) calibrate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load
-	s.max = s.Calibrated
-	s.rate = cmp.Or(l.Rate, s.max*l.OfMax)
-	if !l.NeedsMax() || s.max > 0 {
+	s.maxRate = s.Calibrated
+	s.rate = cmp.Or(l.Rate, s.maxRate*l.OfMax)
+	if !l.NeedsMax() || s.maxRate > 0 {
 		return nil
 	}
-	s.note("calibrate  closed loop for %v", calibrateFor)
-	max, err := g.Calibrate(ctx, s.spec(), calibrateFor)
+	s.note("calibrate  closed loop for %v", calibrationTime)
+	max, err := g.Calibrate(ctx, s.loadSpec(), calibrationTime)
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
-	s.max = max
+	s.maxRate = max
 	s.rate = cmp.Or(l.Rate, max*l.OfMax)
 	return nil
 }
 
-// sendRoles tells the load generator of each change of a role, an address or the members, until the generator exits.
+// sendRoles sends the node list to the load generator whenever a role, an address or the membership changes, until the
+// generator exits.
 func (g *generatedLoad) sendRoles() {
 	s := g.s
-	tick := time.NewTicker(rolesEvery)
+	tick := time.NewTicker(rolesInterval)
 	defer tick.Stop()
 	for sent := []workload.Node(nil); ; {
 		select {

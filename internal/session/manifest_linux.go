@@ -21,13 +21,13 @@ import (
 	"brownout/internal/testbed"
 )
 
-// manifest describes the conditions of a run as far as they are known before it.
-func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
+// newManifest returns the part of a run's manifest that is known before the run starts.
+func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	m := run.Manifest{
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
 		Scenario: p.Scenario, Hash: p.SHA256, Seed: p.Seed, Argv: argv, Version: p.Version,
 		Go: runtime.Version(), Modules: map[string]string{}, Binaries: map[string]string{},
-		Host: host(dir), Providers: map[string]run.Provider{}, Sysctls: sysctls(), Mechanisms: map[string]string{},
+		Host: hostInfo(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(), Mechanisms: map[string]string{},
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
@@ -40,8 +40,7 @@ func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	return m
 }
 
-// networkOf describes the healthy links of a cluster: what was asked for, and
-// what the kernel has.
+// networkOf describes the fault-free links of a cluster: the requested settings, and the kernel's actual settings.
 func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	out := c.Network()
 	out.Profile = n.Profile
@@ -52,8 +51,8 @@ func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	return out
 }
 
-// describe adds to the manifest what a running cluster reports about its links and CPUs.
-func (s *session) describe() {
+// recordClusterInfo adds the running cluster's network settings and CPU placement to the manifest.
+func (s *session) recordClusterInfo() {
 	p := s.cluster.Placement()
 	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
 	s.manifest.Placement = &p
@@ -66,7 +65,7 @@ func (s *session) describe() {
 	}
 }
 
-func host(dir string) run.Host {
+func hostInfo(dir string) run.Host {
 	h := run.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), FileLimit: proc.FileLimit()}
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
@@ -83,13 +82,14 @@ func host(dir string) run.Host {
 	}
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) == nil {
-		h.Filesystem = filesystem(int64(st.Type))
+		h.Filesystem = filesystemName(int64(st.Type))
 	}
 	return h
 }
 
-// filesystem names the common magic numbers of statfs(2).
-func filesystem(magic int64) string {
+// filesystemName returns the name of a file system from its statfs(2) magic number, or the number in hex if it is
+// unknown.
+func filesystemName(magic int64) string {
 	switch magic {
 	case unix.EXT4_SUPER_MAGIC:
 		return "ext4"
@@ -105,9 +105,8 @@ func filesystem(magic int64) string {
 	return "0x" + strconv.FormatInt(magic, 16)
 }
 
-// sysctls reads the settings that change what a run measures. They are read,
-// never written.
-func sysctls() map[string]string {
+// readSysctls returns the kernel settings that affect a run's measurements. It never changes them.
+func readSysctls() map[string]string {
 	out := map[string]string{}
 	for _, name := range []string{
 		"kernel/sched_rt_runtime_us", "kernel/sched_rt_period_us", "vm/dirty_ratio", "vm/dirty_background_ratio",
@@ -144,7 +143,7 @@ func procField(path, name string) string {
 	return ""
 }
 
-// targetOf describes a target for the record, with the settings in force.
+// targetOf describes a target for the manifest, with its effective settings.
 func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	out.Guarantees = systems.GuaranteesFor(t, l)
@@ -162,16 +161,15 @@ func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, e
 	return out, err
 }
 
-// number gives the run its number among those of its scenario in the same directory,
-// and writes its manifest. Runs that begin in one directory at the same time take
-// turns, so that no two get the same number.
-func (s *session) number() error {
+// assignRunNumber numbers the run among the runs of its scenario in the same parent directory, and writes its manifest.
+// It locks the parent directory, so that concurrent runs do not get the same number.
+func (s *session) assignRunNumber() error {
 	parent, err := os.Open(filepath.Dir(s.Dir))
 	if err != nil {
 		return err
 	}
-	defer parent.Close()                           // which gives the lock back
-	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // without locks, simultaneous runs could share a number
+	defer parent.Close()                           // closing releases the lock
+	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // best effort: without locks, concurrent runs could share a number
 	s.manifest.Number = run.Number(s.Dir, s.Plan.Scenario)
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }

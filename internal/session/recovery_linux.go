@@ -13,58 +13,59 @@ import (
 	"brownout/internal/workload"
 )
 
-// healSlip is how long after the planned start of the recovery a fault may heal without postponing it.
-const healSlip = 200 * time.Millisecond
+// healTolerance is how long after the planned start of the recovery a fault may heal without postponing the recovery.
+const healTolerance = 200 * time.Millisecond
 
-// heals tracks the end of a plan's faults and actions.
-type heals struct {
-	done   <-chan struct{} // closed when all have ended
+// A healTracker tracks which of a plan's faults and actions have ended.
+type healTracker struct {
+	done   <-chan struct{} // closed when all faults and actions have ended
 	finish context.CancelFunc
 
 	mu      sync.Mutex
-	pending map[string]bool // by id
-	last    time.Duration   // the latest end so far
+	pending map[string]bool // IDs of the faults and actions that have not ended
+	lastEnd time.Duration   // the latest end time so far
 }
 
-func newHeals(p *plan.Plan) *heals {
+func newHealTracker(p *plan.Plan) *healTracker {
 	ctx, finish := context.WithCancel(context.Background())
-	h := &heals{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
+	h := &healTracker{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
 	for _, f := range p.Faults {
 		h.pending[f.ID] = true
 	}
 	for _, a := range p.Actions {
 		h.pending[a.ID] = true
 	}
-	h.end("", 0)
+	h.markEnded("", 0)
 	return h
 }
 
-func (h *heals) take(e run.Event) {
+func (h *healTracker) onEvent(e run.Event) {
 	switch e.Type {
 	case run.FaultHealed, run.FaultFailed, run.TriggerExpired:
-		h.end(e.Fault, time.Duration(e.T))
+		h.markEnded(e.Fault, time.Duration(e.T))
 	case run.ActionEnded:
-		h.end(e.Fix, time.Duration(e.T))
+		h.markEnded(e.Fix, time.Duration(e.T))
 	}
 }
 
-func (h *heals) end(id string, at time.Duration) {
+func (h *healTracker) markEnded(id string, at time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.pending, id)
-	h.last = max(h.last, at)
+	h.lastEnd = max(h.lastEnd, at)
 	if len(h.pending) == 0 {
 		h.finish()
 	}
 }
 
-func (h *heals) latest() time.Duration {
+func (h *healTracker) latestEnd() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.last
+	return h.lastEnd
 }
 
-// waitsForHeals reports whether a phase is a recovery that nothing is planned to reach into.
+// waitsForHeals reports whether a phase is the recovery, and all faults and actions are planned to end before it
+// starts.
 func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
 	return phase.Name == "recovery" &&
 		!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return max(f.Start, f.End) > phase.Start }) &&
@@ -72,15 +73,16 @@ func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
 }
 
 // awaitPhase waits for the start of a phase, and returns its time on the clock. The recovery starts when the last fault
-// has healed and keeps its length. plan.json is not rewritten for that; the phase's event has the time.
+// has healed, and keeps its planned length. plan.json is not rewritten for that delay; the phase's event has the actual
+// time.
 func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Duration, error) {
 	if s.trials != nil {
 		return s.trials.awaitPhase(ctx), nil
 	}
-	if !s.line.Wait(ctx, func() time.Duration { return s.line.At(phase.Start) }) {
+	if !s.timeline.Wait(ctx, func() time.Duration { return s.timeline.At(phase.Start) }) {
 		return 0, nil
 	}
-	planned := s.line.At(phase.Start)
+	planned := s.timeline.At(phase.Start)
 	if s.Pair != nil || !waitsForHeals(s.Plan, phase) { // the runs of a comparison share one timeline
 		return planned, nil
 	}
@@ -89,9 +91,9 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 		return planned, nil
 	default:
 	}
-	s.holding.Lock()
-	defer s.holding.Unlock()
-	// The hold begins after the faults' planned end, which must stay due.
+	s.holdMu.Lock()
+	defer s.holdMu.Unlock()
+	// Hold from just after the phase's start, so that faults that end exactly at the start are still healed.
 	if err := s.hold(ctx, phase.Start+1); err != nil {
 		if ctx.Err() == nil {
 			s.note("recovery   the load ended before the last fault had healed: %v", err)
@@ -102,17 +104,17 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	case <-s.heals.done:
 	case <-ctx.Done():
 	}
-	start := s.heals.latest()
-	if start < planned+healSlip {
+	start := s.heals.latestEnd()
+	if start < planned+healTolerance {
 		start = planned
 	}
-	late := s.line.ReleaseAt(start + 1)
-	s.lasted = s.lasted.PutOff(planned, late)
+	late := s.timeline.ReleaseAt(start + 1)
+	s.actualPlan = s.actualPlan.PutOff(planned, late)
 	if late > 0 {
 		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
 	}
-	// A load that a violation has stopped needs no new end.
-	err := s.load.EndAt(ctx, s.line.At(phase.End))
+	// Ignore the error if a violation has already stopped the load.
+	err := s.load.EndAt(ctx, s.timeline.At(phase.End))
 	if ctx.Err() != nil || errors.Is(err, workload.ErrNotRunning) {
 		err = nil
 	}

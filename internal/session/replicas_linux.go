@@ -22,8 +22,8 @@ func digests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, erro
 	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
 }
 
-// compareUnderLoad reports whether two replicas differ. Their states are then recorded like those at
-// the end of a run.
+// compareUnderLoad reports whether two replicas differ. If so, it records their states with the same events as at the
+// end of a run.
 func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	nodes := s.replicas()
 	if len(nodes) == 0 {
@@ -33,10 +33,10 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		peers := slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool { return n.Set() != set })
 		m := matchReplicas(ctx, peers)
-		for _, d := range m.differ {
+		for _, d := range m.mismatch {
 			s.events.Emit(stateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
 		}
-		if m.differ != nil {
+		if m.mismatch != nil {
 			return true
 		}
 		equal = equal && m.equal()
@@ -47,24 +47,25 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	return false
 }
 
-// matchReplicas asks all nodes at once for their digests, until it is known whether they are equal.
-func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+// matchReplicas polls all nodes concurrently for their digests, until they are known to be equal or different, or
+// digestTimeout expires.
+func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
-	tick := time.NewTicker(checkEvery)
+	tick := time.NewTicker(nodePollInterval)
 	defer tick.Stop()
-	m := &matcher{nodes: len(nodes)}
+	m := &replicaMatcher{nodes: len(nodes)}
 	for {
 		answers := make([][]cluster.Digest, len(nodes))
-		var asked sync.WaitGroup
+		var wg sync.WaitGroup
 		for i, n := range nodes {
-			asked.Go(func() { answers[i], _ = digests(ctx, n) }) // a node without an answer is equal to none
+			wg.Go(func() { answers[i], _ = digests(ctx, n) }) // a node that does not respond matches no other node
 		}
-		asked.Wait()
+		wg.Wait()
 		for i, shards := range answers {
 			m.add(i, shards)
 		}
-		if m.differ != nil || m.equal() {
+		if m.mismatch != nil || m.equal() {
 			return m
 		}
 		select {
@@ -75,46 +76,46 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 	}
 }
 
-// A matcher compares replicas that go on changing. All of them are seldom at one index at the
-// same time, so two are compared whenever they have told the same one.
-type matcher struct {
-	nodes  int
-	seen   []observation
-	groups [][]int       // by shard and node: nodes with the same number were found equal
-	differ []observation // the first two that did
+// A replicaMatcher compares replicas while they keep changing. They are rarely all at the same index at the same time,
+// so it compares any two that have reported the same index.
+type replicaMatcher struct {
+	nodes    int
+	seen     []observation
+	groups   [][]int       // group number by shard and node; nodes in the same group were found equal
+	mismatch []observation // the first two observations that differed at the same index
 }
 
-// A observation is what a node told of a shard.
+// An observation is the digest that a node reported for a shard.
 type observation struct {
 	node, shard int
 	cluster.Digest
 }
 
-func (m *matcher) add(node int, shards []cluster.Digest) {
+func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 	for shard, d := range shards {
 		if shard == len(m.groups) {
-			alone := make([]int, m.nodes)
-			for i := range alone {
-				alone[i] = i
+			singletons := make([]int, m.nodes)
+			for i := range singletons {
+				singletons[i] = i
 			}
-			m.groups = append(m.groups, alone)
+			m.groups = append(m.groups, singletons)
 		}
 		now := observation{node, shard, d}
 		for _, before := range m.seen {
 			switch {
 			case before.node == node || before.shard != shard || before.Applied != d.Applied:
 			case before.SHA256 == d.SHA256:
-				unite(m.groups[shard], before.node, node)
-			case m.differ == nil:
-				m.differ = []observation{before, now}
+				mergeGroups(m.groups[shard], before.node, node)
+			case m.mismatch == nil:
+				m.mismatch = []observation{before, now}
 			}
 		}
 		m.seen = append(m.seen, now)
 	}
 }
 
-// unite makes one group of those that two nodes are in.
-func unite(groups []int, a, b int) {
+// mergeGroups merges the groups that contain nodes a and b.
+func mergeGroups(groups []int, a, b int) {
 	to := groups[a]
 	from := groups[b]
 	for i, g := range groups {
@@ -125,24 +126,24 @@ func unite(groups []int, a, b int) {
 }
 
 // equal reports whether all nodes were found equal in all shards.
-func (m *matcher) equal() bool {
+func (m *replicaMatcher) equal() bool {
 	apart := func(groups []int) bool { return slices.Min(groups) != slices.Max(groups) }
-	return m.differ == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
+	return m.mismatch == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
 }
 
-// stateEvent records the digest of one of so many shards.
-func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
-	d := run.ReplicaData{Applied: of.Applied, SHA256: of.SHA256}
+// stateEvent returns the event for a node's digest of one shard. shards is the total number of shards.
+func stateEvent(node string, digest cluster.Digest, shard, shards int) run.Event {
+	d := run.ReplicaData{Applied: digest.Applied, SHA256: digest.SHA256}
 	if shards > 1 {
 		d.Shard = &shard
 	}
 	return run.Event{Type: run.ReplicaState, Node: node, Data: run.Pack(d)}
 }
 
-// compareReplicas records the digest of every node's state, at the same log
-// index if the nodes get there in time. Nodes that did not settle are asked once.
+// compareReplicas records the digest of every node's state, at the same log index if the nodes reach one in time. If
+// the nodes did not settle, they are polled only once.
 func (s *session) compareReplicas(ctx context.Context, settled bool) {
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -162,11 +163,11 @@ func (s *session) compareReplicas(ctx context.Context, settled bool) {
 	}
 }
 
-// replicaStates asks the nodes for the digests of their shards. same says that
-// they all are at one index of their log.
+// replicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each replica
+// set are at the same log index.
 func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
-	firstOf := map[string][]cluster.Digest{} // by set
+	firstOf := map[string][]cluster.Digest{} // digests of the first node of each replica set
 	for _, n := range nodes {
 		shards, err := digests(ctx, n)
 		if err != nil {
@@ -178,9 +179,9 @@ func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Eve
 			firstOf[n.Set()] = shards
 		}
 		first := firstOf[n.Set()]
-		for i, one := range shards {
-			states = append(states, stateEvent(n.Name(), one, i, len(shards)))
-			same = same && len(shards) == len(first) && one.Applied == first[i].Applied
+		for i, digest := range shards {
+			states = append(states, stateEvent(n.Name(), digest, i, len(shards)))
+			same = same && len(shards) == len(first) && digest.Applied == first[i].Applied
 		}
 	}
 	return states, same

@@ -32,31 +32,33 @@ import (
 	"brownout/internal/workload"
 )
 
-// Options of one run.
+// Options holds the settings of one run.
 type Options struct {
 	Plan   *plan.Plan
 	Source []byte // scenario text after --set; stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id
-	Short  string // id in the names of host resources, [a-z0-9]+; unique among live runs
+	Short  string // short ID for the names of host resources, [a-z0-9]+; unique among live runs
 	Exe    string // path of this binary
 	Argv   []string
 
-	Pair   *Pair                    // shared with the other run of a comparison; may be nil
-	Watch  bool                     // stop at the first violation that the online checker finds
-	Keep   func(standing.Info) bool // asked at the end whether to keep the nodes running; may be nil
-	Event  func(run.Event)          // receives each event; may be nil
-	Sample func(run.Sample)         // receives telemetry serially, and misses samples if slow; may be nil
-	Status func(workload.Progress)  // receives the load's progress twice a second; may be nil
-	Heal   <-chan struct{}          // each value heals the active faults early, which is recorded; may be nil
+	Pair  *Pair                    // shared with the other run of a comparison; may be nil
+	Watch bool                     // stop at the first violation that the online checker finds
+	Keep  func(standing.Info) bool // called at the end; reports whether to keep the nodes running; may be nil
+	Event func(run.Event)          // receives each event; may be nil
+	// receives telemetry samples one at a time, and misses some if it is slow; may be nil
+	Sample func(run.Sample)
+	Status func(workload.Progress) // receives the load's progress twice a second; may be nil
+	// each value received heals the active faults early, and the run records that; may be nil
+	Heal <-chan struct{}
 
 	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
-	// Reserve receives disk space for the caller's results once the directory exists; may be nil.
+	// Reserve is grown to hold disk space for the caller's results once the directory exists; may be nil.
 	Reserve *testbed.Reserve
 
-	// DisksFrom is the directory of a [SaveDisks]; "" starts the nodes on empty disks.
+	// DisksFrom is a directory that [SaveDisks] has filled; "" starts the nodes on empty disks.
 	DisksFrom string
 
 	// Calibrated is the maximum rate that an earlier run measured for this load; 0 if there was none.
@@ -65,38 +67,39 @@ type Options struct {
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
-	// Lean is for a run that measures no latency and needs no diagnosis. It implies NoStacks, and its telemetry covers
-	// only the host. The probes of faults and the evidence that the host starved the store remain.
+	// Lean is for a run that measures no latency and needs no diagnosis. It implies NoStacks, and limits telemetry to
+	// the host. Faults are still probed, and the run still records whether the host starved the store.
 	Lean bool
 
 	// FileOps records the kinds of file operation in [run.FileOpsFile], as a run with a trigger on a file does.
 	FileOps bool
 
-	// Each value on HoldPhase extends the current phase until the next value, which is recorded; may be nil.
+	// Each value received from HoldPhase extends the current phase until the next value, and the run records that; may
+	// be nil.
 	HoldPhase <-chan struct{}
 
-	// Trials starts the parts of the timeline on evidence; may be nil.
+	// Trials starts each part of the timeline once the store has recovered from the previous part; may be nil.
 	Trials *plan.Trials
 }
 
-// Bounds of the steps that wait.
+// Durations and timeouts of the steps of a run.
 const (
-	calibrateFor = 3 * time.Second  // closed loop before a load relative to the maximum
-	readWithin   = 20 * time.Second // for the final reads
-	readHasty    = 5 * time.Second  // the same, of nodes that had not settled before
-	readDown     = time.Second / 5  // the same, if no node runs
-	boxWithin    = 5 * time.Second  // for our own processes to answer when nothing hurts any more
+	calibrationTime      = 3 * time.Second  // length of the closed loop that measures the maximum rate
+	finalReadTimeout     = 20 * time.Second // time limit of the final reads
+	unsettledReadTimeout = 5 * time.Second  // time limit of the final reads if the nodes had not settled
+	allDownReadTimeout   = time.Second / 5  // time limit of the final reads if no node is running
+	sandboxReplyTimeout  = 5 * time.Second  // time for brownout's own processes to reply after all faults have healed
 )
 
-// Run runs a plan: cluster up, load, faults, heal, final reads, cluster down. On return, also after an error or an
-// interrupt, all observations are in the run directory. An error that matches [errors.ErrUnsupported] means that this
-// host cannot run the plan.
+// Run runs a plan. It starts the cluster, applies the load, injects and heals the faults, does the final reads and
+// stops the cluster. On return, even after an error or an interrupt, all observations are in the run directory. An
+// error that matches [errors.ErrUnsupported] means that this host cannot run the plan.
 func Run(ctx context.Context, o Options) (err error) {
 	defer sysmon.Relax()()
 	o.NoStacks = o.NoStacks || o.Lean
 	s := &session{Options: o}
 	if s.config, err = testbed.Config(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
 	if first < 0 {
@@ -104,16 +107,16 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	s.target = s.config.Groups[first].Target
 	if err := testbed.FindCommands(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if err := s.prepareActions(); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if s.Pair != nil && s.Plan.HasTriggers() {
 		return &testbed.TargetError{Err: errors.New("when: the two runs of a comparison share one timeline, " +
 			"so their faults need fixed times; write at in place of when")}
 	}
-	if err := s.open(); err != nil {
+	if err := s.createRunDir(); err != nil {
 		return err
 	}
 	noted := make(chan struct{})
@@ -121,7 +124,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	stop := context.AfterFunc(ctx, func() {
 		defer close(noted)
 		if s.ended.Load() {
-			return // the record is closed, and only the nodes were kept
+			return // the run is already recorded, and only its nodes are still running
 		}
 		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(caller).Error()})
 	})
@@ -135,20 +138,20 @@ func Run(ctx context.Context, o Options) (err error) {
 	ctx = s.guardSpace(ctx)
 	if s.Pair != nil {
 		defer s.Pair.leave(s.Plan)
-		if err := s.Pair.await(ctx, s.Plan); err != nil {
+		if err := s.Pair.awaitSetup(ctx, s.Plan); err != nil {
 			return err
 		}
 	}
 	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
 		toolFailed(err) {
-		s.cutShort = err
+		s.earlyEndErr = err
 		return nil
 	} else if err != nil {
 		return err
 	}
-	// After a violation, too, it is worth knowing whether what was written is still there.
-	if err := s.drive(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotBack) {
-		s.cutShort = err
+	// Continue after a violation, so that the final reads still check whether the written data survived.
+	if err := s.runTimeline(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotRecovered) {
+		s.earlyEndErr = err
 	} else if err != nil {
 		return err
 	}
@@ -158,59 +161,60 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.settle(ctx); err != nil || s.Keep == nil {
 		return err
 	}
-	return s.keep(ctx)
+	return s.keepCluster(ctx)
 }
 
 // A session is one run in progress.
 type session struct {
 	Options
-	manifest run.Manifest
-	events   *testbed.EventLog
-	journal  *undo.Journal
-	space    *testbed.SpaceGuard
-	config   cluster.Config
-	target   cluster.Target // of the first serving group: clients speak its protocol
-	cluster  *cluster.Cluster
-	nemesis  *faults.Nemesis
-	load     loadSource
-	clock    clock.Clock
-	line     *clock.Line      // of the plan
-	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
-	probe    *telemetry.Probe // beside the nodes, while they have their load
-	symbols  *symbols.Finder  // for their stacks
-	tracer   *requests.Tracer // nil if requests are not traced
-	rate     float64          // operations per second offered; 0 for a closed loop
-	max      float64          // calibrated; 0 if it was not
-	cutShort error            // what the target did that ended it before its time
-	holding  sync.Mutex       // while a phase is held
-	changed  atomic.Int64     // see [session.noteChange]
-	ended    atomic.Bool      // the record is closed
+	manifest        run.Manifest
+	events          *testbed.EventLog
+	journal         *undo.Journal
+	space           *testbed.SpaceGuard
+	config          cluster.Config
+	target          cluster.Target // target of the first serving group, whose protocol the clients speak
+	cluster         *cluster.Cluster
+	nemesis         *faults.Nemesis
+	load            loadSource
+	clock           clock.Clock
+	timeline        *clock.Line      // maps the plan's times to clock times
+	actualPlan      *plan.Plan       // the plan with the actual lengths of its phases; see handleHoldRequests
+	diskProbe       *telemetry.Probe // measures the latency of the host's disk during the load
+	symbols         *symbols.Finder  // resolves the symbols in the nodes' stack samples
+	tracer          *requests.Tracer // nil if requests are not traced
+	rate            float64          // operations per second offered; 0 for a closed loop
+	maxRate         float64          // calibrated maximum rate in operations per second; 0 without calibration
+	earlyEndErr     error            // the failure of the target or the load that ended the run early, or nil
+	holdMu          sync.Mutex       // locked while a phase is held
+	lastDisturbance atomic.Int64     // raw clock time of the last disturbance; see [session.noteDisturbance]
+	ended           atomic.Bool      // set once the final event is written and the event log is sealed
 
-	readsReplicas bool // durability is read behind the proxy that the load uses
+	readsReplicas bool // durability is checked directly at the replicas, bypassing the load's proxy
 
-	audit    workload.AuditSpec
-	heals    *heals
-	trials   *trialPlayer                    // nil without [Options.Trials]
-	follower atomic.Pointer[func(run.Event)] // see [session.follow]
+	audit     workload.AuditSpec
+	heals     *healTracker
+	trials    *trialPlayer                    // nil without [Options.Trials]
+	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
-	stopAdmitting func()                    // ends [session.admit]; may be nil
-	marks         map[string][]nodelog.Mark // by node: where its log stood when each fault was due
-	commands      *testbed.Commands         // the load tool and the checks
-	stepFailed    bool                      // a command of the scenario ended the start; the testbed did not fail
+	stopEnterServer func()                    // stops the server that [session.startEnterServer] started; may be nil
+	logMarks        map[string][]nodelog.Mark // for each node, the end of its log just before each fault
+	commands        *testbed.Commands         // the load tool and the checks
+	// one of the scenario's commands failed during the start, which is not a testbed failure
+	stepFailed bool
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
 
-func (s *session) located(err error) error {
+// withLocation adds the position in the scenario to err, if [Options.Locate] is set.
+func (s *session) withLocation(err error) error {
 	if s.Locate == nil {
 		return err
 	}
 	return s.Locate(err, s.Plan, s.Source)
 }
 
-// open makes the run's directory and all files that can be written before
-// anything is started.
-func (s *session) open() error {
+// createRunDir creates the run directory and all files that can be written before the cluster starts.
+func (s *session) createRunDir() error {
 	abs, err := filepath.Abs(s.Dir)
 	if err != nil {
 		return err
@@ -219,20 +223,20 @@ func (s *session) open() error {
 	if err := testbed.MakeDir(s.Dir, s.Plan.Target); err != nil {
 		return err
 	}
-	s.manifest = manifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
+	s.manifest = newManifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
 	for _, f := range []struct {
 		name string
 		b    []byte
 	}{
 		{run.ScenarioFile, s.Source},
 		{run.PlanFile, plan.Encode(s.Plan)},
-		{run.HistoryFile, nil}, // so that a run that never got to its load can be judged for what it is
+		{run.HistoryFile, nil}, // empty, so that a run that ends before its load can still be judged
 	} {
 		if err := testbed.WriteFile(s.path(f.name), f.b); err != nil {
 			return &testbed.DirError{Dir: s.Dir, Err: err}
 		}
 	}
-	if err := s.number(); err != nil {
+	if err := s.assignRunNumber(); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.onEvent); err != nil {
@@ -247,13 +251,12 @@ func (s *session) open() error {
 
 func (s *session) note(format string, a ...any) { s.noteAs("", format, a...) }
 
-// noteAs emits a note of a kind, such as [run.DetailNote].
+// noteAs emits a note of the given kind, such as [run.DetailNote].
 func (s *session) noteAs(kind, format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
-// setup brings the cluster and the load generator up, chooses the faults'
-// providers and finds the rate.
+// setup starts the cluster and the load source, chooses a provider for each fault and determines the load's rate.
 func (s *session) setup(ctx context.Context) error {
 	var err error
 	if s.manifest.Target, err = targetOf(s.Plan.Target, s.Plan.Load, s.target); err != nil {
@@ -266,7 +269,7 @@ func (s *session) setup(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	cfg, disk := s.config, s.disks()
+	cfg, disk := s.config, s.diskConfig()
 	cfg.ID = s.Short
 	cfg.Dir = s.Dir
 	cfg.Exe = s.Exe
@@ -286,7 +289,7 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Lean {
 		cfg.Unplaced = "the clusters of a search share all CPUs"
 	}
-	if err := s.start(ctx, cfg); err != nil {
+	if err := s.startCluster(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
 	if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
@@ -296,8 +299,8 @@ func (s *session) setup(ctx context.Context) error {
 		return err
 	}
 	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
-	s.admit(ctx)
-	if err := s.arm(ctx); err != nil {
+	s.startEnterServer(ctx)
+	if err := s.prepareFaults(ctx); err != nil {
 		return err
 	}
 	nodes := fmt.Sprint(s.Plan.Target.Nodes, " nodes")
@@ -305,7 +308,7 @@ func (s *session) setup(ctx context.Context) error {
 		nodes = "1 node"
 	}
 	s.noteAs(run.ClusterNote, "cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
-		s.led())
+		s.formatLeaders())
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return err
 	}
@@ -321,10 +324,11 @@ func (s *session) setup(ctx context.Context) error {
 	return s.load.Prepare(ctx)
 }
 
-// admit lets users enter the nodes until the record is closed. The run does not depend on it.
-func (s *session) admit(ctx context.Context) {
+// startEnterServer lets users run commands in the nodes until the run's record is closed. The run continues if the
+// server cannot start.
+func (s *session) startEnterServer(ctx context.Context) {
 	var err error
-	s.stopAdmitting, err = s.server().Admit(ctx, func(node string) {
+	s.stopEnterServer, err = s.server().Admit(ctx, func(node string) {
 		s.note("enter      a user entered %s; commands there can affect the result", node)
 	})
 	if err != nil {
@@ -336,11 +340,11 @@ func (s *session) server() *standing.Server {
 	return &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
 }
 
-// disks returns those that the nodes have. Our file system costs a target time, so one that
-// says itself how long its fsyncs take does without, if the plan hurts no disk and nobody
-// can by hand, as on a cluster that is kept.
-func (s *session) disks() cluster.Disk {
-	says := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
+// diskConfig returns the disk setup for the nodes. slowfs adds latency, so by default it is skipped if the target
+// reports its own fsync latency and no disk fault is possible. On a cluster that may be kept running, a user can still
+// inject a disk fault by hand.
+func (s *session) diskConfig() cluster.Disk {
+	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
 		_, ok := g.Target.(cluster.Syncing)
 		return !ok
 	})
@@ -348,38 +352,38 @@ func (s *session) disks() cluster.Disk {
 	if s.FileOps {
 		needs = needs.Watched()
 	}
-	slowfs := !says || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.measuresOnSlowFS()
+	slowfs := !reportsFsync || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.needsSlowFSMetrics()
 	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && !slowfs {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}
 	return needs
 }
 
-// arm puts the links' healthy state in force, chooses a provider for every
-// fault and records both.
-func (s *session) arm(ctx context.Context) (err error) {
+// prepareFaults applies the links' fault-free settings, chooses a provider for every fault, and records both in the
+// manifest.
+func (s *session) prepareFaults(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
-		Baseline: s.baseline(), Expand: program.ActionArgv,
+		Baseline: s.baselinePhase(), Expand: program.ActionArgv,
 	})
 	if err != nil {
 		return err
 	}
 	if s.manifest.Providers, err = s.nemesis.Prepare(ctx, s.Plan.Faults); err != nil {
-		return s.located(err)
+		return s.withLocation(err)
 	}
 	if err := s.nemesis.PrepareFixes(s.Plan.Operations()); err != nil {
-		return s.located(err)
+		return s.withLocation(err)
 	}
 	s.manifest.Mechanisms = s.cluster.Mechanisms()
 	if !s.Lean {
 		s.measureDiskCost(ctx)
 	}
-	s.describe()
+	s.recordClusterInfo()
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }
 
-// measureDiskCost records the latency that the means of disk fault injection add.
+// measureDiskCost records the latency that the disk fault injection mechanism adds while no fault is active.
 func (s *session) measureDiskCost(ctx context.Context) {
 	cost, err := faults.DiskCost(ctx, s.cluster)
 	kind := run.DetailNote
@@ -393,9 +397,8 @@ func (s *session) measureDiskCost(ctx context.Context) {
 	}
 }
 
-// baseline is the phase that the faults are compared with; the zero value if
-// there is none.
-func (s *session) baseline() plan.Phase {
+// baselinePhase returns the phase against which faults are compared, or the zero value if there is none.
+func (s *session) baselinePhase() plan.Phase {
 	for _, p := range s.Plan.Phases {
 		if p.Name == "baseline" {
 			return p
@@ -404,10 +407,10 @@ func (s *session) baseline() plan.Phase {
 	return plan.Phase{}
 }
 
-// spec tells the load generator what to do.
-func (s *session) spec() workload.Spec {
+// loadSpec returns the load generator's configuration.
+func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
-		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.max), Seed: s.Plan.Seed, Rate: s.rate,
+		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
 		Watch: s.Watch, Audit: s.audit, Nodes: testbed.Nodes(s.cluster), NewAddresses: s.Plan.ChangesAddresses(),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
@@ -428,39 +431,38 @@ func (s *session) spec() workload.Spec {
 	return sp
 }
 
-// drive runs the load, the telemetry and the faults of the plan. The first
-// error of any of them ends all.
-func (s *session) drive(ctx context.Context) error {
-	s.clock = clock.At(clock.Raw() + int64(startIn))
+// runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.
+func (s *session) runTimeline(ctx context.Context) error {
+	s.clock = clock.At(clock.Raw() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
-		if s.clock, s.max, err = s.Pair.meet(ctx, s.Plan, s.max, s.usedCPU); err != nil {
+		if s.clock, s.maxRate, err = s.Pair.rendezvous(ctx, s.Plan, s.maxRate, s.childCPU); err != nil {
 			return err
 		}
-		s.rate = cmp.Or(s.Plan.Load.Rate, s.max*s.Plan.Load.OfMax)
+		s.rate = cmp.Or(s.Plan.Load.Rate, s.maxRate*s.Plan.Load.OfMax)
 	}
 	s.nemesis.Start(s.clock)
-	s.line = s.nemesis.Line()
-	s.lasted = s.Plan
+	s.timeline = s.nemesis.Line()
+	s.actualPlan = s.Plan
 	s.events.Start(s.clock)
-	s.follow()
-	defer s.follower.Store(nil)
+	s.forwardEvents()
+	defer s.eventHook.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
-		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
+		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
 		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.audit.Converge,
 		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
-	// The load and the faults end by themselves; with the later of them ends the rest.
+	// The load and the faults end by themselves. When the last of them has ended, the other goroutines are cancelled.
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	g, live := errgroup.WithContext(watching)
 	var acts sync.WaitGroup
-	act := func(what string, f func() error) {
+	act := func(name string, f func() error) {
 		acts.Add(1)
-		g.Go(func() error { defer acts.Done(); return testbed.Wrap(what, f()) })
+		g.Go(func() error { defer acts.Done(); return testbed.Wrap(name, f()) })
 	}
-	s.probe = telemetry.StartProbe(watching, s.Dir)
+	s.diskProbe = telemetry.StartProbe(watching, s.Dir)
 	act("load", func() error { return s.runLoad(live) })
 	if s.Trials != nil {
 		s.trials = newTrialPlayer(s)
@@ -473,16 +475,16 @@ func (s *session) drive(ctx context.Context) error {
 	act("whatif", func() error { return faults.PlayWhatIf(live, s.nemesis, s.Plan.WhatIf) })
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
-	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })
+	g.Go(func() error { return testbed.Wrap("telemetry", s.sampleTelemetry(live)) })
 	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(live)) })
 	g.Go(func() error { return testbed.Wrap("requests", s.traceRequests(live)) })
 	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(live)) })
 	g.Go(func() error { return s.watchAccess(live) })
-	g.Go(func() error { return s.watchNodes(live) })
-	g.Go(func() error { return testbed.Wrap("phases", s.announce(live)) })
+	g.Go(func() error { return s.watchStalls(live) })
+	g.Go(func() error { return testbed.Wrap("phases", s.trackPhases(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })
-	g.Go(func() error { s.healWhenAsked(live); return nil })
-	g.Go(func() error { return testbed.Wrap("hold a phase", s.holdWhenAsked(live)) })
+	g.Go(func() error { s.handleHealRequests(live); return nil })
+	g.Go(func() error { return testbed.Wrap("hold a phase", s.handleHoldRequests(live)) })
 	err := g.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
@@ -493,17 +495,17 @@ func (s *session) drive(ctx context.Context) error {
 // playFaults injects the plan's faults at their times.
 func (s *session) playFaults(ctx context.Context) error {
 	err := s.nemesis.Play(ctx, s.Plan.Faults)
-	for _, f := range s.Plan.Faults { // a fault that was called off has no event
-		s.heals.end(f.ID, 0)
+	for _, f := range s.Plan.Faults { // a cancelled fault emits no event, so mark all faults as ended
+		s.heals.markEnded(f.ID, 0)
 	}
-	if byStore(err) {
-		return nil // the load goes on; a heal that failed is among the events
+	if isStoreError(err) {
+		return nil // let the load continue; the failed heal is recorded as an event
 	}
 	return err
 }
 
-// healWhenAsked lets people heal what is in force, until ctx ends.
-func (s *session) healWhenAsked(ctx context.Context) {
+// handleHealRequests heals the active faults for each value on [Options.Heal], until ctx ends.
+func (s *session) handleHealRequests(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -514,20 +516,20 @@ func (s *session) healWhenAsked(ctx context.Context) {
 	}
 }
 
-// errViolated ends a run that has shown what it was for.
+// errViolated ends a run early, at its first violation.
 var errViolated = errors.New("stopped at the first violation")
 
-// runLoad offers the load until the plan's end and records how it went.
+// runLoad applies the load until the end of the plan, and records the load's report.
 func (s *session) runLoad(ctx context.Context) error {
-	shown := make(chan struct{})
-	defer close(shown)
+	loadDone := make(chan struct{})
+	defer close(loadDone)
 	if s.Status != nil {
 		go func() {
 			tick := time.NewTicker(500 * time.Millisecond)
 			defer tick.Stop()
 			for {
 				select {
-				case <-shown:
+				case <-loadDone:
 					return
 				case <-tick.C:
 					s.Status(s.load.Progress())
@@ -540,9 +542,8 @@ func (s *session) runLoad(ctx context.Context) error {
 	return err
 }
 
-// awaitViolation returns errViolated with the first violation that the load
-// generator tells of. It does not wait for what is still in flight: by the end
-// of the load, the faults are long to be healed.
+// awaitViolation returns errViolated as soon as the load generator reports a violation. It does not wait for operations
+// in flight, because the faults should be healed well before the load ends.
 func (s *session) awaitViolation(ctx context.Context) error {
 	a, ok := s.load.(auditor)
 	if !ok {

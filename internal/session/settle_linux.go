@@ -17,45 +17,46 @@ import (
 	"brownout/internal/testbed"
 )
 
-// Bounds of the wait for a store to recover.
+// Limits of the wait for a store to recover.
 const (
-	recoverWithin = 15 * time.Second // at least; see [patience]
-	longestOutage = 2 * time.Minute  // that adds to it: TCP retransmits at least this often
-	catchUpRounds = 4                // times the patience, for replicas that still advance
-	longStart     = 12 * time.Second // after which a search counts the wait under load
-	lastLook      = 3 * time.Second  // without load, for such a node; the host is measured meanwhile
+	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
+	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
+	catchUpFactor      = 4                // multiple of the timeout that replicas get while they still advance
+	// in a search, a start that has lasted this long under load counts toward the timeout
+	minCountedStart = 12 * time.Second
+	minFinalWait    = 3 * time.Second // minimum wait without load for such a start, during which the host is measured
 )
 
-// settle runs after the last heal: wait until the nodes agree, read every key
-// once more, and run the checks. It records a store that does not recover.
+// settle runs after the last fault has healed. It waits until the nodes agree, reads every key once more, and runs the
+// checks. It records a failure if the store does not recover.
 func (s *session) settle(ctx context.Context) error {
 	v, verifies := s.load.(verifier)
 	if verifies {
-		if err := v.hangUp(ctx); err != nil {
+		if err := v.closeClients(ctx); err != nil {
 			return fmt.Errorf("close the load's clients: %w", err)
 		}
 	}
 	began := s.clock.Now()
-	measured, err := s.watchWait(ctx)
+	endMeasurement, err := s.measureStarvation(ctx)
 	if err != nil {
 		return err
 	}
-	defer measured(nil)
-	within := readWithin
+	defer endMeasurement(nil)
+	readTimeout := finalReadTimeout
 	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
-	record := func(f *failure) {
-		if f != nil && unknown != nil { // brownout's own change may have cost the quorum
-			within = readHasty
+	record := func(f *storeFailure) {
+		if f != nil && unknown != nil { // brownout's own membership change may have cost the quorum
+			readTimeout = unsettledReadTimeout
 			healthy = false
 			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
 				strings.Join(unknown, ", "))
 		} else if f != nil && ctx.Err() == nil {
 			f.Start = cmp.Or(f.Start, int64(began))
 			f.End = int64(s.clock.Now())
-			within = readHasty
+			readTimeout = unsettledReadTimeout
 			healthy = false
-			measured(&f.FailureData)
+			endMeasurement(&f.FailureData)
 			s.recordFailure(f)
 		}
 	}
@@ -64,19 +65,19 @@ func (s *session) settle(ctx context.Context) error {
 		failed = s.quiesce(ctx)
 	}
 	record(failed)
-	// Also after a failure: a node whose disk server hangs is not to blame.
-	hangs := s.checkBoxes(ctx)
-	if hangs != nil && ctx.Err() == nil {
-		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: hangs.Error()})
-		within = readHasty
+	// Check the sandboxes even after a failure: a node is not at fault if its slowfs server hangs.
+	sandboxErr := s.checkSandboxes(ctx)
+	if sandboxErr != nil && ctx.Err() == nil {
+		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: sandboxErr.Error()})
+		readTimeout = unsettledReadTimeout
 	}
 	if failed != nil && !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Running) {
-		within = readDown
+		readTimeout = allDownReadTimeout
 	}
-	settled := failed == nil && hangs == nil
+	settled := failed == nil && sandboxErr == nil
 	s.compareReplicas(ctx, settled)
 	if verifies {
-		err = v.verify(ctx, within, settled, record)
+		err = v.verify(ctx, readTimeout, settled, record)
 	}
 	if err == nil && healthy && settled {
 		s.runChecks(ctx)
@@ -84,27 +85,28 @@ func (s *session) settle(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may be all that the store
-// accepts. It reports whether the nodes are ready then.
+// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may have used up the
+// store's connection limit. It reports whether the nodes then become ready.
 func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 	if !v.releaseActors(ctx) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	return s.cluster.WaitReady(ctx) == nil
 }
 
-// patience is how long a store gets to recover after the load has ended. Its own timeouts may need longer than
-// usual, and so may its retries, which back off for as long as an outage lasted.
-func patience(p *plan.Plan) time.Duration {
-	wait := recoverWithin
+// recoveryTimeout returns how long a store gets to recover after the load has ended. It exceeds the default if the
+// store's own failover timeouts are longer, or after a long outage, since retries back off for as long as the outage
+// lasted.
+func recoveryTimeout(p *plan.Plan) time.Duration {
+	wait := minRecoveryTimeout
 	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
 		wait = max(wait, k.Failover(k.WithDefaults(p.Target.Config)))
 	}
 	for _, f := range p.Faults {
 		if family, _, _ := strings.Cut(f.Kind, "."); family == "net" || family == "process" || family == "power" {
-			wait = max(wait, min(f.End-f.Start, longestOutage))
+			wait = max(wait, min(f.End-f.Start, maxCountedOutage))
 		}
 	}
 	return wait
@@ -114,7 +116,7 @@ func patience(p *plan.Plan) time.Duration {
 // only while a node is starting.
 func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 	began := time.Now()
-	if rest, ok := restOfWait(max(wait, s.Plan.Target.StartTimeout), s.waitedUnderLoad()); ok {
+	if rest, ok := remainingWait(max(wait, s.Plan.Target.StartTimeout), s.waitedUnderLoad()); ok {
 		if err := s.waitRestarted(ctx, rest); err != nil {
 			return err
 		}
@@ -124,32 +126,33 @@ func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 		err := s.cluster.WaitReady(ready)
 		expired := ready.Err() != nil
 		cancel()
-		if !expired || ctx.Err() != nil || limit >= s.Plan.Target.StartTimeout || !s.starting(err) {
+		if !expired || ctx.Err() != nil || limit >= s.Plan.Target.StartTimeout || !s.mayStillBeStarting(err) {
 			return err
 		}
 	}
 }
 
-// noteChange records the time of the latest event that may have delayed a node's start.
-func (s *session) noteChange(e run.Event) {
+// noteDisturbance records the time of the latest event that may have delayed a node's start.
+func (s *session) noteDisturbance(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted, run.FaultFired, run.FaultHealed, run.ActionStarted:
-		s.changed.Store(clock.Raw())
+		s.lastDisturbance.Store(clock.Raw())
 	}
 }
 
-// waitedUnderLoad returns how long a node of a search's run has been starting undisturbed; 0 if none is starting.
+// waitedUnderLoad returns how long a node in a search's run has been starting since the last disturbance. It returns 0
+// if no node is starting.
 func (s *session) waitedUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
 	}
-	return time.Duration(clock.Raw() - s.changed.Load())
+	return time.Duration(clock.Raw() - s.lastDisturbance.Load())
 }
 
-// restOfWait returns what is left of a limit for a node that has been starting undisturbed for some time. ok is false
-// if that time is too short to count, since the load may have slowed the node.
-func restOfWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
-	return max(limit-undisturbed, lastLook), undisturbed >= longStart
+// remainingWait returns how much of limit remains for a node that has been starting for the time undisturbed. ok is
+// false if that time is too short to count, since the load may have slowed the node.
+func remainingWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
+	return max(limit-undisturbed, minFinalWait), undisturbed >= minCountedStart
 }
 
 // waitRestarted waits for the members that have not been ready since their restart.
@@ -167,28 +170,29 @@ func (s *session) waitRestarted(ctx context.Context, limit time.Duration) error 
 	return nil
 }
 
-// starting reports whether an unfinished start can explain why the nodes are not ready.
-func (s *session) starting(err error) bool {
+// mayStillBeStarting reports whether an unfinished start can explain why the nodes are not ready.
+func (s *session) mayStillBeStarting(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	if ok && e.Group != nil { // a node may pass its ready probe before it has a role
-		return e.Group.Rivals() == nil && s.restarted()
+		return e.Group.Rivals() == nil && s.anyNodeRestarted()
 	}
 	return ok && slices.ContainsFunc(s.cluster.Boxes(), (*cluster.Node).Starting)
 }
 
-func (s *session) restarted() bool {
+func (s *session) anyNodeRestarted() bool {
 	return slices.ContainsFunc(s.cluster.Boxes(), func(n *cluster.Node) bool { return n.Lives() > 1 })
 }
 
-// servingPatience is the time for ready nodes to catch up and serve. One that was restarted may still load its data.
-func (s *session) servingPatience() time.Duration {
-	if s.restarted() {
-		return max(patience(s.Plan), s.Plan.Target.StartTimeout)
+// servingTimeout returns the time that ready nodes get to catch up and serve requests. It is longer after a restart,
+// since the node may still be loading its data.
+func (s *session) servingTimeout() time.Duration {
+	if s.anyNodeRestarted() {
+		return max(recoveryTimeout(s.Plan), s.Plan.Target.StartTimeout)
 	}
-	return patience(s.Plan)
+	return recoveryTimeout(s.Plan)
 }
 
-// contestedSince returns the time of the run from which nodes have claimed one leadership; 0 if it is unknown.
+// contestedSince returns the run time since which several nodes have claimed to be the leader, or 0 if that is unknown.
 func (s *session) contestedSince(st []cluster.Status) int64 {
 	g, found := cluster.Disagreement(st)
 	since := s.cluster.ContestedSince(g.Set, g.Shard)
@@ -198,13 +202,13 @@ func (s *session) contestedSince(st []cluster.Status) int64 {
 	return int64(since.Sub(s.clock.Time(0)))
 }
 
-// quiesce waits until every node is ready and has applied as much as the
-// others, so that the final reads see what a client would see for good.
-func (s *session) quiesce(ctx context.Context) *failure {
-	wait := s.servingPatience()
+// quiesce waits until every node is ready and has applied as much as the others, so that the final reads see the
+// store's final state.
+func (s *session) quiesce(ctx context.Context) *storeFailure {
+	wait := s.servingTimeout()
 	began := time.Now()
 	waited := s.waitedUnderLoad()
-	if err := s.waitReady(ctx, patience(s.Plan)); err != nil && !byStore(err) {
+	if err := s.waitReady(ctx, recoveryTimeout(s.Plan)); err != nil && !isStoreError(err) {
 		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
 		} else if ctx.Err() == nil {
@@ -213,8 +217,8 @@ func (s *session) quiesce(ctx context.Context) *failure {
 		return nil
 	} else if err != nil {
 		st := s.cluster.Statuses(ctx)
-		if f := notReady(st); f != nil {
-			if waited >= longStart {
+		if f := notReadyFailure(st); f != nil {
+			if waited >= minCountedStart {
 				f.Start = int64(s.clock.Now() - time.Since(began) - waited)
 			}
 			f.Contested = s.contestedSince(st)
@@ -225,23 +229,24 @@ func (s *session) quiesce(ctx context.Context) *failure {
 	defer tick.Stop()
 	waiting := cluster.StartWait(s.events.Emit, "the replicas to catch up")
 	defer waiting.End()
-	progress := catchUp{}
+	progress := catchUpTracker{}
 	for ; ctx.Err() == nil; <-tick.C {
 		st := s.cluster.Statuses(ctx)
-		if agreed(st) {
+		if sameApplied(st) {
 			return nil
 		}
-		f, stuckFor := progress.behind(st, time.Now())
-		waiting.For("the replicas to catch up; applied: " + applied(st))
+		f, stuckFor := progress.laggingReplicas(st, time.Now())
+		waiting.For("the replicas to catch up; applied: " + formatApplied(st))
 		f.Advancing = stuckFor < wait
-		if !f.Advancing || time.Since(began) > catchUpRounds*wait {
+		if !f.Advancing || time.Since(began) > catchUpFactor*wait {
 			return f
 		}
 	}
 	return nil
 }
 
-func agreed(st []cluster.Status) bool {
+// sameApplied reports whether all replicas responded, and those of each group have the same applied index.
+func sameApplied(st []cluster.Status) bool {
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
 		for _, s := range all {
@@ -253,7 +258,7 @@ func agreed(st []cluster.Status) bool {
 	return true
 }
 
-func applied(st []cluster.Status) string {
+func formatApplied(st []cluster.Status) string {
 	var words []string
 	shards := cluster.Shards(st)
 	for shard := range shards {
@@ -271,8 +276,8 @@ func applied(st []cluster.Status) string {
 	return strings.Join(words, ", ")
 }
 
-// led names the leaders of each replica set, shard by shard.
-func (s *session) led() string {
+// formatLeaders describes the leaders of each replica set, shard by shard.
+func (s *session) formatLeaders() string {
 	var sets []string
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		var shards []string
@@ -296,10 +301,10 @@ func (s *session) led() string {
 	return strings.Join(sets, "; ")
 }
 
-// checkBoxes asks the init of every node for a sign of life. One that hangs
-// hangs its node's disk too, which no plan asked for once all faults are healed.
-func (s *session) checkBoxes(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, boxWithin, fmt.Errorf("no answer within %v", boxWithin))
+// checkSandboxes verifies that every node's init process responds. If init hangs, the node's disk hangs too. After all
+// faults have healed, that is a failure of the testbed.
+func (s *session) checkSandboxes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, sandboxReplyTimeout, fmt.Errorf("no answer within %v", sandboxReplyTimeout))
 	defer cancel()
 	for _, n := range s.cluster.Nodes() {
 		if _, err := n.DiskStats(ctx); err != nil && !errors.Is(err, errors.ErrUnsupported) {

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// recordSlots stores the slot ranges of a Redis Cluster in the run's plan, if the scenario did not predict them. It
-// fails if selectors or expectations were resolved with the wrong ones.
+// recordSlots stores the slot ranges of a Redis Cluster in the run's plan, if they differ from those that the scenario
+// assumed. It fails if selectors or expectations were resolved with the wrong ranges.
 func (s *session) recordSlots() error {
 	t, ok := s.target.(interface{ Slots() plan.Slots })
 	p := *s.Plan
@@ -21,8 +21,8 @@ func (s *session) recordSlots() error {
 	}
 	p.Target.Slots = t.Slots()
 	fewer := p.Target.Shards() < s.Plan.Target.Shards()
-	misled := bytes.Contains(s.Source, []byte(" of key ")) || fewer && bytes.Contains(s.Source, []byte(" of shard "))
-	if !misled {
+	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) || fewer && bytes.Contains(s.Source, []byte(" of shard "))
+	if !wrongRanges {
 		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
 	}
 	err := fmt.Errorf("the Redis Cluster has other slot ranges than the scenario's selectors assume; "+

@@ -11,9 +11,10 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// watchWait measures the host while brownout waits for the store, so that a starved store is not accused.
-// The function that it returns ends the measurement and fills in the result; it may be called again.
-func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), err error) {
+// measureStarvation measures the host while brownout waits for the store, so that a store that the host starved is not
+// blamed. The returned function ends the measurement and, unless its argument is nil, fills in the result. It may be
+// called more than once.
+func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureData), err error) {
 	var nodes []*cluster.Node
 	own := func() time.Duration { return telemetry.CPUTime(0) }
 	if s.cluster != nil {
@@ -30,13 +31,13 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 	var watchers sync.WaitGroup
 	var disk telemetry.Stalls
 	probe := telemetry.StartProbe(ctx, s.Dir)
-	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // the phases have reported a probe that does not work
-	stood := map[string]time.Duration{}
+	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // a broken disk probe was already reported during the phases
+	stalled := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
-			_ = telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
+			_ = telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
 				if d.How != run.NodeDown {
-					stood[node] += time.Duration(d.End - d.Start)
+					stalled[node] += time.Duration(d.End - d.Start)
 				}
 			})
 		})
@@ -53,9 +54,9 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 			d.StolenCPU = noise.StolenCPU
 			d.Throttled = noise.Throttled
 		}
-		d.DiskStalled, d.Unwatched = disk.Share, share(stood[""])
+		d.DiskStalled, d.Unwatched = disk.Share, share(stalled[""])
 		for node, now := range cpuWaits(nodes) {
-			d.Stopped = max(d.Stopped, share(stood[node]))
+			d.Stopped = max(d.Stopped, share(stalled[node]))
 			if wait := share(max(now-waited[node], 0)); d.CPUWait == nil || wait > *d.CPUWait {
 				d.CPUWait = &wait
 			}
@@ -67,7 +68,7 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 func cpuWaits(nodes []*cluster.Node) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, n := range nodes {
-		pids, _ := n.Pids() // a node without processes waits for nothing
+		pids, _ := n.Pids() // a node without processes has no wait time
 		for _, pid := range pids {
 			if st, err := proc.ReadSchedStats(pid); err == nil {
 				out[n.Name()] += st.Wait

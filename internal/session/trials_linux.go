@@ -14,21 +14,22 @@ import (
 )
 
 const (
-	// probeLead is the time before a trial in which its probes take their baselines, unless it is hurried.
-	probeLead = 800 * time.Millisecond
-	// verifyWithin is how long a trial waits for the probes of the one before it.
-	verifyWithin = time.Second
-	// lastLoad is the least length of the recovery phase.
-	lastLoad = 20 * time.Millisecond
+	// probeLeadTime is the time before a trial in which its probes measure their baselines. It is skipped with
+	// Trials.Hurry.
+	probeLeadTime = 800 * time.Millisecond
+	// verifyTimeout is how long the next trial waits for the previous trial's probes.
+	verifyTimeout = time.Second
+	// minRecoveryPhase is the minimum length of the recovery phase.
+	minRecoveryPhase = 20 * time.Millisecond
 )
 
-// A trialPlayer plays [Options.Trials] in place of the plan's timeline.
+// A trialPlayer runs [Options.Trials] in place of the plan's timeline.
 type trialPlayer struct {
-	s      *session
-	lead   time.Duration
-	played plan.Plan          // with the entries and phases so far, at their real times
-	phases chan time.Duration // receives the start of each phase, and then the end of the last
-	steps  []*faults.Step
+	s        *session
+	leadTime time.Duration
+	played   plan.Plan          // the plan with the entries and phases run so far, at their actual times
+	phases   chan time.Duration // receives the start of each phase, and then the end of the last
+	steps    []*faults.Step
 }
 
 func newTrialPlayer(s *session) *trialPlayer {
@@ -37,27 +38,27 @@ func newTrialPlayer(s *session) *trialPlayer {
 	p.played.Actions = nil
 	p.played.Phases = nil
 	if !s.Trials.Hurry {
-		p.lead = probeLead
+		p.leadTime = probeLeadTime
 	}
 	return p
 }
 
-// play runs the trials, ends the load, and stores the plan as it was played.
+// play runs the trials, ends the load, and stores the plan with its actual times.
 func (p *trialPlayer) play(ctx context.Context) error {
 	s := p.s
 	injecting, stop := context.WithCancel(ctx)
 	err := p.playTrials(injecting)
-	end := s.clock.Now() + max(p.lead, lastLoad)
+	end := s.clock.Now() + max(p.leadTime, minRecoveryPhase)
 	for len(p.played.Phases) < len(s.Plan.Phases) {
 		p.nextPhase(s.clock.Now())
 	}
 	p.nextPhase(end)
 	if err == nil {
-		_ = s.load.EndAt(ctx, end) // a load that has ended reports why
+		_ = s.load.EndAt(ctx, end) // if the load has already ended, runLoad reports why
 	}
 	stop()
 	for _, step := range p.steps {
-		if failed := step.Err(); !byStore(failed) { // the verdict reports a node that did not come back
+		if failed := step.Err(); !isStoreError(failed) { // the verdict reports a node that did not recover
 			err = errors.Join(err, failed)
 		}
 	}
@@ -78,7 +79,7 @@ func (p *trialPlayer) nextPhase(at time.Duration) {
 	p.phases <- at
 }
 
-// awaitPhase returns when the next phase starts.
+// awaitPhase waits for the next phase to start, and returns its start time.
 func (p *trialPlayer) awaitPhase(ctx context.Context) (start time.Duration) {
 	select {
 	case start = <-p.phases:
@@ -89,7 +90,7 @@ func (p *trialPlayer) awaitPhase(ctx context.Context) (start time.Duration) {
 }
 
 func (p *trialPlayer) sleepUntil(ctx context.Context, t time.Duration) bool {
-	return p.s.line.Wait(ctx, func() time.Duration { return t })
+	return p.s.timeline.Wait(ctx, func() time.Duration { return t })
 }
 
 func (p *trialPlayer) playTrials(ctx context.Context) error {
@@ -97,27 +98,28 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	p.nextPhase(0)
 	first := s.Trials.Starts[0]
 	p.sleepUntil(ctx, 0)
-	// The trials may take longer than planned. The load accepts a new end once it runs.
-	starting, started := context.WithTimeout(ctx, boxWithin)
-	s.poll(starting, healthEvery, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
+	// The trials may take longer than planned, so remove the load's end time. The load accepts that only once it is
+	// running.
+	starting, started := context.WithTimeout(ctx, sandboxReplyTimeout)
+	s.poll(starting, healthPollInterval, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
 	started()
-	p.sleepUntil(ctx, first-p.lead)
-	if first > 0 { // a crash needs writes to lose
+	p.sleepUntil(ctx, first-p.leadTime)
+	if first > 0 { // wait for writes, so that a crash has data to lose
 		s.awaitServing(ctx)
-		p.nextPhase(s.clock.Now() + p.lead)
+		p.nextPhase(s.clock.Now() + p.leadTime)
 	}
 	for i := range s.Trials.Starts {
 		if ctx.Err() != nil || !s.Trials.Begin(i) {
 			continue
 		}
-		steps := p.start(ctx, i)
+		steps := p.startTrial(ctx, i)
 		for _, step := range steps {
 			<-step.Ended
 		}
 		if err := s.checkpoint(ctx); err != nil {
 			return err
 		}
-		verifying, cancel := context.WithTimeout(ctx, verifyWithin)
+		verifying, cancel := context.WithTimeout(ctx, verifyTimeout)
 		for _, step := range steps {
 			select {
 			case <-step.Verified:
@@ -129,8 +131,8 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	return nil
 }
 
-// start returns when the last step of a trial has started.
-func (p *trialPlayer) start(ctx context.Context, trial int) (started []*faults.Step) {
+// startTrial starts the steps of a trial in order, and returns once the last one has started.
+func (p *trialPlayer) startTrial(ctx context.Context, trial int) (started []*faults.Step) {
 	s := p.s
 	s.markLogsNow()
 	for i, step := range s.Trials.Steps(s.Plan, trial) {
@@ -140,7 +142,7 @@ func (p *trialPlayer) start(ctx context.Context, trial int) (started []*faults.S
 				break
 			}
 		}
-		step = step.At(s.clock.Now() + p.lead)
+		step = step.At(s.clock.Now() + p.leadTime)
 		if i == 0 {
 			s.events.Emit(run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{
 				Trial: trial, Start: int64(step.Start),

@@ -25,29 +25,31 @@ import (
 )
 
 const (
-	answersEvery = 20 * time.Millisecond // between looks at the probes' latest answers
-	sameReading  = 3                     // different raw answers that are shown while their reading stays the same
-	tryWithin    = 10 * time.Second      // for each operation: a store may be ready before it serves
-	tryAgain     = 200 * time.Millisecond
-	tryLoad      = 2 * time.Second
-	logLines     = 10
+	answerPollInterval = 20 * time.Millisecond // how often the probes' latest answers are polled
+	// number of different raw answers to show while their interpretation stays the same
+	maxRepeatsShown = 3
+	// how long each operation is retried: a store may report ready before it serves requests
+	operationTimeout = 10 * time.Second
+	retryInterval    = 200 * time.Millisecond
+	loadToolDuration = 2 * time.Second
+	logTailLines     = 10
 )
 
-// A tryout is one execution of [Try].
-type tryout struct {
+// A trySession holds the state of one call of [Try].
+type trySession struct {
 	StartOptions
 	began time.Time
 	show  func(Step)
 
 	mu      sync.Mutex
 	steps   []Step
-	repeats map[[2]string]int // by kind and node: steps with the latest reading
+	repeats map[[2]string]int // number of consecutive steps with the same Reading, keyed by kind and node
 }
 
 // Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
 // passes each step to show as it happens. The result is complete even with an error.
 func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
-	t := &tryout{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
+	t := &trySession{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
 	cfg, err := testbed.Config(o.Plan)
 	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
 		err = testbed.MakeDir(o.Dir, o.Plan.Target)
@@ -60,35 +62,35 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		for tick := time.Tick(answersEvery); watching.Err() == nil; <-tick {
+		for tick := time.Tick(answerPollInterval); watching.Err() == nil; <-tick {
 			t.showAnswers(nodes)
 		}
 	})
-	settle := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
+	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
 	cfg.Emit = t.showEvent
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
-		settle()
+		stopPolling()
 		t.showStatuses(ctx, c)
 		if !o.Plan.Load.Source().Adjustable {
 			return t.runTool(ctx, c)
 		}
 		return t.sendOperations(ctx, c)
 	})
-	settle()
+	stopPolling()
 	if err == nil {
 		return Tried{OK: true, Steps: t.steps}, nil
 	}
 	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: remedy(err, t.steps), Logs: map[string]string{}}
 	for _, n := range nodes {
-		if tail := n.LogTail(logLines); tail != "" {
+		if tail := n.LogTail(logTailLines); tail != "" {
 			tried.Logs[n.Name()] = tail
 		}
 	}
 	return tried, err
 }
 
-// add records and shows a step, unless it repeats the previous one of its kind and node.
-func (t *tryout) add(s Step, err error) {
+// add records and shows a step, unless it repeats the previous step of the same kind and node.
+func (t *trySession) add(s Step, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.At = time.Since(t.began)
@@ -104,7 +106,7 @@ func (t *tryout) add(s Step, err error) {
 		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
 			(last.Error == "") != (s.Error == "") {
 			t.repeats[key] = 0
-		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= sameReading {
+		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= maxRepeatsShown {
 			return
 		}
 		break
@@ -114,7 +116,7 @@ func (t *tryout) add(s Step, err error) {
 	t.show(s)
 }
 
-func (t *tryout) showCommands(nodes []*cluster.Node) {
+func (t *trySession) showCommands(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		c := n.Target().Command(n)
 		if len(c.Init) > 0 {
@@ -127,7 +129,7 @@ func (t *tryout) showCommands(nodes []*cluster.Node) {
 	}
 }
 
-func (t *tryout) showEvent(e run.Event) {
+func (t *trySession) showEvent(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted:
 		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
@@ -143,7 +145,7 @@ func (t *tryout) showEvent(e run.Event) {
 	}
 }
 
-func (t *tryout) showAnswers(nodes []*cluster.Node) {
+func (t *trySession) showAnswers(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		if answerer, ok := n.Target().(program.Answerer); ok {
 			for _, a := range answerer.Answers(n.Name()) {
@@ -154,7 +156,7 @@ func (t *tryout) showAnswers(nodes []*cluster.Node) {
 }
 
 // showStatuses shows the roles of built-in targets, which have no probes to configure.
-func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
+func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	for _, st := range c.AllStatuses(ctx) {
 		n, _ := c.Node(st.Node)
 		if _, ok := n.Target().(program.Answerer); ok {
@@ -170,8 +172,8 @@ func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	}
 }
 
-func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
-	clients, err := openClients(t.Plan, c, t.Dir)
+func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) error {
+	clients, err := newClientFactory(t.Plan, c, t.Dir)
 	if errors.Is(err, errNoClient) {
 		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
 		return nil
@@ -193,8 +195,8 @@ func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 	return err
 }
 
-// stepOf describes a request.
-func (t *tryout) stepOf(req history.Request) Step {
+// stepOf returns the step that describes a request.
+func (t *trySession) stepOf(req history.Request) Step {
 	if h := t.Plan.Load.HTTP; h != nil {
 		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
 		return Step{Kind: StepRequest, Asked: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
@@ -208,9 +210,9 @@ func (t *tryout) stepOf(req history.Request) Step {
 }
 
 // send repeats a request until it succeeds with a reply that contains want.
-func (t *tryout) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
-	for end := time.Now().Add(tryWithin); ; {
-		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, askWithin))
+func (t *trySession) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
+	for end := time.Now().Add(operationTimeout); ; {
+		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeTimeout))
 		began := time.Now()
 		rep := c.Do(once, req)
 		cancel()
@@ -226,7 +228,7 @@ func (t *tryout) send(ctx context.Context, c workload.Client, req history.Reques
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
 		case want != "" && req.Kind == history.Get && rep.Found == nil:
 			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
-		case want != "" && req.Kind == history.Get && s.Raw != want && !appended(s.Raw, want):
+		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppend(s.Raw, want):
 			err = fmt.Errorf("the value is not the written %q", want)
 		case !strings.Contains(s.Raw, want):
 			err = fmt.Errorf("the reply lacks %s", want)
@@ -237,30 +239,30 @@ func (t *tryout) send(ctx context.Context, c workload.Client, req history.Reques
 		if err == nil {
 			return rep, nil
 		} else if time.Now().After(end) {
-			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, tryWithin, err)
+			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, operationTimeout, err)
 		}
 		select {
 		case <-ctx.Done():
 			return rep, context.Cause(ctx)
-		case <-time.After(tryAgain):
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
-// appended reports whether a value ends with the element of an append.
-func appended(value, element string) bool {
+// endsWithAppend reports whether element is the element of an append operation, and value ends with it.
+func endsWithAppend(value, element string) bool {
 	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
 
-// runTool runs workload.command as a run does, and shows what was measured.
-func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
+// runTool runs workload.command in the same way as a real run, and shows the measured request counts.
+func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
 	if err != nil {
 		return err
 	}
-	s := Step{Kind: StepLoad, Argv: o.Command(tryLoad).Argv}
+	s := Step{Kind: StepLoad, Argv: o.Command(loadToolDuration).Argv}
 	var report run.Tool
-	o.Length = tryLoad
+	o.Length = loadToolDuration
 	o.Emit = func(e run.Event) {
 		if e.Type == run.ToolReport {
 			report, _ = run.Unpack[run.Tool](e)
@@ -284,7 +286,7 @@ func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	}
 	s.Raw = output.String()
 	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
-		counts.OK, counts.Fail, counts.Unknown, tryLoad, run.Load{Tool: &report}.Origin())
+		counts.OK, counts.Fail, counts.Unknown, loadToolDuration, run.Load{Tool: &report}.Origin())
 	t.add(s, nil)
 	return nil
 }

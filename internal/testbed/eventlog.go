@@ -17,22 +17,22 @@ import (
 
 // An EventLog writes events.jsonl, one unbuffered write per event, so that a killed run keeps its events.
 //
-// The run's zero is the start of the warm-up, which is known only once the cluster is up. Earlier events are held until
-// then and get negative times.
+// Time zero of a run is the start of the warm-up, which is known only once the cluster is up. Earlier events are
+// buffered until then and get negative times.
 //
-// mu guards the fields below it and is held during watch. So watch sees events in the order of the file, and must not
+// mu guards the fields below it and is held while watch runs. watch therefore sees events in file order, and must not
 // call Emit.
 type EventLog struct {
-	Groups map[string]string // node groups for the events, by node; set it before the first Emit
+	Groups map[string]string // maps each node to the group that its events carry; set it before the first Emit
 
-	mu      sync.Mutex
-	f       *os.File
-	clock   clock.Clock
-	started bool
-	sealed  bool
-	held    []run.Event // T is a raw clock reading
-	watch   func(run.Event)
-	err     error
+	mu       sync.Mutex
+	f        *os.File
+	clock    clock.Clock
+	started  bool
+	sealed   bool
+	buffered []run.Event // events emitted before Start; their T is a raw clock reading
+	watch    func(run.Event)
+	err      error
 }
 
 // NewEventLog creates the file. watch, which may be nil, receives each event.
@@ -47,16 +47,16 @@ func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
 	return &EventLog{f: f, watch: watch}, nil
 }
 
-// Emit records e, and stamps it if its time is 0.
+// Emit records e. If e.T is 0, Emit sets it to the current time.
 func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.Text = secret.Mask(e.Text) // for watch
+	e.Text = secret.Mask(e.Text) // watch must not see secrets either
 	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
 		l.watch(e)
 		e.T = clock.Raw()
-		l.held = append(l.held, e)
+		l.buffered = append(l.buffered, e)
 		return
 	}
 	if e.T == 0 {
@@ -68,15 +68,15 @@ func (l *EventLog) Emit(e run.Event) {
 	}
 }
 
-// Seal ends the record: later events only go to the watch function.
+// Seal stops writing to the file. Later events go only to the watch function.
 func (l *EventLog) Seal() {
-	l.Start(clock.At(clock.Raw())) // a run that never started still says why
+	l.Start(clock.At(clock.Raw())) // flush the buffered events, which explain a run that never started
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sealed = true
 }
 
-// Start fixes the run's zero and writes what was held.
+// Start sets the run's time zero and writes the buffered events.
 func (l *EventLog) Start(c clock.Clock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,18 +85,18 @@ func (l *EventLog) Start(c clock.Clock) {
 	}
 	l.clock = c
 	l.started = true
-	for _, e := range l.held {
+	for _, e := range l.buffered {
 		e.T -= c.Zero()
 		l.write(e)
 	}
-	l.held = nil
+	l.buffered = nil
 }
 
 func (l *EventLog) write(e run.Event) {
-	e.Measured = finite(e.Measured)
+	e.Measured = dropNonFinite(e.Measured)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false) // a link is "n1>n2"
+	enc.SetEscapeHTML(false) // keep link names such as "n1>n2" readable
 	err := enc.Encode(e)
 	if err == nil {
 		_, err = l.f.Write(secret.MaskJSON(b.Bytes()))
@@ -106,9 +106,9 @@ func (l *EventLog) write(e run.Event) {
 	}
 }
 
-// finite leaves out measured values that JSON has no number for, such as a share of no samples.
-// The event would be lost for them.
-func finite(values map[string]any) map[string]any {
+// dropNonFinite returns values without the NaNs and infinities, such as a share of zero samples. JSON cannot encode
+// them, so the whole event would be lost.
+func dropNonFinite(values map[string]any) map[string]any {
 	values = maps.Clone(values)
 	maps.DeleteFunc(values, func(_ string, v any) bool {
 		x, _ := v.(float64)

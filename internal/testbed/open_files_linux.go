@@ -8,40 +8,41 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Open files that a run needs, without those that telemetry caches. They were measured with 1 to 21 nodes, and are
-// rounded up.
+// Numbers of open files that a run needs, not counting those that telemetry caches. They were measured with 1 to 21
+// nodes, and are rounded up.
 const (
 	supervisorFiles   = 32
-	clusterFiles      = 96 // most are BPF programs and maps
-	cpuFiles          = 2  // perf events on each online CPU
+	clusterFiles      = 96 // per cluster; most are BPF programs and maps
+	cpuFiles          = 2  // perf events, per online CPU
 	nodeFiles         = 14
-	faultFiles        = 32 // probes and the link emulator
+	faultFiles        = 32 // per cluster with faults, for probes and the link emulator
 	faultFilesPerNode = 16
 
-	// A node and the load generator each hold a connection for each client, and a few to each node.
+	// Files of a node or the load generator. Each also holds a connection per client, and a few connections to each
+	// node.
 	childFiles        = 64
 	childFilesPerNode = 2
 )
 
-// A fileDemand is what determines how many open files a run needs.
+// A fileDemand holds the parameters that determine how many open files a run needs.
 type fileDemand struct {
 	clusters, nodes, clients, cpus int
 	faults                         bool
 }
 
-func demandOf(p *plan.Plan) fileDemand {
-	host, _ := proc.ReadHost() // without /proc, no run starts
+func fileDemandOf(p *plan.Plan) fileDemand {
+	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
 	d := fileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), faults: len(p.Faults) > 0}
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients
 	}
-	if p.Load.Turns != nil { // a comparison
+	if p.Load.Turns != nil { // a comparison runs two clusters
 		d.clusters = 2
 	}
 	return d
 }
 
-// perCluster returns the files that the supervisor holds for each cluster.
+// perCluster returns the number of files that the supervisor holds for each cluster.
 func (d fileDemand) perCluster() int {
 	files := clusterFiles + cpuFiles*d.cpus + nodeFiles*d.nodes
 	if d.faults {
@@ -50,22 +51,22 @@ func (d fileDemand) perCluster() int {
 	return files
 }
 
-// limit returns the lowest limit of open files that suffices for all processes.
-func (d fileDemand) limit() int {
+// requiredLimit returns the lowest limit of open files that suffices for all processes.
+func (d fileDemand) requiredLimit() int {
 	supervisor := proc.FileLimitFor(supervisorFiles + d.clusters*d.perCluster())
 	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)
 }
 
 // check returns an error if the demand does not fit under a limit.
 func (d fileDemand) check(limit int) error {
-	if d.limit() <= limit {
+	if d.requiredLimit() <= limit {
 		return nil
 	}
 	return &unsupported.Error{
 		What: "open files",
-		Why:  fmt.Sprintf("this run needs a limit of %d, and brownout has %d", d.limit(), limit),
+		Why:  fmt.Sprintf("this run needs a limit of %d, and brownout has %d", d.requiredLimit(), limit),
 		Cure: fmt.Sprintf("run ulimit -n %d in a root shell or give the container --ulimit nofile=%[1]d; "+
-			"or use fewer nodes or clients", d.limit()),
+			"or use fewer nodes or clients", d.requiredLimit()),
 	}
 }
 
@@ -76,7 +77,7 @@ func (d fileDemand) maxClusters(limit int) int {
 }
 
 // MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.
-func MaxClusters(p *plan.Plan) int { return demandOf(p).maxClusters(proc.FileLimit()) }
+func MaxClusters(p *plan.Plan) int { return fileDemandOf(p).maxClusters(proc.FileLimit()) }
 
 // MaxClients returns the size to which a pool of clients can grow within the limit of open files. A client may connect
 // to every node, and a client program has three pipes and a pidfd.

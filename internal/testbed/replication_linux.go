@@ -9,10 +9,11 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// ReplicationSources returns a source of replication lag for each serving node. They send no request: they use the
-// statuses that [cluster.Cluster.Watch] polls. Read them in order; the first takes the statuses.
+// ReplicationSources returns a telemetry source of replication lag for each serving node. The sources send no requests:
+// they use the statuses that [cluster.Cluster.Watch] polls. Read them in order, because the first source computes the
+// values for all.
 func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
-	var r replication
+	var r replicationTracker
 	var values map[string]map[string]float64
 	for _, n := range c.Boxes() {
 		if !n.Serves() {
@@ -34,17 +35,18 @@ func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 	return all
 }
 
-// replication remembers the nodes' positions, by shard.
-type replication []shardLog
+// A replicationTracker holds the nodes' log positions, indexed by shard.
+type replicationTracker []shardLog
 
+// A shardLog holds the log positions of one shard's replicas.
 type shardLog struct {
-	applied map[string]uint64 // last known, by node
-	epochs  map[uint64]uint64 // highest counter of each epoch; see position
-	absent  map[string]bool   // nodes that held no copy when they last answered
+	applied map[string]uint64 // last known applied index, by node
+	epochs  map[uint64]uint64 // highest counter seen in each ZooKeeper epoch; see position
+	absent  map[string]bool   // nodes that held no copy of the shard when they last responded
 }
 
 // update takes the statuses and the leader of each shard, and returns the metrics by node.
-func (r *replication) update(shards [][]cluster.Status, leaders []string) map[string]map[string]float64 {
+func (r *replicationTracker) update(shards [][]cluster.Status, leaders []string) map[string]map[string]float64 {
 	values := map[string]map[string]float64{}
 	for i, statuses := range shards {
 		if i == len(*r) {
@@ -56,13 +58,13 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 			log.record(s)
 		}
 		for _, s := range statuses {
-			if reports(s) {
+			if hasPosition(s) {
 				head = max(head, log.position(s.Node))
 			}
 		}
-		leads := func(s cluster.Status) bool { return reports(s) && i < len(leaders) && s.Node == leaders[i] }
+		leads := func(s cluster.Status) bool { return hasPosition(s) && i < len(leaders) && s.Node == leaders[i] }
 		if slices.ContainsFunc(statuses, leads) {
-			head = log.position(leaders[i]) // a deposed leader may be ahead of it
+			head = log.position(leaders[i]) // prefer the leader's position, since a deposed leader may be ahead of it
 		}
 		if head == 0 {
 			return nil // the target reports no position, or no node responds
@@ -77,7 +79,7 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 			v := values[s.Node]
 			v[run.ReplicationLeader] += head
 			v[run.ReplicationLag] += max(head-log.position(s.Node), 0)
-			if reports(s) {
+			if hasPosition(s) {
 				v[run.ReplicationPosition] += log.position(s.Node)
 			}
 		}
@@ -85,8 +87,9 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 	return values
 }
 
-// reports is false for a node that does not respond, or has no position while it reconnects.
-func reports(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
+// hasPosition reports whether a status includes a log position. It is false for a node that does not respond or is
+// reconnecting.
+func hasPosition(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 
 const epochShift = 32
 
@@ -94,7 +97,7 @@ func (l shardLog) record(s cluster.Status) {
 	if s.Err == nil {
 		l.absent[s.Node] = s.Absent
 	}
-	if !reports(s) {
+	if !hasPosition(s) {
 		return
 	}
 	hasEpochs := len(l.epochs) > 0 || len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// Subjects returns a cluster's nodes for package observe, after the clients' end of the links.
+// Subjects returns the subjects that package observe monitors: first the clients' network namespace, then each node.
 func Subjects(c *cluster.Cluster) []observe.Subject {
 	groups := Groups(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
@@ -30,7 +30,7 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 		if n.Slowable() {
 			s.Disk = func(ctx context.Context) (func() map[string]float64, map[string]float64, error) {
 				st, err := n.DiskCounts(ctx)
-				return func() map[string]float64 { return diskNumbers(st) }, deviceNumbers(st), err
+				return func() map[string]float64 { return diskMetrics(st) }, deviceMetrics(st), err
 			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.Device = func(metrics map[string]float64) map[string]float64 {
@@ -57,9 +57,9 @@ func Groups(all []*cluster.Node) map[string]string {
 	return groups
 }
 
-// deviceNumbers returns the fsync latency that the node saw. Device metrics omit reads and writes, which slowfs sees
+// deviceMetrics returns the fsync latency as the node saw it. Device metrics omit reads and writes, which slowfs sees
 // only in runs with a fault that needs them.
-func deviceNumbers(st faultfs.Stats) map[string]float64 {
+func deviceMetrics(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
 	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
 	for _, b := range syncs.OwnTooks {
@@ -70,7 +70,7 @@ func deviceNumbers(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
-func diskNumbers(st faultfs.Stats) map[string]float64 {
+func diskMetrics(st faultfs.Stats) map[string]float64 {
 	v := map[string]float64{run.DiskWaiting: float64(st.Waiting)}
 	for op, o := range st.Ops {
 		for name, x := range map[string]float64{
@@ -99,7 +99,8 @@ func HelpersCPU(c *cluster.Cluster) time.Duration {
 // UsedCPU returns the CPU time of the nodes and their helper processes.
 func UsedCPU(c *cluster.Cluster) time.Duration {
 	sum := HelpersCPU(c)
-	if used, err := c.Group().CPUUsage(); err == nil { // else the targets count as foreign, which errs on the safe side
+	// on error the nodes' CPU time counts as external load, which is the safe side
+	if used, err := c.Group().CPUUsage(); err == nil {
 		sum += used
 	}
 	return sum

@@ -17,32 +17,32 @@ import (
 
 // Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
 func Config(p *plan.Plan) (cluster.Config, error) {
-	groups, err := systems.Groups(p.Target, dirOf(p.File))
+	groups, err := systems.Groups(p.Target, scenarioDir(p.File))
 	systems.PrepareWorkload(groups, p.Load.Kind)
 	for i, g := range groups {
 		if g.Serves && err == nil {
-			of := p.Target.Of(p.Target.NodeGroups()[i])
-			of.Downstream = p.Target.Downstream
-			err = lacks(of, g.Target)
+			groupTarget := p.Target.Of(p.Target.NodeGroups()[i])
+			groupTarget.Downstream = p.Target.Downstream
+			err = checkCapabilities(groupTarget, g.Target)
 		}
 	}
 	if err == nil {
-		err = exceedsHost(p.Target)
+		err = checkHostResources(p.Target)
 	}
 	if err == nil {
-		err = demandOf(p).check(proc.FileLimit())
+		err = fileDemandOf(p).check(proc.FileLimit())
 	}
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
-		Resources: p.Target.Resources, Place: true, Unplaced: unplaced(p),
+		Resources: p.Target.Resources, Place: true, Unplaced: sharedCPUReason(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),
 		LayersOnDisk: slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles),
 	}, err
 }
 
-// unplaced returns why the nodes of a plan must share all CPUs, or "".
-func unplaced(p *plan.Plan) string {
+// sharedCPUReason returns the reason why the nodes of a plan must share all CPUs, or "" if they can be pinned.
+func sharedCPUReason(p *plan.Plan) string {
 	if p.Target.Placement == plan.PlacementOff {
 		return "target.placement is off"
 	}
@@ -57,8 +57,8 @@ func unplaced(p *plan.Plan) string {
 	return ""
 }
 
-// dirOf is where a scenario's file lies; paths in it count from there.
-func dirOf(file string) string {
+// scenarioDir returns the directory of a scenario file, which is the base of its relative paths.
+func scenarioDir(file string) string {
 	if file == "" || strings.HasPrefix(file, "builtin:") {
 		return "."
 	}
@@ -73,8 +73,8 @@ func Protocol(kind string, t cluster.Target) (protocol string, options map[strin
 	return kind, nil
 }
 
-// lacks says which fields of a scenario need something that its target has not.
-func lacks(t plan.Target, target cluster.Target) error {
+// checkCapabilities returns an error for each field of a scenario that needs a capability that the target lacks.
+func checkCapabilities(t plan.Target, target cluster.Target) error {
 	_, serves := target.(cluster.Server)
 	_, configured := target.(cluster.Configured)
 	_, sharded := target.(cluster.Sharded)
@@ -104,11 +104,11 @@ func Shards(t cluster.Target) int {
 	return 1
 }
 
-// A roleSource is a target whose clients cannot ask a node for the leader in their own protocol.
+// A roleSource is a target whose client protocol has no way to ask a node for the leader.
 type roleSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
-	// LeaderOf returns the node that n names as the leader, "" for none.
+	// LeaderOf returns the node that n considers the leader, or "" if there is none.
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 
@@ -129,7 +129,7 @@ func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
 	}
 }
 
-// EndpointsOf returns the client addresses of some nodes.
+// EndpointsOf returns the client addresses of the given nodes.
 func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	for _, n := range nodes {
 		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})

@@ -15,7 +15,7 @@ const (
 	serverRole = "scenariotest-server"
 )
 
-// Only TestMain writes these maps, before any test starts.
+// The registered clients and servers, by name. Only TestMain writes these maps, before any test starts.
 var (
 	clients = map[string]dialer{}
 	servers = map[string]func(args []string) error{}
@@ -26,19 +26,19 @@ var (
 // Each client of the load is a process of its own, which calls dial with the host and port of each node that it uses.
 // ctx bounds only the call of dial.
 func RegisterClient[C Client](name string, dial func(ctx context.Context, addr string) (C, error)) {
-	mustPrecedeMain()
+	panicIfMainCalled()
 	clients[name] = func(ctx context.Context, addr string) (Client, error) { return dial(ctx, addr) }
 }
 
 // RegisterServer lets a scenario run a Go function as a node's program, with "command: NAME ARGUMENTS". The command
 // cannot use shell syntax. serve runs in the node's own process. Call RegisterServer in TestMain, before [Main].
 func RegisterServer(name string, serve func(args []string) error) {
-	mustPrecedeMain()
+	panicIfMainCalled()
 	servers[name] = serve
 }
 
-func mustPrecedeMain() {
-	if ready {
+func panicIfMainCalled() {
+	if mainCalled {
 		panic("scenariotest: register clients and servers in TestMain, before scenariotest.Main")
 	}
 }
@@ -52,7 +52,7 @@ func runRegistered(argv []string) (code int, ok bool) {
 	switch name := argv[2]; {
 	case argv[1] == clientRole && clients[name] != nil:
 		replies := os.Stdout
-		os.Stdout = os.Stderr // what the client prints goes to load.log
+		os.Stdout = os.Stderr // keep the client's output out of the protocol; stderr goes to load.log
 		err = serveClient(clients[name], os.Stdin, replies)
 	case argv[1] == serverRole && servers[name] != nil:
 		err = servers[name](argv[3:])
@@ -66,7 +66,7 @@ func runRegistered(argv []string) (code int, ok bool) {
 	return 0, true
 }
 
-// bindRegistered replaces the registered names in a target's commands with calls of the test binary.
+// bindRegistered replaces the registered names in a target's commands with invocations of the test binary.
 func bindRegistered(t plan.Target) error {
 	self, err := os.Executable()
 	if err != nil {

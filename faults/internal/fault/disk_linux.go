@@ -10,31 +10,31 @@ import (
 
 // A Need is the disk setup that a provider requires before the nodes start; see [cluster.Config].
 type Need struct {
-	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if any will do
-	Block string // file system on a dedicated block device for each node
-	Loop  bool   // a dedicated file system on a loop device for each node
-	Trap  bool   // a seccomp filter for the fault's operation class
+	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if either works
+	Block string // file system to create on a dedicated block device for each node; "" for none
+	Loop  bool   // whether each node needs a dedicated file system on a loop device
+	Trap  bool   // whether the fault's operation class needs a seccomp filter
 }
 
 // DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
 // slowfs, or with dedicated file systems, faults that name no provider use seccomp where they can.
-func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
-	traps := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return needOf(rows, f, false).Loop })
+func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
+	preferSeccomp := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {
-		need := needOf(rows, f, traps)
+		need := diskNeedOf(mechanisms, f, preferSeccomp)
 		op := faultfs.Op(f.Params.String("op"))
 		if need.Disk == cluster.DiskSlowFS || need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny {
 			d.Disk = need.Disk
 		}
-		if d.Block == "" { // where faults need different ones, the others say why they cannot
+		if d.Block == "" { // the first fault decides; faults that need another file system report that later
 			d.Block = need.Block
 		}
 		d.Loop = d.Loop || need.Loop
 		if need.Trap && op != "" && !slices.Contains(d.Trap, op) {
 			d.Trap = append(d.Trap, op)
 		}
-		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All || hitsData(rows, f.Kind)) {
+		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All || interceptsData(mechanisms, f.Kind)) {
 			d.Passthrough = false
 		}
 	}
@@ -42,23 +42,24 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 	return d
 }
 
-// needOf is what the source of a fault needs: of the one that is named, or else of the
-// one that is preferred.
-func needOf(rows []Mechanism[Bench], f plan.Fault, traps bool) Need {
-	i := slices.IndexFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
+// diskNeedOf returns the disk setup that a fault's provider requires. It uses the provider that the fault names, or
+// else the preferred one. If preferSeccomp is set, a seccomp provider is preferred where it can inject the fault.
+func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool) Need {
+	i := slices.IndexFunc(mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
 	if i < 0 {
 		return Need{}
 	}
-	sources := rows[i].Sources
-	by := slices.IndexFunc(sources, func(s Source[Bench]) bool {
-		return s.Name == f.Provider || f.Provider == "" && traps && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
+	sources := mechanisms[i].Sources
+	sourceIndex := slices.IndexFunc(sources, func(s Source[Bench]) bool {
+		return s.Name == f.Provider || f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
 	})
-	if by < 0 && f.Provider != "" {
+	if sourceIndex < 0 && f.Provider != "" {
 		return Need{}
 	}
-	return sources[max(by, 0)].Needs
+	return sources[max(sourceIndex, 0)].Needs
 }
 
-func hitsData(rows []Mechanism[Bench], kind string) bool {
-	return slices.ContainsFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == kind && m.Data })
+// interceptsData reports whether a kind of fault needs reads and writes to go through slowfs; see [Mechanism.Data].
+func interceptsData(mechanisms []Mechanism[Bench], kind string) bool {
+	return slices.ContainsFunc(mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == kind && m.Data })
 }

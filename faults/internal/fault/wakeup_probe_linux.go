@@ -11,38 +11,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is late by as much, so
-// meters allow for it. It is independent of all providers.
+// A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is longer by that
+// latency, so meters allow for it. The probe is independent of all providers.
 type wakeupProbe struct {
-	mu   sync.Mutex
-	late []time.Duration
-	stop chan struct{}
-	wg   sync.WaitGroup
+	mu        sync.Mutex
+	latencies []time.Duration
+	stop      chan struct{}
+	wg        sync.WaitGroup
 }
 
 const (
-	sleeperLeast = time.Millisecond
-	sleeperMost  = 5 * time.Millisecond
-	sleeperKeep  = 1 << 12
+	minProbeSleep    = time.Millisecond
+	maxProbeSleep    = 5 * time.Millisecond
+	maxWakeupSamples = 1 << 12
 )
 
-// StartWakeupProbe starts a probe. realtime is whether the thread that it stands for has real-time priority.
+// StartWakeupProbe starts a probe. Set realtime if the thread that injects the delay has real-time priority, so that
+// the probe gets it too.
 func StartWakeupProbe(realtime bool) *wakeupProbe {
 	s := &wakeupProbe{stop: make(chan struct{})}
 	s.wg.Go(func() {
-		runtime.LockOSThread() // for good: the thread ends with its priority
+		runtime.LockOSThread() // never unlocked, so that the thread and its priority end with the goroutine
 		if realtime {
-			// Where that is not allowed it is later than those who have it, at worst.
+			// If this is not permitted, the probe at worst overestimates the latency of real-time threads.
 			_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
 		}
-		rng := rand.New(rand.NewPCG(1, 1)) // in step with nobody
+		rng := rand.New(rand.NewPCG(1, 1)) // random sleep times avoid synchronizing with periodic work
 		for {
 			select {
 			case <-s.stop:
 				return
 			default:
 			}
-			nap := sleeperLeast + time.Duration(rng.Int64N(int64(sleeperMost-sleeperLeast)))
+			nap := minProbeSleep + time.Duration(rng.Int64N(int64(maxProbeSleep-minProbeSleep)))
 			ts := unix.NsecToTimespec(int64(nap))
 			began := time.Now()
 			if unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) != nil {
@@ -50,8 +51,8 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 			}
 			late := time.Since(began) - nap
 			s.mu.Lock()
-			if len(s.late) < sleeperKeep {
-				s.late = append(s.late, late)
+			if len(s.latencies) < maxWakeupSamples {
+				s.latencies = append(s.latencies, late)
 			}
 			s.mu.Unlock()
 		}
@@ -63,23 +64,25 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 func (s *wakeupProbe) Stop() []time.Duration {
 	close(s.stop)
 	s.wg.Wait()
-	return s.late
+	return s.latencies
 }
 
-// WakeupJitter returns the distribution of wake-up latency above its p10, which every baseline includes.
-func WakeupJitter(late []time.Duration) Distribution {
-	const usual, least = 0.1, 20
-	sorted := slices.Sorted(slices.Values(late))
+// WakeupJitter returns the distribution of wake-up latency in excess of its p10. The p10 is subtracted because every
+// baseline already includes it.
+func WakeupJitter(latencies []time.Duration) Distribution {
+	const baselineQuantile, minSamples = 0.1, 20
+	sorted := slices.Sorted(slices.Values(latencies))
 	return func(q float64) time.Duration {
-		if len(sorted) < least {
+		if len(sorted) < minSamples {
 			return 0
 		}
-		return max(Nearest(sorted, q)-Nearest(sorted, usual), 0)
+		return max(Nearest(sorted, q)-Nearest(sorted, baselineQuantile), 0)
 	}
 }
 
-// DoubleWakeupJitter is [WakeupJitter] for a path with two wake-ups: one to receive and one to release.
-func DoubleWakeupJitter(late []time.Duration) Distribution {
-	once := WakeupJitter(late)
+// DoubleWakeupJitter is like [WakeupJitter] for a path with two wake-ups: one to receive a packet and one to release
+// it.
+func DoubleWakeupJitter(latencies []time.Duration) Distribution {
+	once := WakeupJitter(latencies)
 	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
 }

@@ -31,8 +31,9 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	return verified(values, "%s", strings.Join(changes, ", "))
 }
 
-// maintainOne returns the node's marker before and after the operation. It begins again if the node restarts, since
-// that may change the marker too. It gives up on a node that has crashed.
+// maintainOne runs the operation on one node. It returns the node's marker, the value that the operation must change,
+// from before and after. It starts over if the node restarts, since that may change the marker too. It gives up on a
+// node that has crashed.
 func maintainOne(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {
@@ -42,18 +43,18 @@ func maintainOne(
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	life := -1
+	startCount := -1
 	sent := false
-	err = until(ctx, "wait for its effect", func() (err error) {
+	err = retry(ctx, "wait for its effect", func() (err error) {
 		if n.Crashed() {
 			giveUp(errors.New("the node exited"))
 			return errors.New("see its log")
 		}
-		if now := n.Lives(); now != life {
+		if now := n.Lives(); now != startCount {
 			if before, err = t.Marker(ctx, n, op); err != nil {
 				return err
 			}
-			life = now
+			startCount = now
 			sent = false
 		}
 		if !sent {
@@ -62,7 +63,7 @@ func maintainOne(
 			}
 			sent = true
 		}
-		if after, err = t.Marker(ctx, n, op); err == nil && (after == before || n.Lives() != life) {
+		if after, err = t.Marker(ctx, n, op); err == nil && (after == before || n.Lives() != startCount) {
 			err = fmt.Errorf("%s is still %d", after.Name, before.Value)
 		}
 		return err

@@ -13,16 +13,15 @@ import (
 	"brownout/internal/selector"
 )
 
-// Planes of a network fault.
+// Planes of a network fault. The plane selects which traffic the fault affects.
 const (
 	PlanePeer   = "peer"   // between nodes (default)
 	PlaneClient = "client" // between nodes and the clients
 	PlaneBoth   = "both"
 )
 
-// resolve says where a fault is to be applied, given what the nodes say of
-// themselves at this instant. The generator must be the same fresh stream each
-// time, so that the same statuses mean the same site.
+// resolve returns the site of a fault, given the current statuses of the nodes. rng must be the same fresh stream on
+// each call, so that the same statuses yield the same site.
 func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
 	kind, ok := plan.KindNamed(f.Kind)
 	if !ok {
@@ -45,7 +44,7 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	case f.Split != "" || f.Params.Has("isolate"):
 		site.Links, err = splitLinks(f, pick)
 	case f.Params.Has("bridge"):
-		f.Split, err = halves(selector.Parse(f.Params.String("bridge")), pick, rng)
+		f.Split, err = randomHalves(selector.Parse(f.Params.String("bridge")), pick, rng)
 		if err == nil {
 			site.Links, err = splitLinks(f, pick)
 		}
@@ -56,13 +55,13 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 		return fault.Site{}, err
 	}
 	if len(site.Nodes)+len(site.Links) == 0 {
-		return fault.Site{}, fmt.Errorf("%s matches no node", aimedAt(f))
+		return fault.Site{}, fmt.Errorf("%s matches no node", describeSelectors(f))
 	}
 	return site, nil
 }
 
-// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. With spares, it includes
-// the nodes that are no members now: one that joins during a partition must not bridge it.
+// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. If spares is set, it
+// includes the nodes that are currently not members, because a node that joins during a partition must not bridge it.
 func everyNode(st []cluster.Status, spares bool) (names []string) {
 	for _, s := range st {
 		if spares || !s.Auxiliary || s.Group != "" {
@@ -72,15 +71,16 @@ func everyNode(st []cluster.Status, spares bool) (names []string) {
 	return names
 }
 
-// A picker says which nodes a selector means at this instant. "others" is [everyNode]; the caller removes its own.
+// A picker returns the nodes that a selector currently matches. For "others" it returns [everyNode], and the caller
+// removes the nodes that it has already selected.
 type picker func(selector.Selector) ([]string, error)
 
-// splitLinks are all links between nodes of different groups, in both
-// directions unless the fault is one_way, and then from earlier groups to later
-// ones. A node belongs to the first group that means it, and the last group
-// may be "majority", "minority" or "others": whoever is left. On the client
-// plane the client belongs to the last group, unless one names it.
-// Whoever is a bridge belongs to none.
+// splitLinks returns all links between nodes of different groups of a split. The links go in both directions or, if the
+// fault is one_way, only from earlier groups to later ones.
+//
+// A node belongs to the first group that selects it. The last group may be "majority", "minority" or "others", which
+// all stand for the remaining nodes. On the client plane the client belongs to the last group, unless a group names it.
+// A bridge node belongs to no group.
 func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	if words := f.Params.String("isolate"); words != "" {
 		f.Split = words + " | others"
@@ -90,16 +90,16 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		return nil, fault.Refuse("write A | B", "split %q has one group", f.Split)
 	}
 	var groups [][]string
-	named := false
+	clientNamed := false
 	withClient := f.Plane == PlaneClient || f.Plane == PlaneBoth
-	in := map[string]bool{}
+	assigned := map[string]bool{}
 	if words := f.Params.String("bridge"); words != "" {
 		nodes, err := pick(selector.Parse(words))
 		if err != nil {
 			return nil, fmt.Errorf("bridge: %w", err)
 		}
 		for _, n := range nodes {
-			in[n] = true
+			assigned[n] = true
 		}
 	}
 	for i, words := range parts {
@@ -107,10 +107,10 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		rest, client := words.Without(selector.Client)
 		if client {
 			group = append(group, cluster.ClientName)
-			named = true
+			clientNamed = true
 		}
 		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
-			rest = selector.Parse(selector.Others) // that are left
+			rest = selector.Parse(selector.Others) // the nodes of earlier groups are removed below
 		}
 		if len(rest.Words) > 0 {
 			nodes, err := pick(rest)
@@ -119,16 +119,16 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 			}
 			group = append(group, nodes...)
 		}
-		group = slices.DeleteFunc(group, func(n string) bool { return in[n] })
+		group = slices.DeleteFunc(group, func(n string) bool { return assigned[n] })
 		for _, n := range group {
-			in[n] = true
+			assigned[n] = true
 		}
-		if len(group) == 0 && !(i == len(parts)-1 && withClient && !named) {
+		if len(group) == 0 && !(i == len(parts)-1 && withClient && !clientNamed) {
 			return nil, fmt.Errorf("split %q: no node is left for group %d", f.Split, i+1)
 		}
 		groups = append(groups, group)
 	}
-	if !named && withClient {
+	if !clientNamed && withClient {
 		groups[len(groups)-1] = append(groups[len(groups)-1], cluster.ClientName)
 	}
 	var links []fault.Link
@@ -148,9 +148,9 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// halves draws a split of all replicas but the bridge into two groups of one size,
-// or nearly. Auxiliary nodes join the second group.
-func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
+// randomHalves returns a random split of all replicas except the bridge into two groups of nearly equal size. Auxiliary
+// nodes join the second group.
+func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
 		return "", fmt.Errorf("bridge: %w", err)
@@ -172,12 +172,13 @@ func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, erro
 	return strings.Join(one, ",") + "|" + selector.Others, nil
 }
 
-// redraws are enough for all but one seed in 2^64, where there is another to draw.
-const redraws = 64
+// maxRedraws limits the attempts to select a random "to" node that differs from the "from" node. If such a node exists,
+// at most one seed in 2^64 fails to find it.
+const maxRedraws = 64
 
-// betweenLinks are the links from every node of from to every node of to; a
-// partition cuts them in both directions unless it is one_way. On the client
-// plane they are what from sends to the clients and what clients send to to.
+// betweenLinks returns the links from every node of f.From to every node of f.To. A partition cuts them in both
+// directions unless it is one_way. On the client plane, the links lead from f.From to the clients and from the clients
+// to f.To.
 func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	given := func(words string) bool { return words != "" && !selector.Parse(words).Is(selector.EveryPair) }
 	side := func(words string) ([]string, error) {
@@ -191,8 +192,8 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		return nil, fmt.Errorf("from: %w", err)
 	}
 	to, err := side(f.To)
-	// One drawn as from and another as to: there is no link from a node to itself.
-	for range redraws {
+	// If the same random selector chose the same node twice, select again: no link leads from a node to itself.
+	for range maxRedraws {
 		if err != nil || len(from) != 1 || !slices.Equal(from, to) || f.From != f.To {
 			break
 		}
@@ -222,8 +223,8 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// aimedAt is the fault's selectors as its author wrote them.
-func aimedAt(f plan.Fault) string {
+// describeSelectors returns the fault's selectors as the scenario spells them.
+func describeSelectors(f plan.Fault) string {
 	switch {
 	case f.Split != "":
 		return "split " + f.Split
@@ -250,20 +251,19 @@ func aimedAt(f plan.Fault) string {
 	return strings.Join(words, " ")
 }
 
-// roleBound reports whether the fault's selectors may mean other nodes when
-// roles move.
-func roleBound(f plan.Fault) bool {
+// dependsOnRoles reports whether the fault's selectors may select other nodes when roles move.
+func dependsOnRoles(f plan.Fault) bool {
 	return slices.ContainsFunc(selectorWords(f), func(w selector.Word) bool {
 		return w.Text != "" && w.Kind != selector.Node && w.Kind != selector.Fixed
 	})
 }
 
-// selectors are all that a fault's author wrote to say where.
+// selectors returns all the fields of a fault that can hold a selector.
 func selectors(f plan.Fault) []string {
 	return []string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}
 }
 
-// selectorWords are the words of all of the fault's selectors.
+// selectorWords returns the parsed words of all of the fault's selectors.
 func selectorWords(f plan.Fault) (out []selector.Word) {
 	for _, words := range selectors(f) {
 		out = append(out, selector.ParseSplit(words).Words()...)
@@ -271,69 +271,69 @@ func selectorWords(f plan.Fault) (out []selector.Word) {
 	return out
 }
 
-// A roleHolder is a node with the role that it had in a shard when a fault was aimed
-// at it, and the latest term of the shard that any node knew.
+// A roleHolder is a node with the role that it had in a shard when a fault selected it. term is the highest term of the
+// shard that any node knew at that time.
 type roleHolder struct {
 	node, role string
 	shard      int
 	term       uint64
 }
 
-// roleShards are the shards whose roles a fault's selectors name.
+// roleShards returns the shards whose roles a fault's selectors name.
 func roleShards(f plan.Fault) (shards []int) {
 	for _, w := range selectorWords(f) {
-		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) { // -1: of a group
+		// Shard is -1 for the role of a group, which uses shard 0
+		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) {
 			shards = append(shards, shard)
 		}
 	}
 	return shards
 }
 
-// seats are the nodes that selectors chose for their role.
-func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
+// roleHoldersOf returns the nodes of a site with their current roles, if the fault selects by role.
+func roleHoldersOf(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
 	for _, shard := range roleShards(f) {
 		all := cluster.Shard(st, shard)
 		for _, s := range all {
 			if s.Role != "" && site.Touches(s.Node) {
-				out = append(out, roleHolder{s.Node, s.Role, shard, topTerm(rivalsOf(s.Node, all))})
+				out = append(out, roleHolder{s.Node, s.Role, shard, highestTerm(rivalsOf(s.Node, all))})
 			}
 		}
 	}
 	return out
 }
 
-// moved says in words which of the seats have another role now, "" if none
-// has. A node that cannot be asked has lost the lead when another claims it in
-// a later term; otherwise nothing is known of it.
-func moved(was []roleHolder, st []cluster.Status) string {
+// describeRoleChanges describes which of the role holders have another role in st, or returns "" if none has. An
+// unreachable leader has lost its role only if another node claims it in the same or a later term.
+func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
-	var words []string
-	for _, w := range was {
-		lead := ""
+	var changes []string
+	for _, w := range holders {
+		leader := ""
 		term := w.term
 		for _, s := range rivalsOf(w.node, cluster.Shard(st, w.shard)) {
-			if s.Err == nil && s.Role == "leader" && (s.Term > term || lead == "" && s.Term == term) {
-				lead = s.Node
+			if s.Err == nil && s.Role == "leader" && (s.Term > term || leader == "" && s.Term == term) {
+				leader = s.Node
 				term = s.Term
 			}
 		}
-		of := ""
+		shardSuffix := ""
 		if several {
-			of = fmt.Sprintf(" of shard %d", w.shard)
+			shardSuffix = fmt.Sprintf(" of shard %d", w.shard)
 		}
 		switch {
-		case w.role == "leader" && lead != "" && lead != w.node:
-			words = append(words, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, of, lead,
+		case w.role == "leader" && leader != "" && leader != w.node:
+			changes = append(changes, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, shardSuffix, leader,
 				term))
-		case w.role != "leader" && lead == w.node:
-			words = append(words, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, of,
+		case w.role != "leader" && leader == w.node:
+			changes = append(changes, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, shardSuffix,
 				term))
 		}
 	}
-	return strings.Join(words, "; ")
+	return strings.Join(changes, "; ")
 }
 
-// rivalsOf returns the statuses of a node and of those that compete with it for one leadership.
+// rivalsOf returns the statuses of a node and of the nodes that compete with it for the same leadership.
 func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Node == node })
 	switch {
@@ -345,8 +345,8 @@ func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 	return cluster.InSet(st, st[i].Set)
 }
 
-// topTerm is the latest term that any node knows.
-func topTerm(st []cluster.Status) (term uint64) {
+// highestTerm returns the highest term that any reachable node reports.
+func highestTerm(st []cluster.Status) (term uint64) {
 	for _, s := range st {
 		if s.Err == nil {
 			term = max(term, s.Term)
@@ -355,9 +355,9 @@ func topTerm(st []cluster.Status) (term uint64) {
 	return term
 }
 
-// disturbs reports whether a fault b changes what the meter of a fault a sees,
-// so that a can only be measured while b is as it was at a's baseline.
-func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
+// disturbs reports whether a fault of kind b at siteB changes what the meter of a fault of kind a at siteA sees. If so,
+// a can be measured only while b is in the same state as at a's baseline.
+func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")
 		if f == "power" {
@@ -366,32 +366,32 @@ func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 		return f
 	}
 	shareLink := func(client bool) bool {
-		return slices.ContainsFunc(bt.Links, func(l fault.Link) bool {
-			if client { // pauses and deaths are seen from the client's place
-				return l.From == cluster.ClientName && at.Touches(l.To) || l.To == cluster.ClientName && at.Touches(l.From)
+		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool {
+			if client { // pauses and crashes are probed from the client's namespace
+				return l.From == cluster.ClientName && siteA.Touches(l.To) || l.To == cluster.ClientName && siteA.Touches(l.From)
 			}
-			return slices.Contains(at.Links, l)
+			return slices.Contains(siteA.Links, l)
 		})
 	}
-	shareNode := slices.ContainsFunc(bt.Nodes, func(n string) bool { return slices.Contains(at.Nodes, n) })
-	if family(a) == "dns" || family(b) == "dns" { // its probe and its server are outside the nodes' processes
+	shareNode := slices.ContainsFunc(siteB.Nodes, func(n string) bool { return slices.Contains(siteA.Nodes, n) })
+	if family(a) == "dns" || family(b) == "dns" { // the DNS probe and server run outside the nodes' processes
 		return family(a) == family(b) && shareNode
 	}
 	switch family(a) {
-	case "net": // its probes have sockets of their own: only the network hurts them
+	case "net": // network probes have their own sockets, so only network faults affect them
 		return family(b) == "net" && shareLink(false)
 	case "disk":
 		return family(b) == "disk" && shareNode || family(b) == "neighbour"
 	case "cpu":
-		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
-	case "lock": // its probe's writes go through the leader, a quorum and their disks, wherever they are
+		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
+	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
 		return family(b) != "clock"
-	default: // gc, process: pings answered by the node itself
-		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
+	default: // gc and process faults are probed by pings that the node itself answers
+		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
 	}
 }
 
-// powerless reports whether a fault of the disk kills the node as well.
-func powerless(kind string) bool {
+// killsNode reports whether a kind of disk fault also kills the node.
+func killsNode(kind string) bool {
 	return kind == "power.loss" || kind == "disk.torn" || kind == plan.DiskDamage
 }

@@ -21,55 +21,57 @@ import (
 )
 
 const (
-	holdMost      = 10 * time.Second      // that a node is held at an event
-	holdBriefly   = 20 * time.Millisecond // for an injection that needs the node to run
-	holdForKill   = time.Second           // after an injection that kills the node in the background
-	crashPoll     = 10 * time.Millisecond // below a short downtime, after which an action would be sent again
-	afterRecovery = time.Second           // in which a serving node may still finish its recovery
-	mostSimilar   = 8
+	maxHoldTime   = 10 * time.Second      // longest time for which a node is blocked at an event
+	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs it to run
+	killHoldTime  = time.Second           // extra time to block a node that the injection kills in the background
+	// must be shorter than a brief downtime, after which an action would be sent again
+	crashPollInterval   = 10 * time.Millisecond
+	recoveryGracePeriod = time.Second // how long a node that already serves clients may still be recovering
+	maxSimilarEvents    = 8
 )
 
-// triggers is implemented by a place that can watch its nodes for events.
-type triggers interface {
+// A triggerArmer is an environment that can watch its nodes for the events that triggers wait for.
+type triggerArmer interface {
 	// PrepareTrigger returns why a trigger cannot work here, or nil. All nodes are running.
 	PrepareTrigger(t *plan.Trigger) error
 	// Arm watches a node, and calls fire at most once. fire does not block.
 	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.Armed, error)
 }
 
-// A gate lets other parts of the run wait for a triggered fault. Both contexts also end with the fault.
+// A gate lets other parts of the run wait for a triggered fault. armed ends when the trigger is armed, and finished
+// when the fault has lasted its time or has expired. Both contexts also end with the fault.
 type gate struct {
-	start         time.Duration
-	armed, over   context.Context
-	arm, conclude context.CancelFunc
+	start                   time.Duration
+	armed, finished         context.Context
+	markArmed, markFinished context.CancelFunc
 
-	// Set when it fires; guarded by Nemesis.mu.
+	// The fields below are set when the trigger fires, and guarded by Nemesis.mu.
 	event run.Trigger
-	crash bool // the fault takes the event's node down
+	crash bool // true if the fault takes down the node on which the event occurred
 }
 
 // prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
 func (n *Nemesis) prepareTrigger(f plan.Fault) error {
-	at, ok := n.at.(triggers)
+	armer, ok := n.env.(triggerArmer)
 	if !ok {
 		return errors.New("this cluster does not support triggers")
 	}
-	if err := at.PrepareTrigger(f.When); err != nil {
+	if err := armer.PrepareTrigger(f.When); err != nil {
 		return err
 	}
 	g := &gate{start: f.Start}
-	g.over, g.conclude = context.WithCancel(context.Background())
-	g.armed, g.arm = context.WithCancel(g.over)
+	g.finished, g.markFinished = context.WithCancel(context.Background())
+	g.armed, g.markArmed = context.WithCancel(g.finished)
 	n.gates[f.ID] = g
 	return nil
 }
 
 // AwaitTriggers returns when each prepared fault with a trigger has lasted its time or has expired, or when ctx ends.
 func (n *Nemesis) AwaitTriggers(ctx context.Context) {
-	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.over })
+	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.finished })
 }
 
-// awaitArmed returns when the triggers that are due at a time of the plan are armed.
+// awaitArmed waits until all triggers whose planned start is not after due are armed.
 func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
 	n.awaitGates(ctx, due, func(g *gate) context.Context { return g.armed })
 }
@@ -88,7 +90,8 @@ func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(
 	}
 }
 
-// triggeredSince names a fault whose trigger has fired on one of some nodes since a time; "" if none has.
+// triggeredSince describes a fault whose trigger has fired on one of the nodes since the given time, or returns "" if
+// there is none. crash reports whether that fault took the node down.
 func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,44 +103,44 @@ func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash 
 	return "", false
 }
 
-// cancelOnCrash calls cancel when a triggered fault has crashed one of some nodes since a time.
+// cancelOnCrash calls cancel once a triggered fault has crashed one of the nodes since the given time.
 func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
-	for fault.Sleep(ctx, crashPoll) {
+	for fault.Sleep(ctx, crashPollInterval) {
 		if _, crash := n.triggeredSince(since, nodes); crash {
 			cancel(errors.New("the node crashed"))
 		}
 	}
 }
 
-// A watch is a trigger that is armed on some nodes.
-type watch struct {
-	nodes    []string
-	armed    []fault.Armed
-	releases []func()         // of armed; each takes effect once
-	fired    chan run.Trigger // has the first event
-	first    atomic.Bool      // there was one
-	unheld   atomic.Bool      // its node was held for [holdMost]
+// A triggerWatch is one trigger that is armed on several nodes.
+type triggerWatch struct {
+	nodes        []string
+	armed        []fault.Armed
+	releases     []func()         // releases[i] disarms armed[i]; safe to call repeatedly
+	fired        chan run.Trigger // receives the first event on any node
+	hasFired     atomic.Bool      // set by the first event
+	holdTimedOut atomic.Bool      // a node was released because it had been blocked for [maxHoldTime]
 }
 
-// release disarms the trigger on all nodes but one, which may be "".
-func (w *watch) release(but string) {
+// release disarms the trigger on all nodes but the one named except, which may be "".
+func (w *triggerWatch) release(except string) {
 	var wg sync.WaitGroup
 	for i, release := range w.releases {
-		if w.nodes[i] != but {
+		if w.nodes[i] != except {
 			wg.Go(release)
 		}
 	}
 	wg.Wait()
 }
 
-// arm arms a fault's trigger on nodes. On error, the watch must still be released.
-func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch, error) {
-	w := &watch{nodes: nodes, fired: make(chan run.Trigger, 1)}
+// arm arms a fault's trigger on nodes. The caller must release the watch even after an error.
+func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*triggerWatch, error) {
+	w := &triggerWatch{nodes: nodes, fired: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
 		held := make(chan struct{})
-		armed, err := n.at.(triggers).Arm(ctx, l.Fault, node, func(event string) {
+		armed, err := n.env.(triggerArmer).Arm(ctx, l.Fault, node, func(event string) {
 			close(held)
-			if !w.first.Swap(true) {
+			if !w.hasFired.Swap(true) {
 				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
 			}
 		})
@@ -153,13 +156,14 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 		})
 		w.armed = append(w.armed, armed)
 		w.releases = append(w.releases, release)
-		go func() { // a baseline or the injection may wait for a lock that the held call has
+		// Limit how long the node is blocked: a baseline or the injection may need a lock that the blocked call holds.
+		go func() {
 			select {
 			case <-held:
 			case <-live.Done():
 			}
-			if fault.Sleep(live, holdMost) {
-				w.unheld.Store(true)
+			if fault.Sleep(live, maxHoldTime) {
+				w.holdTimedOut.Store(true)
 				release()
 			}
 		}()
@@ -167,10 +171,10 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 	return w, nil
 }
 
-// triggered plays a fault from the event that its trigger waits for.
-func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
-	defer l.gate.conclude()
-	if !n.sleepUntil(ctx, l.planned(l.from)) {
+// runTriggered waits for the event of a fault's trigger, and then runs the fault.
+func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
+	defer l.gate.markFinished()
+	if !n.sleepUntil(ctx, l.planned(l.baselineAt)) {
 		return
 	}
 	a, w, outcome, err := n.awaitEvent(ctx, l, n.expiry(ctx, l))
@@ -181,9 +185,9 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 		a.close()
 		if ctx.Err() == nil {
 			outcome.Why = err.Error()
-			outcome.Similar = w.similar(ctx, err)
+			outcome.Similar = w.similarEvents(ctx, err)
 			e.Type = run.TriggerExpired
-			e.Text = expired(outcome)
+			e.Text = expiredMessage(outcome)
 			e.Data = run.Pack(outcome)
 			n.emit(e)
 		}
@@ -191,99 +195,100 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	}
 	go w.release(outcome.Node)
 	n.mu.Lock()
-	crashes := comesBack(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
+	crashes := restartsNodes(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
 	l.gate.event = outcome
 	l.gate.crash = crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
 
-	// From here on its times are the clock's: the plan is held until it is over.
+	// From here on, the fault's Start and End are times of the run's clock, because the plan is paused until the fault
+	// ends.
 	now := n.clock.Now()
 	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
 	if !l.endless {
-		defer time.AfterFunc(l.End-l.Start, l.gate.conclude).Stop()
+		defer time.AfterFunc(l.End-l.Start, l.gate.markFinished).Stop()
 	}
 	kind, _ := plan.KindNamed(l.Kind)
-	if l.Kind == "process.term" || kind.Asks != "" && l.by.Name != "emulated" {
-		defer time.AfterFunc(holdBriefly, func() { w.release("") }).Stop()
+	if l.Kind == "process.term" || kind.Asks != "" && l.provider.Name != "emulated" {
+		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
 	}
 	go func() {
 		<-l.fired
 		if l.Kind == "process.restart" && l.gate.crash {
-			fault.Sleep(ctx, holdForKill)
+			fault.Sleep(ctx, killHoldTime)
 		}
 		w.release("")
 	}()
-	n.hold(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
+	n.keepActive(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// expiry returns when a trigger stops waiting. A hurried one shares the host, so it counts from when it was armed, or
-// from the end of the recovery that it comes after.
-func (n *Nemesis) expiry(ctx context.Context, l *faultRun) moment {
+// expiry returns when a trigger stops waiting. A hurried run shares the host, so its timeout counts from when the
+// trigger was armed, or from when the store recovered from the fault that the trigger comes after.
+func (n *Nemesis) expiry(ctx context.Context, l *faultRun) dueTime {
 	start := n.planned(l.Start)
 	hurry, hurried := fault.HurryOf(ctx)
 	if !hurried {
 		return func() time.Duration { return start() + l.When.Within }
 	}
-	from, within := l.gate.armed, l.When.Within
-	if l.after != nil {
-		serving, recovered := context.WithCancel(l.gate.over)
-		context.AfterFunc(l.after.ended, func() {
+	from, timeout := l.gate.armed, l.When.Within
+	if l.prerequisite != nil {
+		serving, recovered := context.WithCancel(l.gate.finished)
+		context.AfterFunc(l.prerequisite.ended, func() {
 			defer recovered()
 			hurry.AwaitServing(serving)
 		})
-		from, within = serving, min(within/3, afterRecovery)
+		from, timeout = serving, min(timeout/3, recoveryGracePeriod)
 	}
 	latest := start() + l.When.Within + fault.HealTimeout(ctx)
 	since := sync.OnceValue(n.clock.Now)
 	return func() time.Duration {
 		if from.Err() == nil {
-			return min(n.clock.Now()+rolePoll, latest)
+			return min(n.clock.Now()+rolePollInterval, latest)
 		}
-		return since() + within
+		return since() + timeout
 	}
 }
 
-// awaitEvent takes the fault's baseline, arms its trigger and waits for the event. Both follow the roles that their
-// selectors name. The caller closes the placement and releases the watch, also after an error.
-func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
-	a *placement, w *watch, outcome run.Trigger, err error,
+// awaitEvent takes the fault's baseline, arms its trigger and waits for the event. If a selected role moves, it takes
+// the baseline or arms the trigger again. The caller closes the placement and releases the watch, even after an error.
+func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
+	a *placement, w *triggerWatch, outcome run.Trigger, err error,
 ) {
-	w = &watch{}
+	w = &triggerWatch{}
 	outcome = run.Trigger{When: l.When.String()}
 	waiting, stop := n.line.Until(ctx, expiry)
 	defer stop()
-	nodes, site := n.settled(waiting, l.Fault, func(_, _ []string) bool { return true })
+	nodes, site := n.awaitSelection(waiting, l.Fault, func(_, _ []string) bool { return true })
 	if nodes == nil {
 		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.Short(l.When.Within))
 	}
 	for {
 		if a == nil || !slices.Equal(site, a.site.Names()) {
 			a.close()
-			if a, err = n.aim(fault.WithTrigger(ctx), l, at(0), expiry); err != nil {
+			if a, err = n.place(fault.WithTrigger(ctx), l, fixedTime(0), expiry); err != nil {
 				return a, w, outcome, err
 			}
 		}
 		if !slices.Equal(nodes, w.nodes) {
 			w.release("")
-			if err := n.awaitTurn(waiting, l); err != nil {
+			if err := n.awaitArmable(waiting, l); err != nil {
 				return a, w, outcome, err
 			}
 			outcome.Armed = cmp.Or(outcome.Armed, n.now())
 			if w, err = n.arm(ctx, l, nodes); err != nil {
 				return a, w, outcome, err
 			}
-			l.gate.arm()
+			l.gate.markArmed()
 		}
 		moved := make(chan struct{})
 		watched := w.nodes
-		aimed := a.site.Names()
+		selected := a.site.Names()
 		f := l.Fault
 		go func() {
 			defer close(moved)
-			nodes, site = n.settled(waiting, f, func(nodes, site []string) bool {
-				return !slices.Equal(nodes, watched) || !slices.Equal(site, aimed)
+			nodes, site = n.awaitSelection(waiting, f, func(nodes, site []string) bool {
+				return !slices.Equal(nodes, watched) || !slices.Equal(site, selected)
 			})
 		}()
 		select {
@@ -300,60 +305,60 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 	}
 }
 
-// awaitTurn waits until a trigger is due, and the fault that it comes after has been injected.
-func (n *Nemesis) awaitTurn(ctx context.Context, l *faultRun) error {
+// awaitArmable waits until a trigger is due, and the fault that it comes after has been injected.
+func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	n.sleepUntil(ctx, l.planned(l.Start))
 	l.awaitChained(ctx)
-	if l.after == nil {
+	if l.prerequisite == nil {
 		return nil
 	}
-	l.gate.arm() // that fault may need an action
+	l.gate.markArmed() // unblock the actions, since the preceding fault may wait for one
 	select {
-	case <-l.after.fired:
-		if l.after.injected.Load() {
+	case <-l.prerequisite.fired:
+		if l.prerequisite.injected.Load() {
 			return nil
 		}
 	case <-ctx.Done():
 	}
-	return fmt.Errorf("%s was not injected", l.after.ID)
+	return fmt.Errorf("%s was not injected", l.prerequisite.ID)
 }
 
-// settled returns the nodes that a fault's trigger and the fault itself select, as soon as both select some and want
-// accepts them. It returns nothing when ctx ends.
-func (n *Nemesis) settled(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
+// awaitSelection returns the nodes that a fault's trigger selects and the site that the fault itself selects, as soon
+// as neither is empty and want accepts them. It returns nil, nil when ctx ends.
+func (n *Nemesis) awaitSelection(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
 	for {
-		st := n.at.Statuses(ctx)
-		// With the fault's random stream, the same selector means the same node in both places.
+		st := n.env.Statuses(ctx)
+		// Both calls use the fault's random stream, so that the same selector yields the same node.
 		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
 		site, err2 := resolve(f, st, seed.Stream(n.seed, "fault/"+f.ID))
 		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
 			return nodes, site.Names()
 		}
-		if err1 == nil && err2 == nil && !roleBound(f) && !roleBound(plan.Fault{On: f.When.On}) {
+		if err1 == nil && err2 == nil && !dependsOnRoles(f) && !dependsOnRoles(plan.Fault{On: f.When.On}) {
 			<-ctx.Done()
 		}
-		if !fault.Sleep(ctx, rolePoll) {
+		if !fault.Sleep(ctx, rolePollInterval) {
 			return nil, nil
 		}
 	}
 }
 
-// similar lists the events that were closest to the one that did not occur, each with its node.
-func (w *watch) similar(ctx context.Context, err error) (all []string) {
+// similarEvents lists the events that were closest to the one that did not occur, each with its node.
+func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []string) {
 	if e, ok := errors.AsType[*fault.NoEventError](err); ok {
-		return e.Similar[:min(len(e.Similar), mostSimilar)]
+		return e.Similar[:min(len(e.Similar), maxSimilarEvents)]
 	}
 	for i, armed := range w.armed {
 		events := armed.Similar(ctx)
-		for _, event := range events[:min(len(events), max(mostSimilar/len(w.armed), 1))] {
+		for _, event := range events[:min(len(events), max(maxSimilarEvents/len(w.armed), 1))] {
 			all = append(all, w.nodes[i]+": "+event)
 		}
 	}
 	return all
 }
 
-// expired is the reason of a fault whose trigger never fired.
-func expired(t run.Trigger) string {
+// expiredMessage returns the event text for a fault whose trigger never fired.
+func expiredMessage(t run.Trigger) string {
 	why := fmt.Sprintf("its trigger (%s) never fired: %s", t.When, t.Why)
 	if t.Similar != nil {
 		why += "; similar: " + strings.Join(t.Similar[:min(len(t.Similar), 3)], "; ")

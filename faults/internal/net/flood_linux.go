@@ -21,19 +21,19 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A floodPlan tells the process what its files are: of each link a UDP socket
-// at both ends, then TCP connections, near end before far end.
+// A floodPlan describes the sockets that the flood process inherits. For each link they are the sending and the
+// receiving UDP socket, followed by both ends of each TCP connection, sender first.
 type floodPlan struct {
 	Links int     `json:"links"`
 	Flows int     `json:"flows"`
-	UDP   float64 `json:"udp_bits_per_s"` // on each link
+	UDP   float64 `json:"udp_bits_per_s"` // UDP rate on each link
 }
 
 const (
-	floodFirst    = 3    // number of the first file
-	floodDatagram = 1400 // bytes of payload
-	floodChunk    = 64 << 10
-	floodTick     = 2 * time.Millisecond
+	floodFirstFD      = 3    // file descriptor of the first inherited socket
+	floodDatagramSize = 1400 // bytes of payload per UDP datagram
+	floodTCPChunkSize = 64 << 10
+	floodTickInterval = 2 * time.Millisecond
 )
 
 // injectFlood sends real traffic. The sockets are opened in the nodes' namespaces and passed to a process in a
@@ -42,15 +42,15 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links to flood")
 	}
-	x := &flooding{b: b, links: site.Links}
+	x := &floodInjection{b: b, links: site.Links}
 	if err := x.start(ctx, d); err != nil {
 		return nil, err
 	}
 	return x, nil
 }
 
-// Flooding is a flood in force.
-type flooding struct {
+// A floodInjection is an active net.flood.
+type floodInjection struct {
 	b     *Bench
 	links []fault.Link
 
@@ -59,8 +59,8 @@ type flooding struct {
 	group  *cgroup.Group
 }
 
-// start opens the sockets and lets the process go.
-func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
+// start opens the sockets and starts the flood process.
+func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	limit := d.Float("limit_bits_per_s")
 	udp := d.Float("udp") / 100
 	p := floodPlan{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
@@ -78,7 +78,7 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 		}
 	}()
 	for _, l := range x.links {
-		some, err := x.sockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
+		some, err := x.openSockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
 		files = append(files, some...)
 		if err != nil {
 			return fmt.Errorf("open flood on %s: %w", l, err)
@@ -88,11 +88,12 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 	if err != nil {
 		return err
 	}
-	return x.run(ctx, string(plan), files)
+	return x.startSender(ctx, string(plan), files)
 }
 
-// sockets opens the flows of one link. The kernel itself paces TCP.
-func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each float64) (files []*os.File, err error) {
+// openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
+// second.
+func (x *floodInjection) openSockets(ctx context.Context, l fault.Link, flows int, flowRate float64) (files []*os.File, err error) {
 	keep := func(c interface{ File() (*os.File, error) }) error {
 		f, err := c.File()
 		if err == nil {
@@ -136,7 +137,7 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 		if err == nil {
 			var set error
 			err = raw.Control(func(fd uintptr) {
-				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, uint64(max(each/8, 1)))
+				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, uint64(max(flowRate/8, 1)))
 			})
 			err = errors.Join(err, set)
 		}
@@ -150,9 +151,9 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 	return files, nil
 }
 
-// run starts the process in a cgroup of its own, and then lets it send.
-func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error {
-	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.links.ID()))
+// startSender starts the flood process in its own cgroup, and then signals it to send.
+func (x *floodInjection) startSender(ctx context.Context, plan string, files []*os.File) error {
+	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.linkFaults.ID()))
 	if err != nil {
 		return err
 	}
@@ -170,22 +171,23 @@ func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error
 	return nil
 }
 
-// Set starts another flood in place of this one: its sockets have their pace.
-func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
+// Set replaces the flood with a new one, because the rate is fixed when the sockets are opened.
+func (x *floodInjection) Set(ctx context.Context, d fault.Dose) error {
 	if err := x.Heal(ctx); err != nil {
 		return err
 	}
 	return x.start(ctx, d)
 }
 
-// Heal ends the process and takes its cgroup away.
-func (x *flooding) Heal(ctx context.Context) error {
+// Heal ends the flood process and deletes its cgroup.
+func (x *floodInjection) Heal(ctx context.Context) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sender == nil {
 		return nil
 	}
-	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) { // kills it, even if frozen
+	// Deleting the cgroup kills the process, even if it is frozen.
+	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("end flood: %w", err)
 	}
 	x.sender.End()
@@ -202,7 +204,7 @@ func FloodMain(args []string) int {
 	}
 	conns := make([]net.Conn, p.Links*(2+2*p.Flows))
 	for i := range conns {
-		f := os.NewFile(uintptr(floodFirst+i), "flow")
+		f := os.NewFile(uintptr(floodFirstFD+i), "flow")
 		c, err := net.FileConn(f)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "flood:", err)
@@ -211,46 +213,47 @@ func FloodMain(args []string) int {
 		f.Close()
 		conns[i] = c
 	}
-	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil { // in its cgroup now
+	// wait until the parent has moved this process to its cgroup
+	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 		return 0
 	}
 	for l := range p.Links {
-		of := conns[l*(2+2*p.Flows):]
-		go sendUDP(of[0], p.UDP)
-		go drain(of[1], floodDatagram)
+		linkConns := conns[l*(2+2*p.Flows):]
+		go sendUDP(linkConns[0], p.UDP)
+		go drain(linkConns[1], floodDatagramSize)
 		for i := range p.Flows {
-			go sendTCP(of[2+2*i])
-			go drain(of[3+2*i], floodChunk)
+			go sendTCP(linkConns[2+2*i])
+			go drain(linkConns[3+2*i], floodTCPChunkSize)
 		}
 	}
-	_, _ = io.Copy(io.Discard, os.Stdin) // until whoever started it is done
+	_, _ = io.Copy(io.Discard, os.Stdin) // run until the parent closes stdin
 	return 0
 }
 
-// sendUDP sends bits bits a second, counted as on an Ethernet link. After a
-// stall it does not make up for more than a few ticks.
+// sendUDP sends at a rate of bits per second, including Ethernet headers. After a stall it catches up on at most a few
+// ticks.
 func sendUDP(c net.Conn, bits float64) {
 	if bits <= 0 {
 		return
 	}
-	buf := make([]byte, floodDatagram)
-	const frame = (floodDatagram + headers) * 8
+	buf := make([]byte, floodDatagramSize)
+	const frame = (floodDatagramSize + frameHeaders) * 8
 	gap := time.Duration(float64(frame) / bits * float64(time.Second))
 	next := time.Now()
 	for {
 		now := time.Now()
-		if late := now.Sub(next); late > 10*floodTick+10*gap {
+		if late := now.Sub(next); late > 10*floodTickInterval+10*gap {
 			next = now
 		}
 		for ; !next.After(now); next = next.Add(gap) {
-			_, _ = c.Write(buf) // what is refused is lost, as UDP is
+			_, _ = c.Write(buf) // a failed write is just a lost datagram
 		}
-		<-time.After(max(time.Until(next), floodTick))
+		<-time.After(max(time.Until(next), floodTickInterval))
 	}
 }
 
 func sendTCP(c net.Conn) {
-	for buf := make([]byte, floodChunk); ; {
+	for buf := make([]byte, floodTCPChunkSize); ; {
 		if _, err := c.Write(buf); err != nil {
 			return
 		}
@@ -265,8 +268,8 @@ func drain(c net.Conn, size int) {
 	}
 }
 
-// Undone looks whether the process that floods is there.
-func (x *flooding) Undone(context.Context, fault.Dose) string {
+// Undone checks that the flood process is still running.
+func (x *floodInjection) Undone(context.Context, fault.Dose) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sender == nil {

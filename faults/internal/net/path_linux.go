@@ -18,12 +18,13 @@ import (
 type Place struct {
 	Index int        // port on the switch
 	NetNS *os.File   // network namespace
-	IP4   netip.Addr // static address; zero for that of the port
+	IP4   netip.Addr // static address; if zero, the address is derived from Index
 }
 
 // Places are a cluster's endpoints by name.
 type Places map[string]Place
 
+// Endpoint returns the switch port and the network namespace of the named endpoint.
 func (p Places) Endpoint(name string) (int, *os.File, error) {
 	at, ok := p[name]
 	if !ok {
@@ -51,7 +52,8 @@ type Path struct {
 	Unmeasured string  `json:"goodput_why,omitempty"`        // why goodput was not measured
 	Measured   int64   `json:"goodput_over_ns,omitempty"`
 	Retrans    int     `json:"goodput_retrans,omitempty"` // retransmits of that connection
-	RTT        int64   `json:"goodput_rtt_ns,omitempty"`  // its RTT, including its own queueing
+	// RTT of that connection, including the queueing that it causes
+	RTT int64 `json:"goodput_rtt_ns,omitempty"`
 }
 
 // PathOptions configure [ProbePath]. A duration of 0 skips that measurement.
@@ -77,7 +79,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 			return nil, err
 		}
 		defer p.close()
-		perSecond := 2 * cmp.Or(opt.Pace, probePace)
+		perSecond := 2 * cmp.Or(opt.Pace, probeRate)
 		p.start(float64(perSecond), func(n int) {
 			if n < int(opt.Ping.Seconds()*float64(perSecond)) {
 				p.send(n%2, probeSize, 1)
@@ -86,10 +88,10 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		if !fault.Sleep(ctx, opt.Ping) {
 			return nil, ctx.Err()
 		}
-		p.settle(ctx)
+		p.awaitInFlight(ctx)
 		for i := range out {
 			p.mu.Lock()
-			out[i].fill(p.sent[i])
+			out[i].addProbeStats(p.sent[i])
 			p.mu.Unlock()
 		}
 	}
@@ -97,8 +99,8 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		if opt.Goodput <= 0 {
 			break
 		}
-		// A link that carries no TCP is an answer, and no reason to hide the others.
-		if err := out[i].stream(ctx, at, l, opt.Goodput); err != nil {
+		// A link that carries no TCP is a valid result, so go on to measure the other link.
+		if err := out[i].measureGoodput(ctx, at, l, opt.Goodput); err != nil {
 			if ctx.Err() != nil {
 				return out, context.Cause(ctx)
 			}
@@ -108,32 +110,33 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 	return out, nil
 }
 
-// settle waits for probes that are on their way, as long as some still come in.
-func (p *prober) settle(ctx context.Context) {
-	const patience = 300 * time.Millisecond
+// awaitInFlight waits for the probes that are still in flight, as long as more of them keep arriving.
+func (p *prober) awaitInFlight(ctx context.Context) {
+	const quietTimeout = 300 * time.Millisecond
 	last := -1
 	at := time.Now()
-	for time.Since(at) < patience && fault.Sleep(ctx, probeRead) {
+	for time.Since(at) < quietTimeout && fault.Sleep(ctx, probeReadInterval) {
 		p.read()
 		p.mu.Lock()
-		came := 0
+		arrived := 0
 		all := 0
 		for _, ps := range p.sent {
-			came += len(delays(ps))
+			arrived += len(delays(ps))
 			all += len(ps)
 		}
 		p.mu.Unlock()
-		if came == all {
+		if arrived == all {
 			return
 		}
-		if came != last {
-			last = came
+		if arrived != last {
+			last = arrived
 			at = time.Now()
 		}
 	}
 }
 
-func (x *Path) fill(ps []datagram) {
+// addProbeStats fills in the counts and the latency statistics from the probes ps.
+func (x *Path) addProbeStats(ps []datagram) {
 	var latest time.Duration
 	for _, p := range ps {
 		x.Sent++
@@ -148,7 +151,7 @@ func (x *Path) fill(ps []datagram) {
 		if p.copies > 1 {
 			x.Duplicated++
 		}
-		if p.damaged {
+		if p.corrupted {
 			x.Damaged++
 		}
 	}
@@ -158,21 +161,21 @@ func (x *Path) fill(ps []datagram) {
 	x.Deviation = int64(fault.Deviation(ds))
 }
 
-// streamDial bounds an attempt to connect: the kernel sends a lost SYN again after a second.
-const streamDial = 2500 * time.Millisecond
+// goodputDialTimeout is the timeout for connecting. The kernel retransmits a lost SYN after one second.
+const goodputDialTimeout = 2500 * time.Millisecond
 
-// stream sends on one TCP connection, and counts what the other end reads after
-// the first quarter of the time, which belongs to slow start.
-func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
+// measureGoodput sends on one TCP connection for length, and counts the bytes that the other end reads. It skips the
+// first quarter of that time, because of slow start.
+func (x *Path) measureGoodput(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
 	c, err := newCanary(ctx, at, l)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	c.patience = streamDial
+	c.dialTimeout = goodputDialTimeout
 	near, far, err := c.connect(ctx)
 	if err != nil {
-		return fmt.Errorf("no connection within %s: %w", fault.Short(streamDial), err)
+		return fmt.Errorf("no connection within %s: %w", fault.Short(goodputDialTimeout), err)
 	}
 	defer near.Close()
 	defer far.Close()

@@ -10,7 +10,7 @@ import (
 
 // A probeSocket is a prober's socket at one endpoint. All sockets of a prober have the same type.
 type probeSocket interface {
-	// send sends frames, which are the consecutive parts of all.
+	// send sends frames to the socket to. The frames are consecutive slices of the buffer all.
 	send(to probeSocket, all []byte, frames [][]byte)
 	Receive(func(datagram []byte, at time.Duration))
 	Close() error
@@ -19,7 +19,7 @@ type probeSocket interface {
 type udpSocket struct{ *stamp.Socket }
 
 func (s udpSocket) send(to probeSocket, all []byte, frames [][]byte) {
-	if addr := to.(udpSocket).Addr(); len(all) < segmentFrom || !s.SendSegments(addr, all, len(frames[0])) {
+	if addr := to.(udpSocket).Addr(); len(all) < minSegmentedBytes || !s.SendSegments(addr, all, len(frames[0])) {
 		s.Send(addr, frames)
 	}
 }
@@ -31,15 +31,15 @@ func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
 	s.Send(to.(craftedSocket).Crafted, frames)
 }
 
-var lastFlow atomic.Uint32
+var lastFlowID atomic.Uint32
 
-// flow returns the flow of the meter's probes; the zero value for ordinary UDP sockets.
-func (m *linkMeter) flow() stamp.Flow {
+// probeFlow returns the flow of the meter's probes, or the zero value if they use ordinary UDP sockets.
+func (m *linkMeter) probeFlow() stamp.Flow {
 	if m.packet.Port == 0 {
 		return stamp.Flow{}
 	}
-	ports := [2]uint16{m.packet.Port, unlistedPort(append(m.b.planned.list(), m.filter))}
-	return stamp.Flow{ID: uint16(lastFlow.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
+	ports := [2]uint16{m.packet.Port, unlistedPort(append(m.b.plannedFilters.list(), m.filter))}
+	return stamp.Flow{ID: uint16(lastFlowID.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
 }
 
 func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, error) {
@@ -48,24 +48,24 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 		return nil, err
 	}
 	if flow != (stamp.Flow{}) {
-		s, err := stamp.OpenCrafted(ns, "eth0", flow, probeBuffer)
+		s, err := stamp.OpenCrafted(ns, "eth0", flow, probeBufferSize)
 		if err != nil {
 			return nil, err
 		}
 		return craftedSocket{s}, nil
 	}
-	s, err := stamp.Open(ns, addrOf(at, name), probeBuffer)
+	s, err := stamp.Open(ns, addrOf(at, name), probeBufferSize)
 	if err != nil {
 		return nil, err
 	}
-	return udpSocket{s}, s.MarkProbe() // a link is measured even if the node at its end has no power
+	return udpSocket{s}, s.MarkProbe() // the mark lets probes pass even if the node has lost power
 }
 
-// trainsFor is the function of that name for probes like p, within the sizes that they can have on this bench.
+// trainsFor calls the function trainsFor with the minimum and maximum size that probes like p can have on this bench.
 func (b *Bench) trainsFor(limit float64, queue int, p wire.Packet) trainShape {
-	least := leastProbe
+	minSize := minProbeSize
 	if p.Port != 0 {
-		least = probeHead + stamp.TCPExtra
+		minSize = probeHeaderSize + stamp.TCPExtra
 	}
-	return trainsFor(limit, queue, least, b.largestProbe())
+	return trainsFor(limit, queue, minSize, b.maxProbeSize())
 }

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
+func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
 	checks := []run.Check{
 		{Name: "exclusive", Verdict: run.Pass},
 		{Name: "expires", Verdict: run.NotChecked},
@@ -19,7 +19,7 @@ func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
 		"check exclusive": run.Pass,
 		"expires":         run.Inconclusive,
 		"fenced":          run.Inconclusive,
-		"linearizable":    run.Pass, // stands for exclusive
+		"linearizable":    run.Pass, // in the lease workload, this refers to the check exclusive
 		"available":       run.Fail,
 		"check Row count": run.Fail,
 	} {

@@ -12,24 +12,24 @@ import (
 
 var culprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 
-// A parser adds the sentences about checks, recovery and the diagnosis to the grammar of metrics.
+// A parser extends the grammar of metrics with expectations about checks, recovery and the diagnosis.
 type parser struct{ *metric.Parser }
 
-// Parse reads one sentence. ops are the load's [metric.Operations]. Its errors are all [*metric.Error].
+// Parse parses one expectation. ops are the load's [metric.Operations]. Every error is a [*metric.Error].
 func Parse(text string, ops ...string) (Sentence, error) {
 	words, err := metric.NewParser("expectation", text, ops)
 	if err != nil {
 		return Sentence{}, err
 	}
 	p := &parser{words}
-	s, err := p.sentence()
+	s, err := p.parseSentence()
 	if err := cmp.Or(err, p.End()); err != nil {
 		return Sentence{}, err
 	}
 	return s, nil
 }
 
-// Of parses an expectation of a result, which has the names of the load's operations.
+// Of parses the expectation e of a finished run. It takes the names of the load's operations from the run's result.
 func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	var ops []string
 	for _, phase := range res.Phases {
@@ -38,19 +38,19 @@ func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	return Parse(e.Text, ops...)
 }
 
-func (p *parser) sentence() (Sentence, error) {
+func (p *parser) parseSentence() (Sentence, error) {
 	first := p.Peek()
 	switch {
 	case first.Text == "check" || slices.Contains(checkNames(), first.Text):
-		return p.named()
-	case startsLevel(first.Text):
-		return p.level()
+		return p.parseNamedCheck()
+	case startsIsolationLevel(first.Text):
+		return p.parseIsolationLevel()
 	case first.Text == "no":
 		return Sentence{Check: Durable}, p.Phrase("no", "acknowledged", "write", "is", "lost")
 	case first.Text == "recovers" || first.Text == "recovery":
-		return p.recovery()
+		return p.parseRecovery()
 	case first.Text == "diagnosis":
-		return p.diagnosis()
+		return p.parseDiagnosis()
 	case p.AtQuery():
 		c, err := p.Condition()
 		if c.IsSeries() {
@@ -63,8 +63,10 @@ func (p *parser) sentence() (Sentence, error) {
 	return Sentence{}, p.Wrong(first, metric.OneOf(starts), slices.Concat(starts, checkNames())...)
 }
 
-// diagnosis = "diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" ).
-func (p *parser) diagnosis() (Sentence, error) {
+// parseDiagnosis parses this rule:
+//
+//	"diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" )
+func (p *parser) parseDiagnosis() (Sentence, error) {
 	s := Sentence{Check: Diagnosis}
 	p.Take()
 	period, err := p.Period("is")

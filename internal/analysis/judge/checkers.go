@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Run holds the facts from which a checker's options are filled.
+// A Run holds the data of a run from which a checker's options are derived.
 type Run struct {
 	Plan     *plan.Plan
 	Manifest *run.Manifest
@@ -41,7 +41,7 @@ func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv
 // openChecker sets the checker of the plan's workload.
 func (rec *record) openChecker() error {
 	if !rec.plan.Load.Source().Keyed {
-		rec.checker = unchecked{}
+		rec.checker = noopChecker{}
 		return nil
 	}
 	open := Checkers[rec.workloadName()]
@@ -64,45 +64,46 @@ func (rec *record) hasKind(kind history.Kind) bool {
 	return kind.In(rec.workloadName())
 }
 
-// unchecked is the checker of a load whose keys and values are unknown.
-type unchecked struct{}
+// noopChecker checks nothing. It is used for a load whose keys and values are unknown.
+type noopChecker struct{}
 
-func (unchecked) Add(*history.Op) {}
-func (unchecked) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
+func (noopChecker) Add(*history.Op) {}
+func (noopChecker) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
 	return nil, nil
 }
-func (unchecked) Close() {}
+func (noopChecker) Close() {}
 
-// keyValue checks registers, and their revisions if the store has any.
-type keyValue struct {
+// registerChecker checks keys as registers, and checks their revisions if the store has any.
+type registerChecker struct {
 	*checker.KeyValue
-	revisions checker.Checker
-	watched   bool // the history is that of the watch workload, and revisions checks its watches too
+	revisions  checker.Checker
+	hasWatches bool // the workload is watch, so revisions also checks the watches
 }
 
-func newKeyValue(opt watch.Options) keyValue {
-	return keyValue{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
+func newRegisterChecker(opt watch.Options) registerChecker {
+	return registerChecker{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
 }
 
 // watchAndKeysChecker also checks the keys of a watch workload as registers, if an expectation asks for that.
 func watchAndKeysChecker(r Run) checker.Checker {
-	asks := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
-	if !slices.ContainsFunc(parseExpectations(r.Plan), asks) {
+	needsRegisters := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
+	if !slices.ContainsFunc(parseExpectations(r.Plan), needsRegisters) {
 		return watchChecker(r)
 	}
-	k := keyValueChecker(r).(keyValue)
+	k := keyValueChecker(r).(registerChecker)
 	k.revisions = watchChecker(r)
-	k.watched = true
+	k.hasWatches = true
 	return k
 }
 
-func (k keyValue) Add(op *history.Op) {
+func (k registerChecker) Add(op *history.Op) {
 	k.revisions.Add(op)
 	switch {
-	case !k.watched, op.Kind == history.Get:
+	case !k.hasWatches, op.Kind == history.Get:
 		k.KeyValue.Add(op)
-	case op.Phase == history.Background, op.Phase == history.Final: // watchers, and the marker, which no get reads
-	case op.Kind == history.Txn: // no get reads its other keys
+	case op.Phase == history.Background, op.Phase == history.Final:
+		// skip watchers and the final marker, which no get reads
+	case op.Kind == history.Txn: // treat it as a put, since no get reads its other keys
 		put := *op
 		put.Kind = history.Put
 		k.KeyValue.Add(&put)
@@ -111,13 +112,13 @@ func (k keyValue) Add(op *history.Op) {
 	}
 }
 
-func (k keyValue) Derived(yield func(*history.Op) bool) {
+func (k registerChecker) Derived(yield func(*history.Op) bool) {
 	if d, ok := k.revisions.(checker.Deriver); ok {
 		d.Derived(yield)
 	}
 }
 
-func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
+func (k registerChecker) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
 	found, err := k.KeyValue.Findings(ctx, opt)
 	if err != nil {
 		return nil, err
@@ -126,10 +127,11 @@ func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.
 	return append(found, more...), err
 }
 
-// checkOf returns a finding as a result stores it. A main check without evidence is inconclusive.
-func checkOf(f checker.Finding) run.Check { return checkWithTimes(f, true) }
+// checkFromFinding converts a checker's finding to the form that a result stores. A main check without evidence is
+// inconclusive.
+func checkFromFinding(f checker.Finding) run.Check { return checkWithTimes(f, true) }
 
-// checkWithTimes is checkOf for a history whose times may be line numbers.
+// checkWithTimes is like checkFromFinding. timed is false for a history whose times are only line numbers.
 func checkWithTimes(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
 	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}

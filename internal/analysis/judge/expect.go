@@ -10,41 +10,40 @@ import (
 	"brownout/internal/run"
 )
 
-// What an expectation is about decides what can put it in doubt.
+// A subject is what an expectation measures. It determines which disturbances can make the expectation inconclusive.
 type subject int
 
 const (
-	aboutHistory  subject = iota // linearizability, durability: no matter how late anything was
-	aboutRun                     // times and counts
-	aboutBaseline                // times and counts in relation to the baseline
+	aboutHistory  subject = iota // linearizability or durability, which delays do not affect
+	aboutRun                     // latencies and counts
+	aboutBaseline                // latencies and counts relative to the baseline
 )
 
-// An expectation is a sentence of the plan and what it means.
+// An expectation is one line of the plan's expect section, together with its parsed form.
 type expectation struct {
 	plan.Expectation
 	expect.Sentence
-	err error // if this program does not understand the sentence, as in a plan of another version
+	err error // the parse error, such as for a plan written by another version
 }
 
-func parseExpectations(of *plan.Plan) []expectation {
-	out := make([]expectation, len(of.Expect))
-	for i, p := range of.Expect {
-		s, err := expect.Parse(p.Text, metric.Operations(of.Load)...)
+func parseExpectations(pl *plan.Plan) []expectation {
+	out := make([]expectation, len(pl.Expect))
+	for i, p := range pl.Expect {
+		s, err := expect.Parse(p.Text, metric.Operations(pl.Load)...)
 		out[i] = expectation{p, s, err}
 	}
 	return out
 }
 
-// evaluate judges one sentence by the run's numbers. One that is not
-// understood is inconclusive.
+// evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
 func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
 	}
-	if e, ok := j.named(p); ok {
+	if e, ok := j.evaluateNamedCheck(p); ok {
 		return e, aboutHistory
 	}
-	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
+	e := expect.Eval(p.Sentence, j.forSeries(p).metricSource())
 	e.Text = p.Text
 	e.File = j.rec.plan.File
 	e.Line = p.Line
@@ -57,11 +56,12 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	return e, aboutRun
 }
 
-// named evaluates a sentence that names a check, unless that is the result's consistency or durability.
-func (j *judgement) named(p expectation) (run.Expectation, bool) {
+// evaluateNamedCheck evaluates an expectation that names a check. It returns false for any other expectation, and for
+// the checks that the result stores as its consistency or durability.
+func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
-	_, registers := j.rec.checker.(keyValue)
+	_, registers := j.rec.checker.(registerChecker)
 	if name == "" || p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed) {
 		return run.Expectation{}, false
 	}
@@ -70,36 +70,38 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	e.Line = p.Line
 	e.Text = p.Text
 	if p.Check != expect.Named && name != checker.Durable {
-		e.Text = name // the result claims only what was checked
+		e.Text = name // name the check that actually ran
 	}
-	if broken := j.broken(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
-		doubtful(&e, broken)
+	if broken := j.runProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
+		markInconclusive(&e, broken)
 	}
 	return e, true
 }
 
-// forSeries returns j without its lens if a telemetry series was low in spite of the disturbances. A lens drops the
-// disturbed samples, but a slow host only raises times and lag.
+// forSeries returns j without its correction if a telemetry series was below the limit despite the disturbances. A
+// correction drops the disturbed samples, but a slow host can only raise durations and lag.
 func (j *judgement) forSeries(p expectation) *judgement {
-	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == metric.Ratio {
+	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
 	rec := *j.rec
-	rec.lens = nil
-	plain := &judgement{rec: &rec, res: j.res}
-	if passed := expect.Eval(p.Sentence, plain.numbersOf()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
-		return plain
+	rec.correction = nil
+	uncorrected := &judgement{rec: &rec, res: j.res}
+	if passed := expect.Eval(p.Sentence, uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
+		return uncorrected
 	}
 	return j
 }
 
-// addTimeline adds the periods beside faults that an expectation can name, and the telemetry.
+// addTimeline adds the telemetry functions to n, and the load entries and actions, which an expectation can name as
+// periods.
 func (j *judgement) addTimeline(n *metric.Source) {
-	n.Series = j.rec.series
-	n.CatchUp = j.rec.catchUp
-	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
-	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
-		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
+	n.Series = j.rec.measureSeries
+	n.CatchUp = j.rec.measureCatchUp
+	entries := slices.Concat(j.rec.entries, actionsAsLoadEntries(j.res.Actions))
+	if slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
+		// Recompute the recovery times, because a correction or a part of the baseline may be in use.
+		entries = j.rec.withRecoveryTimes(entries, j.res.Phases)
 	}
 	n.Faults = append(n.Faults, metric.OfLoad(entries)...)
 	for i, a := range j.res.Actions {

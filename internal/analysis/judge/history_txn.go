@@ -13,14 +13,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnFile receives a history of format brownout. The first operation shows whether it is one of transactions, which
-// need neither a copy nor an order.
+// A txnFile receives a history in brownout's own format. The first operation shows whether the history consists of
+// transactions, which are checked without copying or sorting them.
 type txnFile struct {
-	format  foreign.Options
-	others  func(*history.Op) // takes the operations of other histories
-	checker *txn.Checker      // nil for those
-	n       int
-	stray   *checker.InvalidError
+	format    foreign.Options
+	addOther  func(*history.Op) // receives the operations if the history is not transactional
+	checker   *txn.Checker      // nil if the history is not transactional
+	n         int
+	invalidOp *checker.InvalidError
 }
 
 func (f *txnFile) add(op *history.Op) {
@@ -32,19 +32,20 @@ func (f *txnFile) add(op *history.Op) {
 	case isTxn && f.checker != nil:
 		f.checker.Add(op)
 	case !isTxn && f.checker == nil:
-		f.others(op)
-	case f.stray == nil:
+		f.addOther(op)
+	case f.invalidOp == nil:
 		why := fmt.Sprintf("kind %q: transact and query need model list-append, which has no other kind", op.Kind)
-		f.stray = &checker.InvalidError{Index: f.n, Op: op.ID, Why: why}
+		f.invalidOp = &checker.InvalidError{Index: f.n, Op: op.ID, Why: why}
 	}
 	f.n++
 }
 
-// finish gives a history of transactions its check.
+// finish attaches the transaction checker to h if the history is transactional. It returns an error for a mixed history
+// or a misplaced --isolation flag.
 func (f *txnFile) finish(h *foreign.History) error {
 	switch {
-	case f.stray != nil:
-		return &history.LineError{Line: h.Line(f.stray.Index), Err: errors.New(f.stray.Why)}
+	case f.invalidOp != nil:
+		return &history.LineError{Line: h.Line(f.invalidOp.Index), Err: errors.New(f.invalidOp.Why)}
 	case f.checker != nil:
 		h.Model = foreign.ListAppend
 		h.Own = foreign.CheckOfTransactions(f.checker)
@@ -55,8 +56,8 @@ func (f *txnFile) finish(h *foreign.History) error {
 	return nil
 }
 
-// checkOwn checks a history of transactions, bank accounts, sets or counters.
-func checkOwn(ctx context.Context, h *foreign.History) (run.Consistency, error) {
+// checkWithOwnChecker checks a history that comes with its own checker: transactions, bank accounts, sets or counters.
+func checkWithOwnChecker(ctx context.Context, h *foreign.History) (run.Consistency, error) {
 	findings, err := h.Own.Findings(ctx)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: errors.New(e.Why)}

@@ -13,12 +13,12 @@ import (
 	"brownout/internal/stats"
 )
 
-// phases returns the run's phases as they began, each until the next, and the
-// numbers of each. The last ends with the plan, or with the load if that was
-// sooner: an interrupted run. Recovery does not begin while a fault overruns.
-func (rec *record) phases() []run.Phase {
+// phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next one
+// starts. The last phase ends as planned, or with the load if the run was interrupted. The recovery phase does not
+// start while a fault overruns.
+func (rec *record) phaseResults() []run.Phase {
 	out := []run.Phase{}
-	for _, e := range rec.index().sorted {
+	for _, e := range rec.index().sortedEvents {
 		if e.Type == run.PhaseStarted && e.Phase != "" {
 			if n := len(out); n > 0 {
 				out[n-1].End = e.T
@@ -27,28 +27,29 @@ func (rec *record) phases() []run.Phase {
 		}
 	}
 	if n := len(out); n > 0 {
-		out[n-1].End = max(rec.end(), out[n-1].Start)
+		out[n-1].End = max(rec.loadEnd(), out[n-1].Start)
 	}
 	if i := len(out) - 1; i > 0 && out[i].Name == "recovery" && out[i-1].Name != "baseline" {
-		out[i].Start = min(max(out[i].Start, rec.overrun()), out[i].End)
+		out[i].Start = min(max(out[i].Start, rec.overrunEnd()), out[i].End)
 		out[i-1].End = out[i].Start
 	}
-	out = rec.fromTrigger(withFaultPhase(out, rec.index().sorted))
+	out = rec.extendBaselineToTrigger(withFaultPhase(out, rec.index().sortedEvents))
 	for i := range out {
-		out[i].Ops, out[i].Shards = rec.numbers(out[i].Start, out[i].End)
+		out[i].Ops, out[i].Shards = rec.opMetrics(out[i].Start, out[i].End)
 	}
 	return out
 }
 
-// withFaultPhase adds the fault phase that a plan lacks if none of its entries has a planned length. The recovery waits
-// for such an entry, like a restart, and that time must not count as baseline. events are in the order of time.
+// withFaultPhase adds the fault phase that a plan lacks if none of its entries has a planned length. The recovery phase
+// waits for such an entry, for example a restart, and that time must not count as baseline. events must be sorted by
+// time.
 func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
-	const instant = 1e8 // ns; the recovery is not postponed for less
+	const minFaultPhase = 1e8 // ns; a shorter wait does not postpone the recovery phase
 	first := slices.IndexFunc(events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name != "warmup" && p.Name != "baseline" })
-	if first < 0 || i < 0 || phases[i].Name != "recovery" || phases[i].Start-events[first].T < instant {
+	if first < 0 || i < 0 || phases[i].Name != "recovery" || phases[i].Start-events[first].T < minFaultPhase {
 		return phases
 	}
 	fault := run.Phase{Name: "fault", Start: events[first].T, End: phases[i].Start}
@@ -59,10 +60,11 @@ func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 	return slices.Insert(phases, i, fault)
 }
 
-// fromTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault phase.
-func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
+// extendBaselineToTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault
+// phase.
+func (rec *record) extendBaselineToTrigger(phases []run.Phase) []run.Phase {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })
-	events := rec.index().sorted
+	events := rec.index().sortedEvents
 	fired := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired })
 	if i < 0 || fired < 0 {
 		return phases
@@ -88,8 +90,8 @@ func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
 	return phases
 }
 
-// overrun returns the end of the last fault that was active well past its planned end, or 0.
-func (rec *record) overrun() (end int64) {
+// overrunEnd returns the end of the last fault that was active well past its planned end, or 0.
+func (rec *record) overrunEnd() (end int64) {
 	for _, e := range rec.events {
 		if e.Type != run.FaultHealed {
 			continue
@@ -101,23 +103,24 @@ func (rec *record) overrun() (end int64) {
 	return end
 }
 
-// end is when the load ended: by plan, or before.
-func (rec *record) end() int64 { return rec.index().end() }
+// loadEnd returns the time at which the load ended, either as planned or earlier.
+func (rec *record) loadEnd() int64 { return rec.index().loadEnd() }
 
-func (rec *record) findEnd() int64 {
+func (rec *record) findLoadEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
-		if e, ok := rec.last(run.PhaseStarted); ok && e.Phase == "recovery" { // it waits for the last heal
-			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 { // no event has the time 0
+		if e, ok := rec.lastEvent(run.PhaseStarted); ok && e.Phase == "recovery" { // recovery starts after the last heal
+			// recorded times are at least 1, even if planned for 0
+			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 {
 				end += late
 			}
 		}
 	}
-	if e, ok := rec.last(run.Violated); ok { // the load went on only for answers
+	if e, ok := rec.lastEvent(run.Violated); ok { // after a violation, the load only waited for replies
 		end = min(end, e.T)
 	}
-	if e, ok := rec.last(run.LoadEnded); ok {
+	if e, ok := rec.lastEvent(run.LoadEnded); ok {
 		return min(end, e.T)
 	}
 	for _, e := range rec.events {
@@ -127,23 +130,23 @@ func (rec *record) findEnd() int64 {
 	}
 	if end == math.MaxInt64 {
 		end = 0
-		for o := range rec.table.All() {
+		for o := range rec.measuredOps.All() {
 			end = max(end, o.Return)
 		}
 	}
 	return end
 }
 
-// A tally collects the operations of one kind in an interval.
-type tally struct {
-	ok, fail, unknown, done int64
-	late, queued, aborts    int64
-	resent, sends           int64
-	response, service       stats.Hist
-	means, meanSum          int64 // of requests from interval summaries
+// An opTally accumulates the counts and latencies of operations in an interval.
+type opTally struct {
+	ok, fail, unknown, completed int64
+	late, queued, aborts         int64
+	resent, sends                int64
+	response, service            stats.Hist
+	means, meanSum               int64 // count and latency sum of the requests derived from interval summaries
 }
 
-func (t *tally) add(o *history.Op, d Deadline) {
+func (t *opTally) add(o *history.Op, d Deadline) {
 	if d.Late(o) {
 		t.late++
 	}
@@ -173,7 +176,7 @@ func (t *tally) add(o *history.Op, d Deadline) {
 	t.service.Record(o.Return - o.Call)
 }
 
-func (t *tally) ops(seconds float64) run.Ops {
+func (t *opTally) metrics(seconds float64) run.Ops {
 	out := run.Ops{OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response), Service: quantiles(&t.service)}
 	out.Late = t.late
 	out.Aborts = t.aborts
@@ -182,7 +185,7 @@ func (t *tally) ops(seconds float64) run.Ops {
 	out.ResentSends = t.sends
 	out.Mean = t.meanSum / max(t.means, 1)
 	if seconds > 0 {
-		out.Rate = float64(t.done) / seconds
+		out.Rate = float64(t.completed) / seconds
 	}
 	return out
 }
@@ -198,19 +201,19 @@ const allKinds = "all"
 // are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
 // stall that caused it.
 func Numbers(
-	ops *history.Table, d Deadline, ofShards int, start, end int64,
+	ops *history.Table, d Deadline, numShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
-	return numbersIn(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(ofShards)}}, start, end)
+	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start, end)
 }
 
-// numbersIn is [Numbers] for the shards of a target.
-func numbersIn(
+// opMetricsForTarget is like [Numbers], but takes the shards from a target.
+func opMetricsForTarget(
 	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
-	ofShards := target.Shards()
-	tallies := map[string]*tally{allKinds: {}}
+	numShards := target.Shards()
+	tallies := map[string]*opTally{allKinds: {}}
 	all := tallies[allKinds]
-	byShard := make([]tally, ofShards)
+	byShard := make([]opTally, numShards)
 	for o := range ops.During(start, end) {
 		due := o.Due >= start && o.Due < end
 		done := o.Outcome == history.OK && !o.Aborted() && o.Return >= start && o.Return < end
@@ -218,33 +221,33 @@ func numbersIn(
 			continue
 		}
 		if tallies[string(o.Kind)] == nil {
-			tallies[string(o.Kind)] = &tally{}
+			tallies[string(o.Kind)] = &opTally{}
 		}
-		into := []*tally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
-		for _, t := range into[:min(ofShards+1, len(into))] { // one shard has no numbers of its own
+		into := []*opTally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
+		for _, t := range into[:min(numShards+1, len(into))] { // skip the per-shard tally if there is only one shard
 			if due {
 				t.add(o, d)
 			}
 			if done {
-				t.done++
+				t.completed++
 			}
 		}
 	}
 	seconds := float64(end-start) / 1e9
 	kinds = map[string]run.Ops{}
 	for kind, t := range tallies {
-		kinds[kind] = t.ops(seconds)
+		kinds[kind] = t.metrics(seconds)
 	}
 	if len(byShard) > 1 {
 		for i := range byShard {
-			shards = append(shards, byShard[i].ops(seconds))
+			shards = append(shards, byShard[i].metrics(seconds))
 		}
 	}
 	return kinds, shards
 }
 
-// phase returns the phase called name.
-func phase(phases []run.Phase, name string) (run.Phase, bool) {
+// findPhase returns the phase called name.
+func findPhase(phases []run.Phase, name string) (run.Phase, bool) {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
 		return run.Phase{}, false
@@ -252,45 +255,47 @@ func phase(phases []run.Phase, name string) (run.Phase, bool) {
 	return phases[i], true
 }
 
-// faults returns what became of each planned fault, in the plan's order.
-func (rec *record) faults(phases []run.Phase) []run.Fault {
+// faultResults returns the outcome of each planned fault, in the plan's order.
+func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	out := make([]run.Fault, 0, len(rec.plan.Faults))
 	var ended []recoveryTime
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
-			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOr(p.Params), Measured: map[string]any{},
+			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
 			Bit: run.BitUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
-		fired, healed := rec.follow(&f)
+		fired, healed := rec.readFaultEvents(&f)
 		switch {
 		case !fired:
 			f.Why = cmp.Or(f.Why, run.NeverInjected)
 		case !healed:
-			f.End = max(rec.end(), f.Start)
+			f.End = max(rec.loadEnd(), f.Start)
 		}
 		if healed {
 			f.Restart = rec.restartTime(&f)
 		}
 		out = append(out, f)
 		if fired && healed {
-			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery}) // out never moves
+			// The pointer stays valid, because out was allocated with its final capacity.
+			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery})
 		}
 	}
-	rec.timeRecoveries(ended, phases)
+	rec.setRecoveryTimes(ended, phases)
 	return out
 }
 
-// restartTime returns the longest time from a start of one of a fault's nodes during the fault until it was ready.
+// restartTime returns the longest time that one of a fault's nodes took from a start during the fault until it was
+// ready.
 func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	if !strings.HasPrefix(f.Kind, "process.") && f.Kind != "power.loss" {
 		return 0
 	}
-	events := rec.index().sorted
+	events := rec.index().sortedEvents
 	first, _ := slices.BinarySearchFunc(events, f.Start, func(e run.Event, t int64) int { return cmp.Compare(e.T, t) })
 	started := map[string]int64{}
 	for _, e := range events[first:] {
 		switch at, starting := started[e.Node]; {
-		case e.T > f.End+slack:
+		case e.T > f.End+faultTimeSlack:
 			return longest
 		case e.Type == run.NodeStarted && slices.Contains(f.Nodes, e.Node):
 			started[e.Node] = e.T
@@ -302,8 +307,8 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	return longest
 }
 
-// follow reads the events of one fault into f.
-func (rec *record) follow(f *run.Fault) (fired, healed bool) {
+// readFaultEvents fills in f from the events of that fault.
+func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 	for _, e := range rec.index().byFault[f.ID] {
 		switch e.Type {
 		case run.FaultFired:
@@ -312,10 +317,10 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 			f.Provider = e.Provider
 			f.Nodes = append(f.Nodes[:0], e.Nodes...)
 			if len(e.Requested) > 0 {
-				f.Requested = cloneOr(e.Requested)
+				f.Requested = cloneOrEmpty(e.Requested)
 			}
 		case run.FaultMeasured:
-			f.Measured = cloneOr(e.Measured)
+			f.Measured = cloneOrEmpty(e.Measured)
 			f.Bit = cmp.Or(e.Bit, run.BitUnmeasured)
 			f.Why = e.Text
 		case run.FaultHealed:
@@ -324,26 +329,26 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 		case run.FaultVerified:
 			f.Healed = cmp.Or(e.Healed, run.HealedNo)
 			if f.Healed != run.HealedYes {
-				f.Why = join(f.Why, "healing not verified: "+e.Text)
+				f.Why = joinReasons(f.Why, "healing not verified: "+e.Text)
 				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
 					f.Measured = c.Mark(f.Measured)
 				}
 			}
 		case run.TriggerFired, run.TriggerExpired:
-			if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were checked when they were read
+			if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were validated when they were read
 				f.Trigger = &t
 			}
 			if e.Type == run.TriggerExpired {
 				f.Why = e.Text
 			}
 		case run.FaultFailed:
-			f.Why = join(f.Why, e.Text)
+			f.Why = joinReasons(f.Why, e.Text)
 			f.Remedy = cmp.Or(f.Remedy, e.Remedy)
 		case run.RoleMoved:
-			f.RoleMoved = join(f.RoleMoved, e.Text)
+			f.RoleMoved = joinReasons(f.RoleMoved, e.Text)
 		case run.FaultChanged:
 			if len(e.Nodes) > 0 {
-				f.RoleMoved = join(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
+				f.RoleMoved = joinReasons(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
 				f.Nodes = append(f.Nodes, slices.DeleteFunc(slices.Clone(e.Nodes), func(n string) bool { return slices.Contains(f.Nodes, n) })...)
 			}
 		}
@@ -351,7 +356,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 	return fired, healed
 }
 
-func join(a, b string) string {
+func joinReasons(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
 	}

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// storeTelemetry is that of the healthy story. During its fault, n2 leads and has slow fsyncs, and n1 has one that
-// hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
+// storeTelemetry returns telemetry for [healthyRun]. During the fault, n2 is the leader and has slow fsyncs, and n1 has
+// one fsync that hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
 func storeTelemetry(t *testing.T) *fstest.MapFile {
 	var file bytes.Buffer
 	for i := range int64(120) {
@@ -38,7 +38,7 @@ func storeTelemetry(t *testing.T) *fstest.MapFile {
 				run.ReplicationLeader: float64(1000 + 10*i), run.ReplicationPosition: float64(1000+10*i) - lag,
 				run.ReplicationLag: lag,
 			})
-			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)}) // with restarts
+			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)}) // resets to 0
 		}
 		if i%10 == 0 {
 			n := float64(i)
@@ -89,14 +89,14 @@ func TestExpectationsOnTelemetry(t *testing.T) {
 		{`rate(rpc_total{code="OK"}) in baseline < 11/s`, run.Pass, ""},
 		{"max(wal_secnds) < 1", run.Inconclusive, "no such metric"},
 	}
-	st := healthy()
+	st := healthyRun()
 	st.plan.Expect = nil
 	for _, c := range cases {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: c.text})
 	}
 	files := st.files(t)
 	files[run.TelemetryFile] = storeTelemetry(t)
-	for i, e := range judged(t, files).Expectations {
+	for i, e := range mustJudge(t, files).Expectations {
 		if c := cases[i]; e.Verdict != c.want || !strings.Contains(e.Why, c.why) {
 			t.Errorf("%s: %s, %s; want %s, %q", c.text, e.Verdict, e.Why, c.want, c.why)
 		}

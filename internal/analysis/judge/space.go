@@ -7,19 +7,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A shortage is the host's disk running out of space during a run.
-type shortage struct {
-	since   int64 // the last time at which space sufficed
+// A diskShortage records that the host's disk ran out of space during a run.
+type diskShortage struct {
+	since   int64 // the last time at which there was enough space
 	stopped bool
 	why     string
 }
 
-func (rec *record) shortage() (s shortage, ok bool) {
+func (rec *record) findDiskShortage() (s diskShortage, ok bool) {
 	for _, e := range rec.events {
 		if e.Type != run.SpaceShort || s.stopped {
 			continue
 		}
-		d, _ := run.Unpack[run.SpaceData](e) // validated when it was read
+		d, _ := run.Unpack[run.SpaceData](e) // the event was validated when it was read
 		if !ok {
 			s.since = e.T - d.Within
 			ok = true
@@ -33,20 +33,20 @@ func (rec *record) shortage() (s shortage, ok bool) {
 	return s, ok
 }
 
-// excuseFullDisk makes a run inconclusive that ended or failed after the host's disk had run out of space. A violation
-// stands, and so does a crash or hang from before.
+// excuseFullDisk makes a run inconclusive if it ended or failed after the host's disk had run out of space. It does not
+// change a violation, or a crash or hang that happened earlier.
 func (j *judgement) excuseFullDisk() {
-	s, ok := j.rec.shortage()
+	s, ok := j.rec.findDiskShortage()
 	if !ok {
 		return
 	}
 	res := j.res
 	earlier := func(r run.Reason) bool {
-		return r == run.NodeEnded && j.rec.bed.ended != nil && j.rec.bed.ended.T < s.since ||
-			r == run.Hang && res.Progress.Start+int64(hangAfter) < s.since
+		return r == run.NodeEnded && j.rec.testbed.firstFailure != nil && j.rec.testbed.firstFailure.T < s.since ||
+			r == run.Hang && res.Progress.Start+int64(hangThreshold) < s.since
 	}
-	if res.Progress.Verdict == hang && !earlier(run.Hang) {
-		res.Progress.Verdict = unknown
+	if res.Progress.Verdict == progressHang && !earlier(run.Hang) {
+		res.Progress.Verdict = verdictUnknown
 		res.Progress.Why = run.WithCaveat(res.Progress.Why, s.why)
 	}
 	if !earlier(res.HiddenReason) {
@@ -58,18 +58,19 @@ func (j *judgement) excuseFullDisk() {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}
-	j.excuse(finding{run.DiskFull, s.why})
+	j.makeRunInconclusive(finding{run.DiskFull, s.why})
 	if s.stopped {
 		res.Why = s.why + "; the run was stopped, and what it recorded shows no violation"
 	}
 }
 
-// excuse makes a verdict and its failures inconclusive, because something on the host may explain them.
-func (j *judgement) excuse(cause finding) {
+// makeRunInconclusive makes the run's verdict and its failed expectations and checks inconclusive, because cause, a
+// problem of the host, may explain them.
+func (j *judgement) makeRunInconclusive(cause finding) {
 	res := j.res
 	for i := range res.Expectations {
 		if e := &res.Expectations[i]; e.Verdict == run.Fail {
-			doubtful(e, cause)
+			markInconclusive(e, cause)
 		}
 	}
 	for i := range res.Checks {

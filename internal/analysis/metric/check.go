@@ -13,12 +13,12 @@ import (
 	"brownout/internal/selector"
 )
 
-// A Scope is what a scenario's runs can measure.
+// A Scope holds the parts of a scenario that determine which queries its runs can measure.
 type Scope struct {
-	Phases  []string // those with a length
+	Phases  []string // names of the phases that have a non-zero length
 	Entries []Entry
 	Repeats bool
-	Ops     []string // see [Operations]
+	Ops     []string // operation names of the load; see [Operations]
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
@@ -56,12 +56,12 @@ func ScopeOf(p *plan.Plan) Scope {
 	return s
 }
 
-// A Problem is a reason why a query can have no value.
+// A Problem is a reason why a query cannot be measured in a scenario.
 type Problem struct {
-	Word   string // the part of the text that it is about, in lower case; "" for all
+	Word   string // the offending part of the query, in lower case; "" for the whole query
 	Msg    string
 	Hint   string
-	Fields []string // of the scenario, that decide it
+	Fields []string // the scenario fields that cause the problem
 }
 
 func (p Problem) Error() string {
@@ -72,8 +72,8 @@ func (p Problem) Error() string {
 }
 
 var (
-	entryFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
-	nodeFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
+	entryScenarioFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
+	nodeScenarioFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
 )
 
 // A validation collects the problems of one query.
@@ -86,41 +86,43 @@ func (v *validation) add(word, msg, hint string, fields ...string) {
 	v.problems = append(v.problems, Problem{word, msg, hint, fields})
 }
 
-// addSelector adds an error of package selector, if there is one.
+// addSelector records err as a problem if it is a [*selector.Error].
 func (v *validation) addSelector(word string, err error) {
 	if e, ok := errors.AsType[*selector.Error](err); ok {
-		v.add(word, e.Msg, e.Hint, nodeFields...)
+		v.add(word, e.Msg, e.Hint, nodeScenarioFields...)
 	}
 }
 
-func (v *validation) needPhase(phase, word, consequence string) {
+// requirePhase records a problem if the scenario lacks a phase. consequence is appended to the message.
+func (v *validation) requirePhase(phase, word, consequence string) {
 	if field := "timeline." + phase; !slices.Contains(v.Phases, phase) {
 		v.add(word, field+" is 0s"+consequence, "", field)
 	}
 }
 
-// Check returns the reasons why the query can have no value in a scope.
+// Check returns the reasons why the query cannot be measured in a scope.
 func (q Query) Check(s Scope) []Problem {
 	v := validation{Scope: s}
-	v.period(q)
-	v.operations(q.Metric)
-	v.series(q.Series)
-	v.reported(q)
+	v.checkPeriod(q)
+	v.checkOperations(q.Metric)
+	v.checkSeries(q.Series)
+	v.checkReported(q)
 	return v.problems
 }
 
-// CheckRatio returns the reasons why the query cannot be divided by its value in a phase; none for the phase "".
+// CheckRatio returns the reasons why the query cannot be divided by its value in a reference phase. It returns nil if
+// phase is "".
 func (q Query) CheckRatio(phase string, s Scope) []Problem {
 	v := validation{Scope: s}
 	switch {
 	case phase == "baseline" && q.Period == Phase(phase):
 		v.add("", "this compares the baseline with itself", "")
 	case phase == "baseline":
-		v.needPhase(phase, "", ", but this compares with the baseline")
+		v.requirePhase(phase, "", ", but this compares with the baseline")
 	case phase == "fault" && q.Period == Phase(phase):
 		v.add("", "this compares the fault phase with itself", "")
 	case phase == "fault" && len(s.Entries) == 0:
-		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryFields...)
+		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryScenarioFields...)
 	}
 	return v.problems
 }
@@ -128,16 +130,17 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 // Check returns the problems of the query and those of its limit.
 func (c Condition) Check(s Scope) []Problem {
 	problems := append(c.Query.Check(s), c.CheckRatio(c.Reference(), s)...)
-	if why := c.settled(); why != "" {
+	if why := c.constantOutcomeReason(); why != "" {
 		problems = append(problems, Problem{Msg: why})
 	}
 	return problems
 }
 
-// settled says why a condition has one outcome, whatever is measured; "" if it has not.
-func (c Condition) settled() string {
+// constantOutcomeReason returns a message if the condition is true, or false, for every possible measurement. Otherwise
+// it returns "".
+func (c Condition) constantOutcomeReason() string {
 	switch v := c.Threshold(); {
-	case c.IsSeries(): // it may be negative, or a share of several CPUs
+	case c.IsSeries(): // a series can be negative, or exceed 100 % if it covers several CPUs
 	case v == 0 && c.Cmp == "<":
 		return "always false: no value is less than " + c.Limit.String()
 	case v == 0 && c.Cmp == ">=":
@@ -150,29 +153,29 @@ func (c Condition) settled() string {
 	return ""
 }
 
-func (v *validation) period(q Query) {
+func (v *validation) checkPeriod(q Query) {
 	name := q.Entry()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
 	if name != "" && !slices.ContainsFunc(v.Entries, named) {
-		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryFields...)
+		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
 	}
 	switch phase := q.Period.Name; {
 	case q.Name == Recover:
-		v.needPhase("baseline", "", ", but this compares with the baseline")
-		v.needPhase("recovery", "", ", so recovery cannot be measured")
+		v.requirePhase("baseline", "", ", but this compares with the baseline")
+		v.requirePhase("recovery", "", ", so recovery cannot be measured")
 	case q.FromHeal() && name == "" && len(v.Entries) == 0:
-		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryFields...)
+		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
 	case q.FromHeal() && !v.Repeats:
-		v.needPhase("recovery", "", ", so catching up cannot be measured")
+		v.requirePhase("recovery", "", ", so catching up cannot be measured")
 	case q.Period.Place != InPhase || phase == "run":
 	case phase != "fixed":
-		v.needPhase(phase, phase, "")
+		v.requirePhase(phase, phase, "")
 	case !slices.Contains(v.Phases, phase):
 		v.add(phase, "the timeline has no fixes", "", "timeline.fixes")
 	}
 }
 
-// entriesHint suggests a period in place of a word that the timeline does not have.
+// entriesHint returns a hint for a word that names no timeline entry: a similar name, or else the list of entries.
 func (s Scope) entriesHint(word string) string {
 	var listed, names []string
 	for _, e := range s.Entries {
@@ -181,7 +184,7 @@ func (s Scope) entriesHint(word string) string {
 			names = append(names, e.Name)
 		}
 	}
-	if hint := nearest.Hint(word, append(names, phases...)); hint != "" && !Reserved(word) {
+	if hint := nearest.Hint(word, append(names, phaseNames...)); hint != "" && !Reserved(word) {
 		return hint
 	}
 	if listed == nil {
@@ -190,7 +193,7 @@ func (s Scope) entriesHint(word string) string {
 	return "the timeline has " + strings.Join(listed, ", ")
 }
 
-func (v *validation) operations(m Metric) {
+func (v *validation) checkOperations(m Metric) {
 	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
 	switch {
 	case !v.Load.Adjustable && (lacks || m.Op != "" && m.Shard != ""):
@@ -205,7 +208,7 @@ func (v *validation) operations(m Metric) {
 	}
 }
 
-func (v *validation) series(s Series) {
+func (v *validation) checkSeries(s Series) {
 	if s.Source == run.PrometheusSource && !v.Target.Scrapes() {
 		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
 		hint := cmp.Or(opHint(s.Stat, name, v.Ops), nearest.Hint(name, SeriesNames()),

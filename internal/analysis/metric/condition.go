@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// A Condition compares a query with a limit: an expectation, or the limit of a sweep.
+// A Condition compares a query with a limit. Expectations and the limit of a sweep are conditions.
 type Condition struct {
 	Query
-	Cmp   string // < <= > >= =
+	Cmp   string // comparison operator: <, <=, >, >= or =
 	Limit Limit
 }
 
-var compares = []string{"<", "<=", ">", ">=", "=", "is"}
+var comparisonOperators = []string{"<", "<=", ">", ">=", "=", "is"}
 
 // ParseCondition reads a condition, such as "p99(put) during f1 < 3x baseline". ops are as for [Parse].
 func ParseCondition(text string, ops ...string) (Condition, error) {
@@ -23,21 +23,21 @@ func ParseCondition(text string, ops ...string) (Condition, error) {
 	return p.Condition()
 }
 
-// Condition reads the whole text as: query cmp limit.
+// Condition parses the remaining text as a query, a comparison operator and a limit.
 func (p *Parser) Condition() (c Condition, err error) {
-	if c.Query, err = p.query(compares...); err != nil {
+	if c.Query, err = p.parseQuery(comparisonOperators...); err != nil {
 		return c, err
 	}
 	w := p.Peek()
-	if c.Cmp, err = p.comparison(); err != nil {
+	if c.Cmp, err = p.parseComparison(); err != nil {
 		return c, err
 	}
 	if c.IsSeries() {
-		c.Limit, err = p.seriesLimit(c.Series)
+		c.Limit, err = p.parseSeriesLimit(c.Series)
 		return c, err
 	}
 	from := p.Peek()
-	if c.Limit, err = p.limit(c.Metric); err != nil {
+	if c.Limit, err = p.parseMetricLimit(c.Metric); err != nil {
 		return c, err
 	}
 	if c.Cmp == "=" && c.Limit.Form != Count && c.Limit.Form != Percent {
@@ -46,7 +46,7 @@ func (p *Parser) Condition() (c Condition, err error) {
 	return c, nil
 }
 
-func (p *Parser) comparison() (string, error) {
+func (p *Parser) parseComparison() (string, error) {
 	switch w := p.Take(); w.Text {
 	case "<", "<=", ">", ">=", "=":
 		return w.Text, nil
@@ -61,8 +61,8 @@ func (p *Parser) comparison() (string, error) {
 	}
 }
 
-// String prints the condition as [ParseCondition] reads it.
-func (c Condition) String() string { return join(c.Query.String(), c.Cmp, c.Limit.String()) }
+// String formats the condition in the syntax that [ParseCondition] accepts.
+func (c Condition) String() string { return joinNonEmpty(c.Query.String(), c.Cmp, c.Limit.String()) }
 
 // Reference returns the phase that the limit is relative to, or "".
 func (c Condition) Reference() string {
@@ -72,7 +72,7 @@ func (c Condition) Reference() string {
 	return cmp.Or(c.Limit.Of, "baseline")
 }
 
-// NeedsBaseline reports whether the condition measures the baseline.
+// NeedsBaseline reports whether evaluating the condition requires a measurement of the baseline phase.
 func (c Condition) NeedsBaseline() bool {
 	return c.Reference() == "baseline" || c.Name == Recover || c.Period == Phase("baseline")
 }
@@ -80,7 +80,7 @@ func (c Condition) NeedsBaseline() bool {
 // IsShare reports whether the limit is a percentage of the operations; see [Measurement.Share].
 func (c Condition) IsShare() bool { return c.IsOutcome() && c.Limit.Form == Percent }
 
-// Threshold returns the limit in the query's unit; a ratio as a factor, and a share in percent.
+// Threshold returns the limit in the query's unit. A ratio is returned as a factor, and a share in percent.
 func (c Condition) Threshold() float64 {
 	switch c.Limit.Form {
 	case Time:
@@ -88,13 +88,13 @@ func (c Condition) Threshold() float64 {
 	case Ratio:
 		return c.Limit.Ratio.Factor()
 	case Number:
-		scale, _ := c.Series.units()
+		scale, _ := c.Series.scaleAndUnit()
 		return c.Limit.Value * (c.Series.Scale * scale)
 	}
 	return c.Limit.Value
 }
 
-// Holds applies the comparison of a [Condition].
+// Holds reports whether "observed comparison limit" is true. comparison is an operator as in [Condition.Cmp].
 func Holds(observed float64, comparison string, limit float64) bool {
 	switch comparison {
 	case "<":

@@ -13,22 +13,22 @@ import (
 	"brownout/internal/run"
 )
 
-// Form is the unit type of a limit.
+// Form is the kind of quantity in which a limit is written, such as a duration or a percentage.
 type Form string
 
 // Forms of a limit.
 const (
-	Time    Form = "duration" // 20ms
-	Ratio   Form = "ratio"    // 3x baseline
-	Percent Form = "percent"  // 1%
-	Count   Form = "count"    // 0
-	Rate    Form = "rate"     // 500/s
+	Time    Form = "duration" // such as 20ms
+	Ratio   Form = "ratio"    // such as 3x baseline
+	Percent Form = "percent"  // such as 1%
+	Count   Form = "count"    // such as 0
+	Rate    Form = "rate"     // such as 500/s
 )
 
-// A Limit is what a metric is compared with.
+// A Limit is the threshold that a [Condition] compares a metric with.
 type Limit struct {
 	Form  Form
-	Value float64        // value for Percent, Count and Rate
+	Value float64        // the value for all forms except Time and Ratio
 	Time  time.Duration  // value for Time
 	Ratio quantity.Ratio // value for Ratio
 	Of    string         // reference phase of a Ratio: "fault", or "" for the baseline
@@ -57,15 +57,15 @@ func (l Limit) String() string {
 	return ""
 }
 
-// Forms of a limit that only a series has.
+// Forms of a limit that apply only to telemetry series.
 const (
-	Size     Form = "size"      // 1GiB
-	ByteRate Form = "byte rate" // 10MiB/s
-	Number   Form = "number"    // 0.5
+	Size     Form = "size"      // such as 1GiB
+	ByteRate Form = "byte rate" // such as 10MiB/s
+	Number   Form = "number"    // such as 0.5
 )
 
-// forms returns how the limit of a metric can be written.
-func (m Metric) forms() []Form {
+// limitForms returns the forms in which the metric's limit may be written.
+func (m Metric) limitForms() []Form {
 	switch m.Name {
 	case Throughput:
 		return []Form{Ratio, Rate}
@@ -79,11 +79,11 @@ func (m Metric) forms() []Form {
 	return []Form{Time, Ratio}
 }
 
-// limit reads the rest of the sentence in one of the metric's forms.
-func (p *Parser) limit(m Metric) (Limit, error) {
+// parseMetricLimit parses the remaining text as a limit in one of the metric's forms.
+func (p *Parser) parseMetricLimit(m Metric) (Limit, error) {
 	from := p.Peek()
 	if from.Text == "" {
-		return Limit{}, p.Wrong(from, example(m))
+		return Limit{}, p.Wrong(from, limitExample(m))
 	}
 	last := from
 	var words []string
@@ -93,7 +93,7 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 	}
 	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
 	wrong := func(msg string) (Limit, error) { return Limit{}, p.Invalid(from, last, msg) }
-	for _, f := range m.forms() {
+	for _, f := range m.limitForms() {
 		l, err := parseLimit(f, text)
 		if err == nil {
 			return l, nil
@@ -101,8 +101,8 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == Recover {
 			e.Near(5 * time.Second)
 		}
-		if len(m.forms()) == 1 {
-			return wrong(fmt.Sprintf("%v; expected %s", err, example(m)))
+		if len(m.limitForms()) == 1 {
+			return wrong(fmt.Sprintf("%v; expected %s", err, limitExample(m)))
 		}
 	}
 	switch {
@@ -110,21 +110,22 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 		if _, err := quantity.ParseRatio(text); err != nil {
 			return wrong(err.Error())
 		}
-		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, example(m)))
+		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, limitExample(m)))
 	case len(words) == 1 && (strings.HasSuffix(text, "%") || strings.HasSuffix(text, "x")):
-		if slices.Contains(m.forms(), Ratio) {
-			return wrong(fmt.Sprintf("%s has no reference; write %s", text, ofBaseline(text)))
+		if slices.Contains(m.limitForms(), Ratio) {
+			return wrong(fmt.Sprintf("%s has no reference; write %s", text, withBaselineSuffix(text)))
 		}
 	}
-	if slices.Contains(m.forms(), Time) {
+	if slices.Contains(m.limitForms(), Time) {
 		if _, err := quantity.ParseDuration(text); err != nil {
-			return wrong(err.Error() + "; expected " + example(m))
+			return wrong(err.Error() + "; expected " + limitExample(m))
 		}
 	}
-	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, example(m)))
+	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, limitExample(m)))
 }
 
-func example(m Metric) string {
+// limitExample describes the valid limits of a metric, for error messages.
+func limitExample(m Metric) string {
 	switch m.Name {
 	case Throughput:
 		return "a rate, or a share of the baseline or the fault phase, as in 500/s, 80% of baseline or 200% of fault"
@@ -176,16 +177,16 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 	return l, err
 }
 
-// ofBaseline completes "3x" or "80%".
-func ofBaseline(text string) string {
+// withBaselineSuffix turns "3x" into "3x baseline" and "80%" into "80% of baseline".
+func withBaselineSuffix(text string) string {
 	if strings.HasSuffix(text, "x") {
 		return text + " baseline"
 	}
 	return text + " of baseline"
 }
 
-// form returns how the statistic's limit is written, and an example.
-func (s Series) form() (Form, string) {
+// limitForm returns the form of the statistic's limit, and an example for error messages.
+func (s Series) limitForm() (Form, string) {
 	switch rate := s.Stat == RateOf; {
 	case s.Unit == run.Nanoseconds && rate:
 		return Percent, "a share of the time, as in 50%"
@@ -203,9 +204,10 @@ func (s Series) form() (Form, string) {
 	return Number, "a number, as in 100"
 }
 
-// seriesLimit reads the rest of the sentence. A bare number is in the unit of a scraped series.
-func (p *Parser) seriesLimit(s Series) (Limit, error) {
-	form, example := s.form()
+// parseSeriesLimit parses the remaining text as the limit of a series. For a Prometheus series, a bare number is in the
+// series' own unit.
+func (p *Parser) parseSeriesLimit(s Series) (Limit, error) {
+	form, example := s.limitForm()
 	from := p.Peek()
 	if from.Text == "" {
 		return Limit{}, p.Wrong(from, example)

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// JUnit writes one test case for each answer and one for the verdict. As for a run, a failed gate is a failure and an
-// inconclusive answer is an error. The metrics of two stored runs are skipped cases.
+// JUnit writes one test case for each answer and one for the verdict. As in a single run's report, a failed gate is a
+// failure and an inconclusive answer is an error. In a comparison of two stored runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
 	type outcome struct {
 		XMLName xml.Name
@@ -40,13 +40,13 @@ func (r *Report) JUnit(w io.Writer) error {
 	s.Name = "brownout.compare." + escape.Line(r.name)
 	s.Tests = len(r.checks)
 	for _, c := range r.checks {
-		one := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
+		tc := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
 		seen[c.name]++
 		if seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
-			one.Name += fmt.Sprintf(" (%d)", seen[c.name])
+			tc.Name += fmt.Sprintf(" (%d)", seen[c.name])
 		}
 		mark := func(element string, count *int) {
-			one.Outcome = &outcome{xml.Name{Local: element}, one.Out}
+			tc.Outcome = &outcome{xml.Name{Local: element}, tc.Out}
 			*count++
 		}
 		switch c.verdict {
@@ -58,7 +58,7 @@ func (r *Report) JUnit(w io.Writer) error {
 		default:
 			mark("failure", &s.Failures)
 		}
-		s.Cases = append(s.Cases, one)
+		s.Cases = append(s.Cases, tc)
 	}
 	b, err := xml.MarshalIndent(all, "", "  ")
 	if err == nil {
@@ -75,7 +75,7 @@ func (r *Report) GitHub(w io.Writer) error {
 		command := "warning"
 		text := c.name + ": " + c.text
 		switch {
-		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.repeats):
+		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.restates):
 			continue
 		case c.verdict == run.Fail, c.verdict == run.Violation:
 			command = "error"
@@ -92,8 +92,8 @@ func (r *Report) GitHub(w io.Writer) error {
 // maxSummary is the size above which GitHub drops a step summary.
 const maxSummary = 1 << 20
 
-// StepSummary writes the report as Markdown for a GitHub Actions step summary that already has before bytes.
-// It leaves out the tables, or everything, if they do not fit.
+// StepSummary writes the report as Markdown for a GitHub Actions step summary. before is the summary's current size in
+// bytes. If the report would exceed GitHub's size limit, it omits the tables, or writes nothing.
 func (r *Report) StepSummary(w io.Writer, before int64) error {
 	var b strings.Builder
 	md := escape.Markdown
@@ -134,7 +134,7 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 	return nil
 }
 
-// repeats reports whether the verdict c only restates an answer, which has its own annotation.
-func (c check) repeats(answer check) bool {
+// restates reports whether the verdict c only repeats an answer, which has its own annotation.
+func (c check) restates(answer check) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

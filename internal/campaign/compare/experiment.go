@@ -23,41 +23,42 @@ const Schema = "brownout.comparison/1"
 type Experiment struct {
 	Schema   string   `json:"schema"`
 	Scenario string   `json:"scenario"`
-	A        []string `json:"a"` // overrides of a and b
+	A        []string `json:"a"` // the overrides of target a; B holds those of target b
 	B        []string `json:"b"`
 	Risk     float64  `json:"risk"`       // allowed probability of any false answer
 	Within   float64  `json:"within_pct"` // equivalence margin
 	Looks    []Look   `json:"looks"`      // interim analyses; the last one ends the experiment
 	Pairs    []Pair   `json:"pairs"`
 	Answers  []Answer `json:"answers"`
-	Details  []Answer `json:"details"` // other metrics at 95 %, not corrected for multiple comparisons
+	Details  []Answer `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
 	Why      string      `json:"why"`
 
 	questions, details []metric.Gate
-	faults             bool // the plan has some
+	hasFaultPhase      bool // whether the plan has a fault phase
 }
 
 // A Pair is two concurrent runs whose loads alternate.
 type Pair struct {
-	First string `json:"first"` // the side whose load started: a or b
+	First string `json:"first"` // the side whose load started first: "a" or "b"
 	A     Arm    `json:"a"`
 	B     Arm    `json:"b"`
 }
 
 // An Arm is one run of a pair.
 type Arm struct {
-	Dir     string               `json:"dir"` // relative to the experiment's directory
-	Verdict run.Verdict          `json:"verdict"`
-	Reason  run.Reason           `json:"reason,omitempty"`
-	Why     string               `json:"why"`
-	Figures []metric.Measurement `json:"figures"` // values for the answers, then for the details
+	Dir     string      `json:"dir"` // relative to the experiment's directory
+	Verdict run.Verdict `json:"verdict"`
+	Reason  run.Reason  `json:"reason,omitempty"`
+	Why     string      `json:"why"`
+	// the run's measurements for the Answers, followed by those for the Details
+	Figures []metric.Measurement `json:"figures"`
 }
 
-// storeFailed reports whether the run failed for a crash, a hang or a failed recovery. A missed expectation does not
-// count, since the gates take the place of the scenario's expectations.
+// storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
+// not count, since the gates replace the scenario's expectations.
 func (a Arm) storeFailed() bool {
 	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
 	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
@@ -65,16 +66,16 @@ func (a Arm) storeFailed() bool {
 
 // New starts an experiment on gates, or on the plan's default questions if there are none.
 func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
-	usual, details := Questions(p)
+	defaults, details := Questions(p)
 	if len(gates) > 0 {
-		details = append(usual, details...)
+		details = append(defaults, details...)
 	} else {
-		gates = usual
+		gates = defaults
 	}
 	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
 	e.questions = gates
-	e.faults = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
-	for _, q := range append(details, guards(p, gates)...) {
+	e.hasFaultPhase = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
+	for _, q := range append(details, guardQuestions(p, gates)...) {
 		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
 			e.details = append(e.details, q)
 		}
@@ -82,8 +83,8 @@ func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 	return e
 }
 
-// frequent is the share of a load from which on a kind of operation is asked about.
-const frequent = 0.2
+// minOpShare is the share of the load that an operation kind needs to get its own default questions.
+const minOpShare = 0.2
 
 // Questions returns a plan's default questions and its secondary metrics.
 func Questions(p *plan.Plan) (asked, details []metric.Gate) {
@@ -91,7 +92,7 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 		if phase.Name == "warmup" {
 			continue
 		}
-		about := func(name, op string) metric.Gate {
+		question := func(name, op string) metric.Gate {
 			return metric.Gate{Query: metric.Of(name, op, metric.Phase(phase.Name))}
 		}
 		to := &details
@@ -99,18 +100,18 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 			to = &asked
 		}
 		for _, kind := range p.Load.Mix {
-			if kind.P >= frequent {
-				*to = append(*to, about("p50", kind.Kind))
-				details = append(details, about(metric.TrimmedMean, kind.Kind), about("p99", kind.Kind))
+			if kind.P >= minOpShare {
+				*to = append(*to, question("p50", kind.Kind))
+				details = append(details, question(metric.TrimmedMean, kind.Kind), question("p99", kind.Kind))
 			}
 		}
-		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= frequent }) {
-			*to = append(*to, about("p50", metric.All))
+		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= minOpShare }) {
+			*to = append(*to, question("p50", metric.All))
 		}
 		if p.Load.Closed {
-			*to = append(*to, about("throughput", "all"))
+			*to = append(*to, question("throughput", "all"))
 		}
-		details = append(details, about("errors", "all"))
+		details = append(details, question("errors", "all"))
 	}
 	return asked, details
 }
@@ -125,13 +126,14 @@ func (e *Experiment) Measure(dir string, arm *Arm) error {
 // Plan sets the maximum number of pairs and the interim analyses.
 func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
 
-// Look runs an interim analysis if one is due, and reports whether the experiment is done. Earlier findings stay.
+// Look runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
+// findings that earlier looks decided.
 func (e *Experiment) Look() (done bool) {
 	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
 		return false
 	}
-	e.answer(e.Looks[n].Risk)
+	e.updateAnswers(e.Looks[n].Risk)
 	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
 }
 
@@ -140,40 +142,43 @@ func (e *Experiment) End() {
 	if len(e.Looks) == 0 {
 		e.Plan(max(1, len(e.Pairs)))
 	}
-	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, unclear) || e.Answers == nil {
-		e.answer(last.Risk)
+	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear) || e.Answers == nil {
+		e.updateAnswers(last.Risk)
 	}
 	e.withhold()
-	e.detail()
+	e.computeDetails()
 	e.conclude()
 }
 
-func unclear(a Answer) bool { return a.Finding == Unclear }
+func isUnclear(a Answer) bool { return a.Finding == Unclear }
 
-func (e *Experiment) answer(risk float64) {
+// updateAnswers decides, at the given risk, each question that is still undecided.
+func (e *Experiment) updateAnswers(risk float64) {
 	if e.Answers == nil {
 		e.Answers = make([]Answer, len(e.questions))
 	}
 	for i, q := range e.questions {
 		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Unclear {
-			a, b := e.figures(i)
+			a, b := e.measurements(i)
 			e.Answers[i] = decide(q, a, b, risk, e.Within)
 		}
 	}
 	e.withhold()
 }
 
-func (e *Experiment) detail() {
+func (e *Experiment) computeDetails() {
 	e.Details = make([]Answer, len(e.details))
 	for i, q := range e.details {
-		a, b := e.figures(len(e.questions) + i)
+		a, b := e.measurements(len(e.questions) + i)
 		e.Details[i] = decide(q, a, b, 0.05, e.Within)
 	}
 }
 
-func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
+// measurements returns element i of [Arm.Figures] from each pair, for a and for b.
+func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
-		if i >= min(len(p.A.Figures), len(p.B.Figures)) { // logged when fewer details were measured
+		// The pair was logged by a version that measured fewer details.
+		if i >= min(len(p.A.Figures), len(p.B.Figures)) {
 			continue
 		}
 		a, b = append(a, p.A.Figures[i]), append(b, p.B.Figures[i])
@@ -181,12 +186,12 @@ func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
 	return a, b
 }
 
-// conclude says what the answers come to. A pair in which a target broke its promises
-// counts more than how fast it was.
+// conclude sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks the
+// performance results.
 func (e *Experiment) conclude() {
-	const alike = "no significant difference"
+	const noDifference = "no significant difference"
 	verdict := run.Pass
-	why := alike
+	why := noDifference
 	regressed := false
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
@@ -201,7 +206,8 @@ func (e *Experiment) conclude() {
 		case Unclear:
 			note(run.Inconclusive, text)
 		case More, Less:
-			if verdict == run.Pass && !regressed { // an improvement must not hide a regression
+			// Keep a regression as the reason, so that a later improvement does not hide it.
+			if verdict == run.Pass && !regressed {
 				why = text
 				regressed = a.direction() == regression
 			}
@@ -211,12 +217,12 @@ func (e *Experiment) conclude() {
 			}
 		}
 	}
-	if text := e.failsMore("b"); text != "" {
+	if text := e.higherErrorRate("b"); text != "" {
 		note(run.Inconclusive, text)
 		if !strings.Contains(why, text) {
 			why += "; " + text
 		}
-	} else if text := e.failsMore("a"); text != "" && why == alike {
+	} else if text := e.higherErrorRate("a"); text != "" && why == noDifference {
 		why = text
 	}
 	for i, p := range e.Pairs {
@@ -267,15 +273,16 @@ func (e *Experiment) Latest() string {
 	var parts []string
 	for i, q := range e.questions {
 		a, b := p.A.Figures[i], p.B.Figures[i]
-		if sa, sb := show(q, a, b), show(q, b, a); sa != "" && sb != "" {
+		if sa, sb := showMeasurement(q, a, b), showMeasurement(q, b, a); sa != "" && sb != "" {
 			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
 		}
 	}
 	return strings.Join(parts, "; ")
 }
 
-// show prints the figure of one run of a pair; empty if the run says nothing about the question.
-func show(q metric.Gate, f, other metric.Measurement) string {
+// showMeasurement formats the measurement f of one run of a pair, whose other run measured other. It returns "" if the
+// run has no usable value.
+func showMeasurement(q metric.Gate, f, other metric.Measurement) string {
 	switch {
 	case stalled(f, other):
 		return "stalled"

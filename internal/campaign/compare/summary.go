@@ -22,8 +22,9 @@ const (
 	Count           Unit = "count"
 	Bytes           Unit = "bytes"
 	BytesPerSecond  Unit = "bytes_per_s"
-	EventsPerSecond Unit = "events_per_s" // of a telemetry series: unlike throughput, more need not be better
-	Share           Unit = "%"            // of a telemetry series: its changes are ratios
+	EventsPerSecond Unit = "events_per_s" // rate of a telemetry series; unlike for throughput, more need not be better
+	// percentage from a telemetry series; unlike for Percent, its changes are ratios
+	Share Unit = "%"
 )
 
 func unitOf(q metric.Query) Unit {
@@ -40,13 +41,13 @@ func unitOf(q metric.Query) Unit {
 // A notation summarizes and prints the values and changes of one metric.
 type notation struct {
 	Unit
-	absolute bool // see [Answer.Absolute]
+	absolute bool // whether changes are in Unit instead of percent
 }
 
 func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
 
-// differences reports whether changes are differences and not ratios.
-func (u notation) differences() bool { return u.absolute || u.Unit == Percent }
+// usesDifferences reports whether changes are differences and not ratios.
+func (u notation) usesDifferences() bool { return u.absolute || u.Unit == Percent }
 
 // A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
 // means of its two summaries.
@@ -56,7 +57,7 @@ type Summary struct {
 }
 
 func (u notation) summarize(values []float64) *Summary {
-	if u.differences() {
+	if u.usesDifferences() {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
 	}
@@ -73,7 +74,7 @@ func (u Unit) round(v float64) float64 {
 	return v
 }
 
-// format prints a value with its unit.
+// format formats a value with its unit.
 func (u Unit) format(v float64) string {
 	v = u.round(v)
 	if u == Percent {
@@ -106,13 +107,13 @@ func (u Unit) format(v float64) string {
 // change returns the change from a to b between their printed values, so that a reader can recompute it.
 func (u notation) change(a, b float64) float64 {
 	a, b = u.round(a), u.round(b)
-	if u.differences() {
+	if u.usesDifferences() {
 		return b - a
 	}
 	return 100 * (b/a - 1)
 }
 
-// signed prints a change.
+// signed formats a change with its sign.
 func (u notation) signed(v float64) string {
 	layout := "%+.1f%%"
 	switch {
@@ -128,19 +129,19 @@ func (u notation) signed(v float64) string {
 	if text := fmt.Sprintf(layout, v); strings.ContainsAny(text, "123456789") {
 		return text
 	}
-	return fmt.Sprintf(layout, 0.0) // not -0.0
+	return fmt.Sprintf(layout, 0.0) // Avoid printing -0.0.
 }
 
-// bound prints an end of a confidence interval, which is enormous with few pairs. nil is infinite.
-func (u notation) bound(v *float64) string {
+// formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
+func (u notation) formatBound(v *float64) string {
 	if v == nil || *v > 9999 && !u.absolute {
 		return ">+9999%"
 	}
 	return u.signed(*v)
 }
 
-// spread prints a summary of n runs.
-func (u notation) spread(s *Summary, n int) string {
+// formatSummary formats the mean and the standard deviation of n runs.
+func (u notation) formatSummary(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
@@ -154,8 +155,8 @@ func (u notation) spread(s *Summary, n int) string {
 	return fmt.Sprintf("%s ± %.0f%%", u.format(s.Mean), s.SD)
 }
 
-// confidence prints the confidence level of an error rate, rounded down.
-func confidence(risk float64) string {
+// formatConfidence formats the confidence level that corresponds to risk, rounded down.
+func formatConfidence(risk float64) string {
 	scale := math.Pow(10, max(0, math.Ceil(-math.Log10(100*risk)))+1)
 	return strconv.FormatFloat(math.Floor((100-100*risk)*scale+1e-6)/scale, 'f', -1, 64) + "%"
 }
@@ -193,12 +194,12 @@ func (a Answer) interval() string {
 	if a.Low == nil {
 		return "-"
 	}
-	return "[" + a.notation().bound(a.Low) + ", " + a.notation().bound(a.High) + "]"
+	return "[" + a.notation().formatBound(a.Low) + ", " + a.notation().formatBound(a.High) + "]"
 }
 
 // result returns the answer's conclusion in a few words. within is the equivalence margin.
 func (a Answer) result(within float64) string {
-	text := "inconclusive: " + a.doubt()
+	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
 	case More, Less:
 		return a.direction()
@@ -213,8 +214,8 @@ func (a Answer) result(within float64) string {
 	return strings.TrimPrefix(a.direction()+", "+text, ", ")
 }
 
-// doubt explains an inconclusive answer.
-func (a Answer) doubt() string {
+// whyInconclusive returns the explanation of an inconclusive answer.
+func (a Answer) whyInconclusive() string {
 	switch {
 	case a.Withheld != "":
 		return a.Withheld
@@ -223,7 +224,7 @@ func (a Answer) doubt() string {
 	case a.Low == nil:
 		return "one pair gives no confidence interval"
 	case a.Needed == 0:
-		return fmt.Sprintf("too close to the limit for %d more pairs to decide", mostNeeded)
+		return fmt.Sprintf("too close to the limit for %d more pairs to decide", maxExtraPairs)
 	case a.Needed == 1:
 		return "needs about 1 more pair"
 	}
@@ -235,7 +236,7 @@ func (a Answer) Text(within float64) string {
 	if a.Low == nil || a.Withheld != "" {
 		return a.result(within)
 	}
-	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), confidence(a.Risk), a.interval())
+	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), formatConfidence(a.Risk), a.interval())
 }
 
 // restoreSummaries computes the summaries of a stored experiment whose version did not write them.
@@ -250,13 +251,14 @@ func (e *Experiment) restoreSummaries() {
 			continue
 		}
 		out.Unit = unitOf(q.Query)
-		a, b := e.figures(i)
+		a, b := e.measurements(i)
 		for _, side := range [][]metric.Measurement{a, b} {
-			for k, f := range side { // those versions had only these fixed texts for it
+			for k, f := range side { // Older versions marked an idle run only by this text.
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
 			}
 		}
-		for n := max(out.Pairs, 1); n <= len(a); n++ { // an early look used only the first pairs
+		// Find the number of pairs that the answer used, since an early look used only the first ones.
+		for n := max(out.Pairs, 1); n <= len(a); n++ {
 			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
 				out.SummaryB = again.SummaryB

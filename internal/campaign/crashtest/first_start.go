@@ -11,24 +11,26 @@ import (
 	"brownout/internal/run"
 )
 
-// A trigger cannot be armed before a cluster's first start. So a run repeats that start: before any load, it kills all
-// nodes and empties their disks. Not every store can be set up again that way, which a control run finds out.
+// A trigger cannot be armed before a cluster's first start. A run therefore repeats that start: before any load, it
+// kills all nodes and empties their disks. Not every store can be set up again that way, so a control run tests this
+// first.
 
 const (
-	// wipeTime is the time to kill the nodes and to empty their disks, and for the baseline of a probe afterwards.
+	// wipeTime is the time for killing the nodes and emptying their disks, and for a probe to measure its baseline
+	// afterwards.
 	wipeTime = 1100 * time.Millisecond
-	// syncTime is the least time for the nodes to sync all their files.
-	syncTime = 3 * time.Second
-	// controlTime is the least search time that is worth a control run.
-	controlTime = 10 * time.Second
-	// initWithin is the time for the scenario's init command in the control run.
-	initWithin = maxWait
-	// repeatable is the [Report.FirstStart] of a store that passed the control run.
-	repeatable = "repeatable"
+	// minSyncTime is the minimum time that the nodes get to sync all their files.
+	minSyncTime = 3 * time.Second
+	// minControlTime is the minimum remaining search time for which a control run is worthwhile.
+	minControlTime = 10 * time.Second
+	// initTimeout is the time that the scenario's init command gets in the control run.
+	initTimeout = maxWait
+	// firstStartRepeatable is the [Report.FirstStart] of a store that passed the control run.
+	firstStartRepeatable = "repeatable"
 )
 
-// wipe returns the faults that make nodes start on empty disks.
-func wipe(nodes plan.Layout) (faults []hunt.Fault) {
+// wipeFaults returns the faults that restart the nodes on empty disks.
+func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 	for _, n := range nodes {
 		faults = append(faults, hunt.Fault{
 			Kind: "process.restart", For: wipeTime + 200*time.Millisecond,
@@ -40,13 +42,14 @@ func wipe(nodes plan.Layout) (faults []hunt.Fault) {
 
 func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
 
-// firstCrash returns the slots that make the names of the first start durable, like those of an old installation: a
-// power loss with the default model. A store that has failed without a trigger syncs its files first, or the same
-// failure would end every run before its points.
+// firstCrash returns the slots that precede a run's crash points. They inject a power loss with the default model,
+// which makes the file names from the first start durable, as in an old installation. If the store has already failed
+// without a trigger, the nodes sync their files first. Otherwise the same failure would end every run before its
+// points.
 func (t *Tester) firstCrash() []slot {
-	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, syncTime), Params: `on: all, command: "sync"`}
+	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, minSyncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
-	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecording || f.Point == untriggered }
+	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecordingRun || f.Point == atUntriggeredLoss }
 	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.Suspected()), withoutTrigger) {
 		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.Settle).Case); err == nil {
 			return synced
@@ -55,60 +58,63 @@ func (t *Tester) firstCrash() []slot {
 	return synced[1:]
 }
 
-// control returns the run that repeats the first start without a crash; nil if the scenario rules that out.
-func (t *Tester) control() *hunt.Job {
+// controlJob returns the control run, which repeats the first start without a crash. It returns nil if the scenario
+// does not allow such a run.
+func (t *Tester) controlJob() *hunt.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil
 	}
-	b := newBatch(t.Like, []slot{{entries: wipe(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
-	b.After += checkTime
+	b := newBatch(t.Like, []slot{{entries: wipeFaults(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
+	b.After += probeBaselineTime
 	if _, err := t.Testbed.Source(b.Case); err != nil {
 		t.Report.FirstStart = "not repeatable: " + run.FirstLine(run.Summary(err))
 		return nil
 	}
-	t.controlling = true
-	job := t.job(b, t.takeControl)
+	t.controlActive = true
+	job := t.newJob(b, t.recordControlRun)
 	job.Optional = true
 	job.Trials.Hurry = true
-	job.Trials.Heal += initWithin
+	job.Trials.Heal += initTimeout
 	return job
 }
 
-// takeControl gives the kinds of the first start their points if the store has passed the control run.
-func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
-	t.controlling = false
-	t.controls++
-	if !o.Known() && t.controls < hunt.MaxUnjudged {
-		return true, os.RemoveAll(r.Dir) // the next run repeats it
+// recordControlRun records the result of the control run. If the store passed, it adds the crash points of the first
+// start.
+func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
+	t.controlActive = false
+	t.controlRuns++
+	if !o.Known() && t.controlRuns < hunt.MaxUnjudged {
+		return true, os.RemoveAll(r.Dir) // inconclusive: the control run will be repeated
 	}
 	if !o.Kept {
 		t.Report.FirstStart = "not repeatable: the store failed after a restart on empty disks: " + o.Why
 		t.Logf("%s: the first start gets no crash points, since it is %s", r.Label, t.Report.FirstStart)
 		return true, nil
 	}
-	t.Report.FirstStart = repeatable
+	t.Report.FirstStart = firstStartRepeatable
 	t.Report.Init = initTime(o.Events)
 	t.addStartPoints()
 	return true, os.RemoveAll(r.Dir)
 }
 
-// initTime returns the whole seconds by which the preparation of empty disks delayed the restart in a control run.
+// initTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to seconds.
 func initTime(events []run.Event) (longest time.Duration) {
-	for _, lives := range livesOf(events) {
-		if len(lives) > 1 {
-			longest = max(longest, time.Duration(lives[1].start-lives[0].end)-wipeTime)
+	for _, lifetimes := range lifetimesOf(events) {
+		if len(lifetimes) > 1 {
+			longest = max(longest, time.Duration(lifetimes[1].start-lifetimes[0].end)-wipeTime)
 		}
 	}
 	return longest.Round(time.Second)
 }
 
-// addStartPoints needs both the recording run and the control run, which end in any order.
+// addStartPoints adds the crash points of the first start. It needs the results of both the recording run and the
+// control run, which can end in either order, so it is called after each.
 func (t *Tester) addStartPoints() {
 	for _, k := range t.Report.Kinds {
-		if k.Phase == Start && t.Report.FirstStart == repeatable {
-			k.Setup = wipe(t.Like.Nodes.Replicas())
-			k.Wait = coarse(minWait + t.Report.Settle + 2*t.Report.Init)
+		if k.Phase == Start && t.Report.FirstStart == firstStartRepeatable {
+			k.Setup = wipeFaults(t.Like.Nodes.Replicas())
+			k.Wait = roundUpCoarsely(minWait + t.Report.Settle + 2*t.Report.Init)
 			t.addPoints(k)
 		}
 	}

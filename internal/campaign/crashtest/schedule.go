@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// nodesPerCPU bounds the clusters that run at a time. A cluster spends most of a crash point waiting for a trigger,
-	// a restart or an election.
+	// nodesPerCPU limits the number of clusters that run at a time. It is high because a cluster spends most of a crash
+	// point waiting for a trigger, a restart or an election.
 	nodesPerCPU = 18
-	// Bounds of the points in one run. A long run saves starts, but is slow to reproduce as a whole.
+	// Limits on the number of points in one run. A long run saves cluster starts, but is slow to reproduce as a whole.
 	minPoints = 4
 	maxPoints = 30
 )
 
-// A pointID names a point in a map.
+// A pointID identifies a point, for use as a map key.
 type pointID struct {
 	Key
 	variant string
@@ -28,67 +28,69 @@ func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	started     int               // number of runs, also those of earlier invocations
-	assigned    map[pointID]point // to a run in progress
-	begun       atomic.Int64      // those of them that have begun and have no verdict from an earlier run
-	starved     atomic.Bool       // the host has room, but all points are assigned: a run should hand some back
-	records     bool              // the recording run is in progress
-	previewed   bool              // see [Tester.previewJob]
-	controlling bool              // the control run of the first start is in progress
-	controls    int               // control runs that have ended
-	tested      bool              // this invocation has started a run with points
+	runsStarted      int               // number of runs started, including those of earlier invocations
+	assigned         map[pointID]point // points that belong to a run in progress
+	pointsInProgress atomic.Int64      // number of assigned points that have begun and have no verdict from an earlier run
+	// the host has spare capacity but all points are assigned, so a run should end early and release some
+	needsPoints     atomic.Bool
+	recordingActive bool // the recording run is in progress
+	previewStarted  bool // [Tester.previewJob] has been started
+	controlActive   bool // the control run of the first start is in progress
+	controlRuns     int  // number of control runs that have ended
+	pointsStarted   bool // this invocation has started a run with points
 }
 
-// limit returns the largest number of parallel runs.
-func (t *Tester) limit() int {
-	most := max(1, nodesPerCPU*runtime.GOMAXPROCS(0)/max(len(t.Like.Nodes), 2))
+// maxParallelRuns returns the maximum number of parallel runs.
+func (t *Tester) maxParallelRuns() int {
+	maxRuns := max(1, nodesPerCPU*runtime.GOMAXPROCS(0)/max(len(t.Like.Nodes), 2))
 	if t.Jobs > 0 {
-		return min(t.Jobs, most)
+		return min(t.Jobs, maxRuns)
 	}
-	return most
+	return maxRuns
 }
 
 // Next implements [hunt.Search].
 func (t *Tester) Next(int) *hunt.Job {
 	switch {
-	case t.unrecorded != nil:
+	case t.recordingErr != nil:
 		return nil
-	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.records:
+	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.recordingActive:
 		return t.recordingJob()
-	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewed:
+	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewStarted:
 		return t.previewJob()
-	case t.tested && !t.Continues(t.Report.Settle):
+	case t.pointsStarted && !t.Continues(t.Report.Settle):
 		return nil
-	case t.Report.FirstStart == "" && !t.controlling && t.Continues(controlTime):
-		if job := t.control(); job != nil {
+	case t.Report.FirstStart == "" && !t.controlActive && t.Continues(minControlTime):
+		if job := t.controlJob(); job != nil {
 			return job
 		}
 	}
 	slots := t.nextSlots(t.openPoints())
-	t.starved.Store(slots == nil)
+	t.needsPoints.Store(slots == nil)
 	if slots == nil {
 		return nil
 	}
 	return t.pointsJob(newBatch(t.Like, slots, t.Report.Settle))
 }
 
-// job returns the next run, and passes it to take when it has ended.
-func (t *Tester) job(b batch, take func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
-	r := t.Round(b.Case, t.Seed, t.started)
+// newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
+func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
+	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
-	r.Trials = t.Like.Trials(b.starts)
-	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // the runs share the host
+	r.Trials = t.Like.Trials(b.slotStarts)
+	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // allow extra time, because the runs share the host
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.Init
-	t.started++
-	runs := t.started
+	t.runsStarted++
+	runs := t.runsStarted
 	return &hunt.Job{Round: r, Take: func(o hunt.Played) (bool, error) {
-		t.Report.Runs = max(t.Report.Runs, runs) // the next run must not get the directory of one that is kept
+		t.Report.Runs = max(t.Report.Runs, runs) // a resumed crashtest must not reuse the directory of a saved run
 		t.Report.Time = t.Report.Time.Plus(o.Time)
-		return take(b.asPlayed(o.Events), r, o)
+		return onEnd(b.withStartedSlots(o.Events), r, o)
 	}}
 }
 
-// pointsJob returns a run that tests points until the time limit. Each invocation tests at least one.
+// pointsJob returns a run that tests points until the time limit. Each invocation of the crashtest tests at least one
+// point.
 func (t *Tester) pointsJob(b batch) *hunt.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
@@ -98,9 +100,9 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 		}
 	}
 	begun := int64(0)
-	job := t.job(b.hurried(), func(played batch, r hunt.Round, o hunt.Played) (bool, error) {
-		t.begun.Add(-begun)
-		tested, err := t.take(played, r, o)
+	job := t.newJob(b.withShortBaseline(), func(played batch, r hunt.Round, o hunt.Played) (bool, error) {
+		t.pointsInProgress.Add(-begun)
+		tested, err := t.recordRun(played, r, o)
 		for _, s := range b.slots {
 			if s.kind != nil {
 				delete(t.assigned, s.id())
@@ -109,30 +111,31 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 		return tested, err
 	})
 	required := 0
-	if !t.tested {
+	if !t.pointsStarted {
 		required = slices.IndexFunc(b.slots, func(s slot) bool { return s.kind != nil })
 	}
-	t.tested = true
+	t.pointsStarted = true
 	skipping := false
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
 		splittable := i > minPoints && len(b.slots)-i > minPoints
-		skipping = skipping || i > required && !t.Continues(0) || splittable && t.starved.Swap(false)
+		skipping = skipping || i > required && !t.Continues(0) || splittable && t.needsPoints.Swap(false)
 		if !skipping && untried[i] {
 			begun++
-			t.begun.Add(1)
+			t.pointsInProgress.Add(1)
 		}
 		return !skipping
 	}
 	return job
 }
 
-// openPoints returns the points for the next run. Spare time repeats points, once no untried one is left.
+// openPoints returns the candidate points for the next run, in order of priority. With a time limit, points are
+// repeated once no untried point is left.
 func (t *Tester) openPoints() []point {
 	points := queue(t.Report.Kinds, t.variants)
 	tried := func(p point) bool { return p.count().tried() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
-	if t.For == 0 || len(untried) > 0 || t.controlling || t.records {
+	if t.For == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
 	}
 	waiting, awaited := awaitingTwins(t.Report.Kinds, t.variants)
@@ -150,11 +153,11 @@ func (t *Tester) openPoints() []point {
 	return append(first, others...)
 }
 
-// nextSlots returns a run's share of some points.
+// nextSlots returns the slots of the next run, which takes its share of the given points.
 func (t *Tester) nextSlots(points []point) (slots []slot) {
 	others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart)
-	// A point of the first start needs a new cluster, and has no write to lose. Unless one node starts at once, those
-	// wait for half of the others.
+	// A point of the first start needs a new cluster, and has no write to lose. Such points are deferred until half of
+	// all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.Init+t.Report.Settle <= minWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assigned)) >= c.Points
@@ -166,14 +169,14 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 		return slots
 	}
 	slots = append(slots, t.firstCrash()...)
-	share := (len(others) + len(t.assigned)) / min(t.limit(), 2*runtime.GOMAXPROCS(0))
-	if slots[0].wipes() { // so many clusters start anyway
+	share := (len(others) + len(t.assigned)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
+	if slots[0].wipes() { // each first-start point needs its own cluster, so spread the other points over those
 		share = len(others) / (len(points) - len(others))
 	}
 	share = min(max(share, minPoints), maxPoints)
 	for _, p := range others[:min(share, len(others))] {
 		slots = append(slots, p.slot(t.Seed))
-		if slots[len(slots)-1].lasting() {
+		if slots[len(slots)-1].changesMembership() {
 			break
 		}
 	}
@@ -186,7 +189,7 @@ func (t *Tester) Progress() (coverage string, done float64) {
 	if c.Points == 0 {
 		return "recording the file operations", 0
 	}
-	begun := int(t.begun.Load())
+	begun := int(t.pointsInProgress.Load())
 	coverage = fmt.Sprintf("%d of %d crash points tried", c.PointsTried, c.Points)
 	if begun > 0 {
 		coverage += fmt.Sprintf(", %d in progress", begun)

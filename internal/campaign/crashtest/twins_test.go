@@ -7,10 +7,10 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
+func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
 	c := &Tester{variants: variants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
-		c.addPoints(c.Report.add(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
+		c.addPoints(c.Report.addKind(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
 	}
 	versions := map[Key][2]uint64{}
 	for _, k := range c.Report.Kinds {
@@ -21,11 +21,12 @@ func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
 		p := open[0]
 		p.add(Count{Passed: 1})
 		c.passTwins(p, run.Event{}, versions)
-		if p.variant.kind == "power.loss" && !p.alone {
+		if p.variant.kind == "power.loss" && !p.singleNode {
 			restarts++
 		}
 	}
-	// Two versions in two models, and the three power losses of the call without a version.
+	// The 7 restarts are two disk versions in two power-loss models, and three power losses for the call without a
+	// version.
 	if got := coverageOf(c.Report.Kinds); restarts != 7 || got.Identical != 5 || got.PointsTried != got.Points {
 		t.Errorf("%d restarts: %#v", restarts, got)
 	}

@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// UseProcess adds faults on the replicas' processes with a name. It follows [Generator.UseAddedFaults].
+// UseProcess adds faults that target only the process with the given name on a replica. Call it after
+// [Generator.UseAddedFaults].
 func (d *Generator) UseProcess(name string) {
-	if strings.ContainsAny(name, "{}") { // they would be taken for a placeholder
+	if strings.ContainsAny(name, "{}") { // braces would be parsed as a placeholder
 		return
 	}
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
-	d.added = append(d.added,
-		template{family, "process.pause", on + ", length: {for}", shortest},
-		template{family, "process.kill", on + ", restart: {for}", shortest},
-		template{family, "process.term", on + ", restart: {for}", shortest},
+	d.addedTemplates = append(d.addedTemplates,
+		template{family, "process.pause", on + ", length: {for}", minFaultLength},
+		template{family, "process.kill", on + ", restart: {for}", minFaultLength},
+		template{family, "process.term", on + ", restart: {for}", minFaultLength},
 	)
 }

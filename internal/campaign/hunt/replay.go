@@ -9,17 +9,18 @@ import (
 	"brownout/internal/run"
 )
 
-// AsPlayed returns the session up to a time of its run, with the leader at the start of each plan.
+// AsPlayed returns the session without the plans and faults that start after until, and records the leader at the start
+// of each plan.
 func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	s.Plans = slices.Clone(s.Until(until))
 	s.leaders = make([]string, len(s.Plans))
 	for i := range s.Plans {
 		for _, e := range events {
-			if e.Type == run.LeaderChanged && e.T <= int64(s.starts[i]) {
+			if e.Type == run.LeaderChanged && e.T <= int64(s.planStarts[i]) {
 				s.leaders[i] = cmp.Or(e.Node, s.leaders[i])
 			}
 		}
-		late := func(f Fault) bool { return int64(s.starts[i]+f.At) > until }
+		late := func(f Fault) bool { return int64(s.planStarts[i]+f.At) > until }
 		s.Plans[i].Faults = slices.DeleteFunc(slices.Clone(s.Plans[i].Faults), late)
 	}
 	return s
@@ -28,10 +29,10 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 // nodeParam matches a parameter that may name a node.
 var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
-// last returns the case of the last n plans. A new cluster is likely to have the same first leader as
-// this one had. So that node swaps names with the one that led when these plans began, and a fault that
-// names a node finds it in the same role.
-func (s Session) last(n int) Case {
+// lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
+// original cluster. lastPlans therefore swaps the name of that node with the name of the leader at the start of these
+// plans, so that a fault that names a node targets the same role as before.
+func (s Session) lastPlans(n int) Case {
 	from := max(0, len(s.Plans)-n)
 	c := NewSession(s.Case, s.Plans[from:]).Case
 	if from >= len(s.leaders) {
@@ -54,18 +55,23 @@ func (s Session) last(n int) Case {
 	return c
 }
 
-// Suspects returns candidate reproductions of a failure after the last plan, fastest first: the load alone, the last
-// plan, the last two, the last one twice (it may expose its own damage), the last one after all earlier restarts, all
-// plans with short gaps, and all plans unchanged.
+// Suspects returns candidate reproductions of a failure after the last plan, fastest first:
+//   - the load alone
+//   - the last plan
+//   - the last two plans
+//   - the last plan twice, since the second time may expose damage from the first
+//   - the last plan after all earlier restarts
+//   - all plans with short gaps
+//   - all plans unchanged
 func (s Session) Suspects() (out []Case) {
 	n := len(s.Plans)
 	for i := range min(n, 2) + 1 {
-		out = append(out, s.last(i))
+		out = append(out, s.lastPlans(i))
 	}
 	if n <= 2 {
 		return out
 	}
-	all := s.last(n)
+	all := s.lastPlans(n)
 	trigger := s.Plans[n-1]
 	out = append(out, NewSession(s.Case, []Plan{trigger, trigger}).Case)
 	restarts := all
@@ -75,5 +81,5 @@ func (s Session) Suspects() (out []Case) {
 			restarts.Faults = append(restarts.Faults, f)
 		}
 	}
-	return append(out, restarts.closer(2*electionGap), all.closer(electionGap), all)
+	return append(out, restarts.withMaxGap(2*electionGap), all.withMaxGap(electionGap), all)
 }

@@ -2,34 +2,36 @@ package hunt
 
 import "math"
 
-// HostUsage is what the host did between two readings.
+// HostUsage is the host's resource usage between two readings.
 type HostUsage struct {
-	Idle, Busy  float64 // CPUs
+	Idle, Busy  float64 // average numbers of idle and busy CPUs
 	MemoryShort bool
 }
 
 const (
-	// smoothing averages over about two seconds: a cluster is idle during an election and busy after it.
+	// smoothing is the weight of a new reading in the moving averages. It averages over about two seconds, because a
+	// cluster is idle during an election and busy after it.
 	smoothing = 0.06
-	// leastIdle is the share of the CPUs that stays free for probes and triggers.
-	leastIdle = 0.05
-	// mostPerRun bounds the estimate of a run's CPUs, which includes the host's other work.
-	mostPerRun = 0.6
-	// saturatedFor is the number of readings without idle CPU time after which a run must end.
-	saturatedFor = 30
+	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
+	minIdleShare = 0.05
+	// maxCPUsPerRun caps the estimate of the CPUs that one run uses, since that estimate includes the host's other
+	// work.
+	maxCPUsPerRun = 0.6
+	// maxSaturatedReadings is the number of consecutive readings without idle CPU time after which one run must end.
+	maxSaturatedReadings = 30
 )
 
-// A room estimates whether the host can take another run.
-type room struct {
-	HostUsage         // moving average
-	runs      float64 // in the same time
-	readings  int
-	saturated int // readings in a row
+// A capacityEstimator estimates whether the host has capacity for another run.
+type capacityEstimator struct {
+	HostUsage                 // moving average of the readings
+	runs              float64 // moving average of the number of runs in progress
+	readings          int
+	saturatedReadings int // number of consecutive readings without idle CPU time
 
-	busySum, runsSum float64 // over all readings, since new clusters are idle at first
+	busySum, runsSum float64 // sums over all readings, used because new clusters are idle at first
 }
 
-func (r *room) add(u HostUsage, running int) {
+func (r *capacityEstimator) addReading(u HostUsage, running int) {
 	r.readings++
 	weight := max(smoothing, 1/float64(r.readings))
 	r.Idle += weight * (u.Idle - r.Idle)
@@ -38,24 +40,26 @@ func (r *room) add(u HostUsage, running int) {
 	r.MemoryShort = u.MemoryShort
 	r.busySum += u.Busy
 	r.runsSum += float64(running)
-	r.saturated++
-	if u.Idle > leastIdle*(u.Idle+u.Busy) {
-		r.saturated = 0
+	r.saturatedReadings++
+	if u.Idle > minIdleShare*(u.Idle+u.Busy) {
+		r.saturatedReadings = 0
 	}
 }
 
-// overloaded reports, once for each period of saturation, that the runs slow each other down.
-func (r *room) overloaded(runs int) bool {
-	if r.saturated < saturatedFor || runs <= int(math.Round(r.Busy))+1 {
+// overloaded reports whether the host has been saturated for so long that the runs slow each other down. It resets the
+// count of saturated readings when it returns true.
+func (r *capacityEstimator) overloaded(runs int) bool {
+	if r.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(r.Busy))+1 {
 		return false
 	}
-	r.saturated = 0
+	r.saturatedReadings = 0
 	return true
 }
 
-// fits reports whether some CPU time would stay idle with so many runs. Runs that have just started count in full.
-func (r *room) fits(runs int) bool {
-	each := min(r.busySum/max(r.runsSum, 1), mostPerRun)
-	busy := max(r.Busy+each*(float64(runs)-r.runs), each*float64(runs))
-	return !r.MemoryShort && busy < (1-leastIdle)*(r.Idle+r.Busy)
+// fits reports whether some CPU time would stay idle with the given number of runs. Runs that have just started count
+// with their full estimated usage.
+func (r *capacityEstimator) fits(runs int) bool {
+	cpusPerRun := min(r.busySum/max(r.runsSum, 1), maxCPUsPerRun)
+	busy := max(r.Busy+cpusPerRun*(float64(runs)-r.runs), cpusPerRun*float64(runs))
+	return !r.MemoryShort && busy < (1-minIdleShare)*(r.Idle+r.Busy)
 }

@@ -13,20 +13,20 @@ import (
 	"testing"
 )
 
-// foreignMessageReaders may search a message, because it is another program's or that of an older brownout. An entry
-// is a path prefix, or FILE:FUNCTION.
+// foreignMessageReaders lists the code that may search the text of a message, because the message comes from another
+// program or an older brownout. An entry is a path prefix, or FILE:FUNCTION.
 var foreignMessageReaders = []string{
-	"internal/run/upgrade.go", // stored runs
-	"internal/target/",        // the stores
-	"internal/run/nodelog/",   // their logs
-	"internal/sys/nospace/",   // the kernel
-	"cmd/brownout/usage.go",   // cobra and the kernel
+	"internal/run/upgrade.go", // messages in stored runs
+	"internal/target/",        // errors of the stores under test
+	"internal/run/nodelog/",   // logs of the stores under test
+	"internal/sys/nospace/",   // errors of the kernel
+	"cmd/brownout/usage.go",   // errors of cobra and the kernel
 
-	"internal/analysis/foreign/etcd_report.go", // encoding/json
-	"kvserver/config.go",                       // encoding/json
+	"internal/analysis/foreign/etcd_report.go", // errors of encoding/json
+	"kvserver/config.go",                       // errors of encoding/json
 }
 
-// sentenceParsers still search a message of brownout's own. The list only shrinks.
+// sentenceParsers lists the functions that search the text of brownout's own messages. Do not add entries.
 var sentenceParsers = []string{
 	"scenarios/hint.go:notEnough",
 	"scenarios/hint.go:values",
@@ -38,10 +38,10 @@ var searchFunctions = []string{
 	"TrimPrefix", "TrimSuffix", "Split", "SplitN", "SplitSeq",
 }
 
-// isMessage reports whether an expression contains a message for people: a reason, a hint, the text of an event or of
-// an error.
+// isMessage reports whether an expression contains a human-readable message: a reason, a hint, or the text of an event
+// or of an error.
 func isMessage(e ast.Expr, hasEvents bool) bool {
-	return contains(e, func(n ast.Node) bool {
+	return containsNode(e, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			method, ok := n.Fun.(*ast.SelectorExpr)
@@ -55,10 +55,10 @@ func isMessage(e ast.Expr, hasEvents bool) bool {
 	})
 }
 
-// isWording reports whether a pattern depends on how a message is worded. Another field does not, even with punctuation
-// around it, and neither does a line break.
+// isWording reports whether a search pattern depends on how a message is worded. A pattern built from another field
+// does not, even with punctuation around it, and neither does a line break.
 func isWording(pattern ast.Expr) bool {
-	hasWords := contains(pattern, func(n ast.Node) bool {
+	hasWords := containsNode(pattern, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
 		if !ok || literal.Kind != token.STRING {
 			return false
@@ -70,8 +70,8 @@ func isWording(pattern ast.Expr) bool {
 	return hasWords || (onlyLiteral && literal.Value != `"\n"`)
 }
 
-// parsesSentence reports whether a call searches a message for its wording.
-func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
+// parsesMessage reports whether a call searches a message for its wording.
+func parsesMessage(call *ast.CallExpr, hasEvents bool) bool {
 	fun, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || len(call.Args) == 0 || !isMessage(call.Args[0], hasEvents) {
 		return false
@@ -79,22 +79,22 @@ func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
 	if pkg, ok := fun.X.(*ast.Ident); ok && pkg.Name == "strings" {
 		return slices.Contains(searchFunctions, fun.Sel.Name) && isWording(call.Args[1])
 	}
-	name := fun.Sel.Name // a method of a regular expression
+	name := fun.Sel.Name // otherwise, look for the methods of regexp.Regexp
 	return name == "MatchString" || strings.HasPrefix(name, "FindString") || strings.HasPrefix(name, "FindAllString") ||
 		strings.HasPrefix(name, "ReplaceAllString")
 }
 
-// sentencesParsedIn returns FILE:FUNCTION for each function of a file that parses a message.
-func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
+// findMessageParsers returns FILE:FUNCTION for each function of a file that parses a message.
+func findMessageParsers(name string, src []byte) (sites []string, err error) {
 	f, err := parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
 	hasEvents := strings.Contains(string(src), "run.Event") || strings.Contains(string(src), "rec.events")
 	for _, decl := range f.Decls {
-		parses := contains(decl, func(n ast.Node) bool {
+		parses := containsNode(decl, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)
-			return ok && parsesSentence(call, hasEvents)
+			return ok && parsesMessage(call, hasEvents)
 		})
 		if fn, ok := decl.(*ast.FuncDecl); ok && parses {
 			sites = append(sites, name+":"+fn.Name.Name)
@@ -105,7 +105,7 @@ func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
 	return sites, nil
 }
 
-func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
+func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
 	tree := os.DirFS("../../..")
 	var found []string
 	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
@@ -121,7 +121,7 @@ func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		sites, err := sentencesParsedIn(path, src)
+		sites, err := findMessageParsers(path, src)
 		found = append(found, sites...)
 		return err
 	})
@@ -141,7 +141,7 @@ func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
 	}
 }
 
-func TestSentenceRule(t *testing.T) {
+func TestFindMessageParsers(t *testing.T) {
 	for call, refused := range map[string]bool{
 		`strings.Contains(r.Why, "more clients")`:             true,
 		`strings.Contains(strings.ToLower(r.Why), "clients")`: true,
@@ -153,7 +153,7 @@ func TestSentenceRule(t *testing.T) {
 		`strings.Cut(err.Error(), "\n")`:                      false,
 		`strings.HasPrefix(f.Kind, "net.")`:                   false,
 	} {
-		sites, err := sentencesParsedIn("a.go", fmt.Appendf(nil, "package a\nfunc f(e run.Event) { %s }", call))
+		sites, err := findMessageParsers("a.go", fmt.Appendf(nil, "package a\nfunc f(e run.Event) { %s }", call))
 		if err != nil || (len(sites) > 0) != refused {
 			t.Errorf("%s: found %q, %v; want refused = %v", call, sites, err, refused)
 		}

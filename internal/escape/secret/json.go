@@ -8,18 +8,18 @@ import (
 )
 
 var (
-	// inputs are the fields of scenarios and plans whose text goes to a user's program.
-	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
+	// inputFields are the fields of scenarios and plans whose text is passed to a user's program.
+	inputFields = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
 		auth config exec run node verify requests headers`)
-	// quotations are the other fields with free text.
-	quotations = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
+	// freeTextFields are the other fields that hold free text.
+	freeTextFields = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
 		tail brief caveat remedy log_error request_error`)
-	// identifiers are never masked: the files of a run refer to each other by them.
-	identifiers = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
+	// identifierFields are never masked, because the files of a run use them to refer to each other.
+	identifierFields = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
 // IsInput reports whether the field at a path of a scenario or plan may declare secrets.
-func IsInput(path []string) bool { return hasAny(path, inputs) }
+func IsInput(path []string) bool { return hasAny(path, inputFields) }
 
 // IsLogin reports whether a path is that of the password or the token in target.auth.
 func IsLogin(path []string) bool {
@@ -28,15 +28,15 @@ func IsLogin(path []string) bool {
 }
 
 // IsFree reports whether the field at a path is free text.
-func IsFree(path []string) bool { return hasAny(path, inputs) || hasAny(path, quotations) }
+func IsFree(path []string) bool { return hasAny(path, inputFields) || hasAny(path, freeTextFields) }
 
 func hasAny(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
-// LearnJSON adds the secrets that the inputs of a plan declare.
+// LearnJSON adds the secrets that are declared in the input fields of a plan in JSON.
 func (s *Set) LearnJSON(doc []byte) {
-	rewrite(doc, func(path []string, f Field) string {
+	rewriteStrings(doc, func(path []string, f Field) string {
 		if IsInput(path) {
 			s.Learn(f)
 		}
@@ -44,28 +44,29 @@ func (s *Set) LearnJSON(doc []byte) {
 	})
 }
 
-// MaskJSON masks the string values of a JSON document. Its keys, numbers and layout stay.
+// MaskJSON masks the string values of a JSON document. Its keys, numbers and layout are unchanged.
 func MaskJSON(doc []byte) []byte {
-	s := registered()
+	s := registeredSet()
 	if s.Len() == 0 {
 		return doc
 	}
-	return rewrite(doc, func(path []string, f Field) string {
+	return rewriteStrings(doc, func(path []string, f Field) string {
 		switch {
-		case slices.Contains(identifiers, f.Name) && !slices.Contains(path, "env"):
+		case slices.Contains(identifierFields, f.Name) && !slices.Contains(path, "env"):
 			return f.Text
-		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // a compose secret
+		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
 			return Masked
 		case IsFree(path):
-			return Replace(f.Text, s.inText(f), stars)
+			return Replace(f.Text, s.findInText(f), maskSpan)
 		}
-		f.Name = "" // "key" is a key of the store here
-		return Replace(f.Text, s.Find(f, false), stars)
+		f.Name = "" // here a field named "key" holds a key of the store, not a secret
+		return Replace(f.Text, s.Find(f, false), maskSpan)
 	})
 }
 
-// rewrite replaces each string value of valid JSON. path has the key at each level, and "" for a list.
-func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
+// rewriteStrings replaces each string value of a valid JSON document with the result of replace. path holds the key at
+// each level, and "" for a list.
+func rewriteStrings(doc []byte, replace func(path []string, f Field) string) []byte {
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
 	enc.SetEscapeHTML(false)
@@ -96,7 +97,7 @@ func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
 				continue
 			}
 			field := Field{Name: path[len(path)-1], Before: before, Text: text, Secret: IsLogin(path)}
-			if masked := with(path, field); masked != text {
+			if masked := replace(path, field); masked != text {
 				out.Write(doc[done:start])
 				_ = enc.Encode(masked) // a string always encodes
 				out.Truncate(out.Len() - 1)

@@ -39,7 +39,7 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }
 
-// A line is one that is neither empty nor a comment.
+// A line is a line of input that is neither empty nor a comment, with its line number.
 type line struct {
 	n    int
 	text string
@@ -47,12 +47,12 @@ type line struct {
 
 // Read reads the contents of the file called name. Its error is an [*Error].
 func Read(name string, data []byte, o Options) (Trace, error) {
-	lines := linesOf(data)
+	lines := contentLines(data)
 	var t Trace
 	var err *Error
 	switch {
 	case len(lines) == 0:
-		err = &Error{Line: 1, Msg: "the file has no delays", Hint: wantFormat}
+		err = &Error{Line: 1, Msg: "the file has no delays", Hint: delayFormatHint}
 	case slices.ContainsFunc(lines, func(l line) bool { return pingReply.MatchString(l.text) }):
 		t, err = readPing(lines)
 	default:
@@ -65,15 +65,16 @@ func Read(name string, data []byte, o Options) (Trace, error) {
 	return t, nil
 }
 
-const wantFormat = "write one duration with its unit on each line, as in 5ms"
+const delayFormatHint = "write one duration with its unit on each line, as in 5ms"
 
 func (t *Trace) add(d time.Duration, line int) {
 	t.Delays = append(t.Delays, d)
 	t.Lines = append(t.Lines, line)
 }
 
-// linesOf decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1, with any kind of line end.
-func linesOf(data []byte) (out []line) {
+// contentLines returns the lines of data without comments and empty lines. It accepts any line ending, and decodes
+// UTF-8, UTF-16 with a byte order mark, or else Latin-1.
+func contentLines(data []byte) (out []line) {
 	var text string
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
@@ -91,7 +92,7 @@ func linesOf(data []byte) (out []line) {
 	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "").Replace(text)
 	for i, s := range strings.Split(text, "\n") {
-		if at := comment.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
+		if at := commentStart.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
 			s = s[:at[0]]
 		}
 		if strings.Trim(s, " \t\u00a0,;\"") != "" && !strings.HasPrefix(s, "sep=") {
@@ -102,8 +103,8 @@ func linesOf(data []byte) (out []line) {
 }
 
 var (
-	comment      = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
-	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // of a spreadsheet, as in #DIV/0!
+	commentStart = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
+	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
 )
 
 func fromUTF16(data []byte, order binary.ByteOrder) string {
@@ -114,13 +115,13 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is
-// translated.
+// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place of
+// "time", which Windows translates.
 var pingReply = regexp.MustCompile(
 	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
 		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
 
-// readPing takes the round trips of the replies. Lost and duplicate replies have no part in it.
+// readPing returns the round-trip times in the output of ping. It ignores lost and duplicate replies.
 func readPing(lines []line) (Trace, *Error) {
 	t := Trace{Source: "round trips of ping"}
 	for _, l := range lines {
@@ -134,7 +135,7 @@ func readPing(lines []line) (Trace, *Error) {
 				Hint: "record with a ping that prints fractions of a millisecond, or remove such lines",
 			}
 		}
-		d, err := inUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
+		d, err := parseInUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
 		if err != nil {
 			return t, &Error{Line: l.n, Msg: err.Error()}
 		}

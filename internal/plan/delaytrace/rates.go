@@ -14,24 +14,24 @@ import (
 	"brownout/internal/quantity"
 )
 
-const wantRates = "write a time and a rate on each line, as in 3s,10Mbit/s"
+const rateFormatHint = "write a time and a rate on each line, as in 3s,10Mbit/s"
 
-// Bounds that keep the arithmetic on a trace from overflowing.
+// These limits keep the arithmetic on a trace from overflowing.
 const (
-	longestTrace = 366 * 24 * time.Hour
-	highestRate  = 1e15
+	maxTraceLength   = 366 * 24 * time.Hour
+	maxBitsPerSecond = 1e15
 )
 
 // ReadRates reads a recorded bandwidth: rows of time and rate, or Mahimahi's format. source describes what was read.
 // Its error is an [*Error].
 func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source string, _ error) {
-	lines := linesOf(data)
-	other := func(l line) bool { return !integer.MatchString(strings.TrimSpace(l.text)) }
+	lines := contentLines(data)
+	notInteger := func(l line) bool { return !integerPattern.MatchString(strings.TrimSpace(l.text)) }
 	var err *Error
 	switch {
 	case len(lines) == 0:
-		err = &Error{Line: 1, Msg: "the file has no rates", Hint: wantRates}
-	case o == Options{} && !slices.ContainsFunc(lines, other):
+		err = &Error{Line: 1, Msg: "the file has no rates", Hint: rateFormatHint}
+	case o == Options{} && !slices.ContainsFunc(lines, notInteger):
 		source = "Mahimahi packet times"
 		t, err = readMahimahi(lines)
 	default:
@@ -44,16 +44,18 @@ func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source st
 	return t, source, nil
 }
 
-// readMahimahi reads the millisecond of each opportunity to send a packet of 1500 bytes. The last one ends the trace.
+// readMahimahi reads a Mahimahi trace, in which each line is the time in ms of an opportunity to send one packet of
+// 1500 bytes. The last time is the end of the trace.
 func readMahimahi(lines []line) (plan.RateTrace, *Error) {
-	const hint = "a single column is read as Mahimahi's packet times in ms; for rates, " + wantRates
+	const hint = "a single column is read as Mahimahi's packet times in ms; for rates, " + rateFormatHint
 	times := make([]int64, len(lines))
 	for i, l := range lines {
-		times[i], _ = strconv.ParseInt(strings.TrimSpace(l.text), 10, 64) // the maximum if it is out of range
+		// ParseInt returns the maximum on overflow, which is rejected below
+		times[i], _ = strconv.ParseInt(strings.TrimSpace(l.text), 10, 64)
 		switch {
 		case i > 0 && times[i] < times[i-1]:
 			return nil, &Error{Line: l.n, Msg: "the time is before that of the line above", Hint: hint}
-		case times[i] > longestTrace.Milliseconds() || i == len(lines)-1 && times[i] == 0:
+		case times[i] > maxTraceLength.Milliseconds() || i == len(lines)-1 && times[i] == 0:
 			return nil, &Error{Line: l.n, Msg: "the trace must last between 1ms and a year", Hint: hint}
 		}
 	}
@@ -79,8 +81,8 @@ var (
 		`(?i)(?:^|\PL)(([kmgt]i?)?(bits?|bytes?|b)(?:ps|(?: ?/ ?|[_ ]per[_ ]|_)s(?:ec(?:ond)?)?)|[kmgt]bit)[)\]）]?$`)
 )
 
-// cutRateUnit returns a text without its unit of bandwidth, and that unit in bit/s. The unit is 0 if there is none, or
-// if it may be bits as well as bytes.
+// cutRateUnit removes a bandwidth unit from the end of text, and returns the unit's value in bit/s. The value is 0 if
+// there is no unit, or if the unit could mean either bits or bytes.
 func cutRateUnit(text string) (rest string, bits float64) {
 	m := rateUnit.FindStringSubmatch(text)
 	if m == nil {
@@ -97,27 +99,27 @@ func cutRateUnit(text string) (rest string, bits float64) {
 	return strings.TrimSpace(text[:strings.LastIndex(text, m[1])]), float64(unit)
 }
 
-// isRateUnit reports whether a cell has nothing but a unit of bandwidth.
+// isRateUnit reports whether a cell holds only a bandwidth unit.
 func isRateUnit(text string) bool {
 	rest, bits := cutRateUnit(text)
 	return bits > 0 && strings.Trim(rest, "([") == ""
 }
 
-func isRate(name string) bool {
+func isRateColumn(name string) bool {
 	return rateUnit.MatchString(name) || slices.ContainsFunc(wordsOf(name), rateWord.MatchString)
 }
 
-func isTime(name string) bool {
-	return !isRate(name) && (unitOfColumn(name) != 0 || slices.ContainsFunc(wordsOf(name), timeWord.MatchString))
+func isTimeColumn(name string) bool {
+	return !isRateColumn(name) && (unitOfColumn(name) != 0 || slices.ContainsFunc(wordsOf(name), timeWord.MatchString))
 }
 
 func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ *Error) {
-	t := tableOf(lines, delimiterOf(lines, o))
+	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		msg := fmt.Sprintf("%.40q is not a time and a rate", lines[0].text)
-		return nil, "", &Error{Line: lines[0].n, Msg: msg, Hint: wantRates}
+		return nil, "", &Error{Line: lines[0].n, Msg: msg, Hint: rateFormatHint}
 	}
-	if err := t.summary("rate"); err != nil {
+	if err := t.rejectSummaryRows("rate"); err != nil {
 		return nil, "", err
 	}
 	used, err := t.usedColumns("")
@@ -125,11 +127,11 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 		return nil, "", err
 	}
 	if len(used) < 2 {
-		return nil, "", &Error{Line: t.rows[0].line, Msg: "the file has only one column", Hint: wantRates}
+		return nil, "", &Error{Line: t.rows[0].line, Msg: "the file has only one column", Hint: rateFormatHint}
 	}
-	at := max(slices.IndexFunc(used, func(i int) bool { return isTime(t.header.at(i)) }), 0)
+	at := max(slices.IndexFunc(used, func(i int) bool { return isTimeColumn(t.header.at(i)) }), 0)
 	timeColumn := used[at]
-	rateColumn, err := t.column(o.Column, slices.Delete(used, at, at+1), "rate", isRate)
+	rateColumn, err := t.selectColumn(o.Column, slices.Delete(used, at, at+1), "rate", isRateColumn)
 	if err != nil {
 		return nil, "", err
 	}
@@ -141,7 +143,7 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	if err != nil {
 		return nil, "", err
 	}
-	trace := averaged(times, rates)
+	trace := averageIntoSteps(times, rates)
 	if len(trace) > plan.MostDurations {
 		line := t.rows[slices.Index(times, trace[plan.MostDurations].At)].line
 		return nil, "", &Error{
@@ -153,8 +155,9 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	return trace, fmt.Sprintf("column %.40s%s", name, assumed), nil
 }
 
-// averaged joins rows until each step lasts [plan.RateStepLeast], at their mean rate.
-func averaged(times []time.Duration, rates []float64) (t plan.RateTrace) {
+// averageIntoSteps merges rows until each step lasts at least [plan.RateStepLeast]. A step has the time-weighted mean
+// rate of its rows.
+func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	n := len(times)
 	end := plan.RateStepLeast
 	if n > 1 {
@@ -174,7 +177,8 @@ func averaged(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	return t
 }
 
-// clockLayouts are the accepted dates and times of day. Others do not show the order of day and month.
+// clockLayouts are the accepted formats of dates and times of day. Formats in which the order of day and month is
+// ambiguous are left out.
 var clockLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", time.DateTime, "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04",
 	"2006/01/02 15:04:05", time.TimeOnly,
@@ -189,13 +193,14 @@ func parseClock(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// unixUnits are the units of Unix times of this century, by their number of digits.
+// unixUnits maps the number of digits of a Unix timestamp in this century to its unit.
 var unixUnits = map[int]string{13: "ms", 16: "us", 19: "ns"}
 
-// serialDate matches the days since 1900 by which spreadsheets store the dates of these decades.
+// serialDate matches a present-day date as spreadsheets store it: as the number of days since 1900.
 var serialDate = regexp.MustCompile(`^[3-5][0-9]{4}([.,][0-9]+)?$`)
 
-// times returns a column's times since its first row. If the file does not name their unit, assumed does.
+// times returns the times in a column, relative to its first row. If the file does not name their unit, assumed
+// describes the unit that was used.
 func (t table) times(column int, o Options) (times []time.Duration, assumed string, _ *Error) {
 	cells := t.cellsOf(column)
 	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
@@ -203,7 +208,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 		return nil, "", err
 	}
 	unit := unitOfColumn(t.header.at(column))
-	if m := number.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
+	if m := numberWithUnit.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
 		whole, _, _ := strings.Cut(m[1], mark)
 		if serialDate.MatchString(cells[0].text) && serialDate.MatchString(m[1]) && whole != m[1] {
 			return nil, "", &Error{
@@ -212,7 +217,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 			}
 		}
 		name := "s"
-		if integer.MatchString(whole) {
+		if integerPattern.MatchString(whole) {
 			name = cmp.Or(unixUnits[len(whole)], name)
 		}
 		unit = unitNamed(name)
@@ -233,7 +238,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 			first = at
 		}
 		since := at.Sub(first).Round(time.Microsecond)
-		if i > 0 && since <= times[i-1] || since > longestTrace {
+		if i > 0 && since <= times[i-1] || since > maxTraceLength {
 			return nil, "", &Error{
 				Line: c.line, Msg: fmt.Sprintf("the time %.40q does not follow %.40q", c.text, cells[i-1].text),
 				Hint: "sort the rows by time, keep one for each time, and name the column as in time (ms)",
@@ -249,7 +254,7 @@ func (t table) rates(column int, o Options) ([]float64, *Error) {
 	_, named := cutRateUnit(t.header.at(column))
 	_, option := cutRateUnit(o.Unit)
 	if named != 0 && option != 0 && named != option {
-		return nil, t.contradicts(t.header.at(column), o.Unit)
+		return nil, t.unitConflictError(t.header.at(column), o.Unit)
 	}
 	cells := t.cellsOf(column)
 	rates := make([]float64, len(cells))
@@ -261,26 +266,26 @@ func (t table) rates(column int, o Options) ([]float64, *Error) {
 		return nil, err
 	}
 	for i, c := range cells {
-		invalid := &Error{Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)), Hint: wantRates}
-		m := number.FindStringSubmatch(c.text)
+		invalid := &Error{Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)), Hint: rateFormatHint}
+		m := numberWithUnit.FindStringSubmatch(c.text)
 		if c.text == "" {
 			return nil, &Error{Line: c.line, Msg: "the rate is missing", Hint: "fill it in, or remove the line"}
 		} else if m == nil || m[2] != "" {
 			return nil, invalid
 		}
-		digits, err := withPoint(c, m[1], mark)
+		digits, err := normalizeNumber(c, m[1], mark)
 		if err != nil {
 			return nil, err
 		}
 		v, errNumber := strconv.ParseFloat(digits, 64)
 		rates[i] = v * cmp.Or(rates[i], named, option)
 		switch {
-		case errNumber != nil || v < 0 || rates[i] > highestRate:
+		case errNumber != nil || v < 0 || rates[i] > maxBitsPerSecond:
 			return nil, invalid
 		case v > 0 && rates[i] == 0:
 			return nil, &Error{
 				Line: c.line, Msg: fmt.Sprintf("%.40q has no unit", c.text),
-				Hint: "write unit: Mbit/s (or bit/s, kbit/s, Byte/s) beside trace, or " + wantRates,
+				Hint: "write unit: Mbit/s (or bit/s, kbit/s, Byte/s) beside trace, or " + rateFormatHint,
 			}
 		}
 	}

@@ -18,7 +18,7 @@ type cell struct {
 	text string
 }
 
-// A row is the cells of a line, without empty ones at its end.
+// A row holds the cells of a line, without trailing empty cells.
 type row struct {
 	line  int
 	cells []string
@@ -31,7 +31,7 @@ func (r row) at(column int) string {
 	return ""
 }
 
-// hasOnlyUnits reports whether the row is one of units, as some tables have below their header.
+// hasOnlyUnits reports whether the row holds only units. Some tables have such a row below their header.
 func (r row) hasOnlyUnits() bool {
 	return !slices.ContainsFunc(r.cells, func(c string) bool {
 		return c != "" && !isRateUnit(c) && unitNamed(strings.Trim(c, "()[]")) == 0
@@ -40,34 +40,34 @@ func (r row) hasOnlyUnits() bool {
 
 var summaryLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
 
-// A table is a file's rows of values, and the last row of names above them.
+// A table holds a file's data rows and its header, which is the last row of names above the data.
 type table struct {
-	delimiter string // "" for white space
+	delimiter string // "" if the columns are separated by white space
 	header    row
 	rows      []row
 }
 
 // readTable reads one column of a table, or a list on one line.
 func readTable(name string, lines []line, o Options) (Trace, *Error) {
-	t := tableOf(lines, delimiterOf(lines, o))
+	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		return Trace{}, &Error{
 			Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
-			Hint: wantFormat,
+			Hint: delayFormatHint,
 		}
 	}
-	if t.splitsNumbers() && o.Column == "" && o.Decimal == "" {
-		if len(t.header.cells) != 1 || !isDelay(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
+	if t.commasMayBeDecimal() && o.Column == "" && o.Decimal == "" {
+		if len(t.header.cells) != 1 || !isDelayColumn(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
 			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
 			return Trace{}, &Error{
 				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
 				Hint: "write decimal: comma for one number, or column: 2 for the second column, beside trace",
 			}
 		}
-		t = tableOf(lines, "") // the header names one column
+		t = parseTable(lines, "") // the header names a single column, so the commas are decimal commas
 	}
 	var out Trace
-	if err := t.summary("delay"); err != nil {
+	if err := t.rejectSummaryRows("delay"); err != nil {
 		return out, err
 	}
 	unit := unitNamed(o.Unit)
@@ -79,21 +79,21 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		unit = cmp.Or(unit, time.Nanosecond)
 		out.Source = "latencies of fio"
 	}
-	cells, title, source, err := t.cells(o.Column)
+	cells, title, source, err := t.delayCells(o.Column)
 	if err != nil {
 		return out, err
 	}
 	out.Source = cmp.Or(out.Source, source)
-	own := unitOfColumn(title)
-	if own != 0 && unit != 0 && own != unit {
-		return out, t.contradicts(title, o.Unit)
+	headerUnit := unitOfColumn(title)
+	if headerUnit != 0 && unit != 0 && headerUnit != unit {
+		return out, t.unitConflictError(title, o.Unit)
 	}
 	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
 	if err != nil {
 		return out, err
 	}
 	for _, c := range cells {
-		d, err := parseCell(c, mark, cmp.Or(own, unit))
+		d, err := parseCell(c, mark, cmp.Or(headerUnit, unit))
 		if err != nil {
 			return out, err
 		}
@@ -104,21 +104,22 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 
 var quotedText = regexp.MustCompile(`"[^"]*"`)
 
-// delimiterOf returns the first delimiter that at least half of the lines with digits have outside of quotes.
-func delimiterOf(lines []line, o Options) string {
+// detectDelimiter returns the first delimiter that occurs outside of quotes in at least half of the lines with digits,
+// or "" if there is none.
+func detectDelimiter(lines []line, o Options) string {
 	for _, d := range []string{"\t", ";", "|", ","} {
-		with := 0
-		all := 0
+		withDelimiter := 0
+		withDigits := 0
 		for _, l := range lines {
 			if !strings.ContainsAny(l.text, "0123456789") {
 				continue
 			}
-			all++
+			withDigits++
 			if strings.Contains(quotedText.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
-				with++
+				withDelimiter++
 			}
 		}
-		if with > 0 && 2*with >= all && (d != "," || o.Decimal != "comma" ||
+		if withDelimiter > 0 && 2*withDelimiter >= withDigits && (d != "," || o.Decimal != "comma" ||
 			quotedText.MatchString(lines[len(lines)-1].text)) {
 			return d
 		}
@@ -126,11 +127,11 @@ func delimiterOf(lines []line, o Options) string {
 	return ""
 }
 
-// tableOf splits the lines. Rows above the first one with a value are titles, and the last of them is the header.
-func tableOf(lines []line, delimiter string) table {
+// parseTable splits the lines into cells. Rows above the first data row are titles, and the last title is the header.
+func parseTable(lines []line, delimiter string) table {
 	t := table{delimiter: delimiter}
 	for _, l := range lines {
-		r := row{l.n, split(l.text, delimiter)}
+		r := row{l.n, splitCells(l.text, delimiter)}
 		switch {
 		case len(t.rows) > 0 || t.hasValues(r, l.text):
 			t.rows = append(t.rows, r)
@@ -148,18 +149,19 @@ func tableOf(lines []line, delimiter string) table {
 	return t
 }
 
-// hasValues tells a row of values from a title. Among words, a number does not make a line a row.
+// hasValues reports whether r is a data row and not a title. A number in the middle of a line of words does not make it
+// a data row.
 func (t table) hasValues(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
-		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && number.MatchString(r.at(1)) &&
+		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
 			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0
 	}
 	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
 }
 
-// split returns the cells of a line. A unit that stands alone after a number, or a word in brackets after a name,
-// belongs to the cell before it.
-func split(text, delimiter string) (cells []string) {
+// splitCells returns the cells of a line. A separate unit after a number, or a word in brackets after a name, is joined
+// to the preceding cell.
+func splitCells(text, delimiter string) (cells []string) {
 	if delimiter == "" {
 		text = strings.Trim(strings.ReplaceAll(text, "\t", " "), " ")
 	}
@@ -174,8 +176,8 @@ func split(text, delimiter string) (cells []string) {
 	for _, f := range fields {
 		f = strings.TrimSpace(f)
 		last := len(cells) - 1
-		afterNumber := last >= 0 && unitNamed(f) != 0 && number.MatchString(cells[last]+f) ||
-			last >= 0 && isRateUnit(f) && number.MatchString(cells[last])
+		afterNumber := last >= 0 && unitNamed(f) != 0 && numberWithUnit.MatchString(cells[last]+f) ||
+			last >= 0 && isRateUnit(f) && numberWithUnit.MatchString(cells[last])
 		if afterNumber || last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0 {
 			cells[last] += " " + f
 		} else {
@@ -189,19 +191,19 @@ func split(text, delimiter string) (cells []string) {
 }
 
 var (
-	integer  = regexp.MustCompile(`^[0-9]+$`)
-	fraction = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
+	integerPattern  = regexp.MustCompile(`^[0-9]+$`)
+	fractionPattern = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
 )
 
-// splitsNumbers reports whether each comma between two cells may as well be a decimal comma.
-func (t table) splitsNumbers() bool {
+// commasMayBeDecimal reports whether every comma between two cells could also be a decimal comma.
+func (t table) commasMayBeDecimal() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
 	}
 	pairs := 0
 	for _, r := range t.rows {
 		switch {
-		case len(r.cells) == 2 && integer.MatchString(r.cells[0]) && fraction.MatchString(r.cells[1]):
+		case len(r.cells) == 2 && integerPattern.MatchString(r.cells[0]) && fractionPattern.MatchString(r.cells[1]):
 			pairs++
 		case len(r.cells) > 1:
 			return false
@@ -210,18 +212,20 @@ func (t table) splitsNumbers() bool {
 	return pairs > 0
 }
 
-// isFio reports whether the table starts as fio's logs do: time, value, direction, block size and perhaps more.
+// isFio reports whether the first row has the columns of a fio log: time, value, direction, block size and possibly
+// more.
 func (t table) isFio() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
 	}
 	c := t.rows[0].cells
 	return len(c) >= 4 && len(c) <= 7 && !slices.ContainsFunc(c[:4],
-		func(s string) bool { return !integer.MatchString(s) }) &&
+		func(s string) bool { return !integerPattern.MatchString(s) }) &&
 		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
 }
 
-// checkFioName tells fio's latency logs from its others, which differ only in their names.
+// checkFioName returns an error unless the file name identifies a fio latency log. The name is all that distinguishes
+// such a log from fio's other logs.
 func checkFioName(name string, line int) *Error {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(wordsOf(filepath.Base(name)),
@@ -244,11 +248,13 @@ func checkFioName(name string, line int) *Error {
 
 var delayWord = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
 
-// isDelay reports whether a column's name says that it has delays.
-func isDelay(name string) bool { return slices.ContainsFunc(wordsOf(name), delayWord.MatchString) }
+// isDelayColumn reports whether a column's name indicates that it holds delays.
+func isDelayColumn(name string) bool {
+	return slices.ContainsFunc(wordsOf(name), delayWord.MatchString)
+}
 
-// cells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
-func (t table) cells(want string) (cells []cell, title, source string, err *Error) {
+// delayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
+func (t table) delayCells(want string) (cells []cell, title, source string, err *Error) {
 	if want == "all" || want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1 {
 		for _, r := range t.rows {
 			for _, text := range r.cells {
@@ -266,7 +272,7 @@ func (t table) cells(want string) (cells []cell, title, source string, err *Erro
 	if err != nil {
 		return nil, "", "", err
 	}
-	i, err := t.column(want, used, "delay", isDelay)
+	i, err := t.selectColumn(want, used, "delay", isDelayColumn)
 	if err != nil {
 		if want == "" && t.header.cells == nil {
 			err.Hint += ", or column: all for a list over several lines"
@@ -286,8 +292,8 @@ func (t table) cellsOf(column int) (cells []cell) {
 	return cells
 }
 
-// usedColumns returns the columns that are not empty throughout, and drops a header that is only a title. hint extends
-// the remedy for a row with too many columns.
+// usedColumns returns the indexes of the non-empty columns, and drops a header that is only a title. hint is appended
+// to the hint of the error for a row with too many columns.
 func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {
@@ -307,14 +313,14 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 			used = append(used, i)
 		}
 	}
-	if len(used) > 1 && len(t.header.cells) == 1 { // a title
+	if len(used) > 1 && len(t.header.cells) == 1 { // a single name above several columns is a title
 		t.header.cells = nil
 	}
 	return used, nil
 }
 
-// summary returns an error if a row sums up the others.
-func (t table) summary(noun string) *Error {
+// rejectSummaryRows returns an error if a row summarizes the others, such as a total or a mean.
+func (t table) rejectSummaryRows(noun string) *Error {
 	for _, r := range t.rows {
 		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
 			return &Error{
@@ -326,21 +332,21 @@ func (t table) summary(noun string) *Error {
 	return nil
 }
 
-func (t table) contradicts(title, unit string) *Error {
+func (t table) unitConflictError(title, unit string) *Error {
 	return &Error{
 		Line: t.header.line, Msg: fmt.Sprintf("the header %.40q contradicts unit: %s", title, unit),
 		Hint: "remove unit, or correct the header",
 	}
 }
 
-// column returns the index of the wanted column; if none is wanted, of the only one, or of the only one that is named
-// as the noun.
-func (t table) column(want string, used []int, noun string, is func(name string) bool) (int, *Error) {
+// selectColumn returns the index of the column that want names or numbers. If want is empty, it returns the only used
+// column, or else the only one whose name satisfies matches. noun describes the column in errors.
+func (t table) selectColumn(want string, used []int, noun string, matches func(name string) bool) (int, *Error) {
 	var found []int
 	var names []string
 	for _, i := range used {
 		name := t.header.at(i)
-		if want == "" && (len(used) == 1 || is(name)) || want == strconv.Itoa(i+1) ||
+		if want == "" && (len(used) == 1 || matches(name)) || want == strconv.Itoa(i+1) ||
 			want != "" && strings.EqualFold(want, name) {
 			found = append(found, i)
 		}

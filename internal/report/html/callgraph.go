@@ -11,89 +11,89 @@ import (
 
 // Geometry of the call graph, in pixels. page.html draws boxes of 170 by 40.
 const (
-	callBox    = 170
-	callColumn = 355
-	callRow    = 56
-	callBend   = 16 // from a caller's box to the vertical part of its edges
+	callBoxWidth    = 170
+	callColumnWidth = 355
+	callRowHeight   = 56
+	callBendOffset  = 16 // distance from a caller's box to the vertical segment of its edges
 )
 
 const (
-	maxCallRows  = 16
-	maxCallLabel = 23   // characters in a box
-	majorShare   = 0.25 // of the added latency, from which a node or link is highlighted
-	visibleShare = 0.01
+	maxCallRows     = 16
+	maxCallLabel    = 23   // maximum number of characters in a box
+	highlightShare  = 0.25 // a node or link that added more than this share of the latency is highlighted
+	minVisibleShare = 0.01
 )
 
-// A callDiagram draws a call graph from left to right. A node with several callers appears once for each, and has its
-// callees under the first, so that no edges cross and cycles end.
+// A callDiagram is the left-to-right layout of a call graph. A node with several callers appears once for each caller,
+// but its own callees appear only once. This keeps edges from crossing and cycles from repeating.
 type callDiagram struct {
 	*run.CallGraph
 	Width, Height int
-	Boxes         []callee
-	Omitted       int // edges
-	total         float64
+	Boxes         []calleeBox
+	Omitted       int // number of edges that are not drawn
+	totalAdded    float64
 }
 
-// A callee is a box of a [callDiagram], with the edge that leads to it.
-type callee struct {
-	X, Y              int // the middle of its left side
+// A calleeBox is a box of a [callDiagram], with the edge that leads to it.
+type calleeBox struct {
+	X, Y              int // midpoint of the box's left side
 	Name, Text, Added string
 	Class             string
-	Path              string // empty for the clients
+	Path              string // SVG path of the incoming edge; empty for the clients' box
 	Calls, LinkAdded  string
 	SlowLink          bool
 }
 
-// drawCalls lays out a call graph, which may be nil.
-func drawCalls(g *run.CallGraph) *callDiagram {
+// layOutCallGraph lays out a call graph. It returns nil if g is nil or has no edges.
+func layOutCallGraph(g *run.CallGraph) *callDiagram {
 	if g == nil || len(g.Nodes) == 0 || len(g.Edges) == 0 {
 		return nil
 	}
 	t := &callDiagram{CallGraph: g}
 	for _, n := range g.Nodes {
-		t.total += n.Added
+		t.totalAdded += n.Added
 	}
 	for _, e := range g.Edges {
-		t.total += e.Added
+		t.totalAdded += e.Added
 	}
-	t.place(t.box(g.Nodes[0].Name, 1), true)
+	t.place(t.newBox(g.Nodes[0].Name, 1), true)
 	t.Omitted = len(g.Edges) + 1 - len(t.Boxes)
 	return t
 }
 
-// place adds a box and, if asked, its callees. The branch that added most comes first.
-func (t *callDiagram) place(box callee, descend bool) {
+// place adds a box and, if descend is set, its callees. The branch that added the most latency comes first.
+func (t *callDiagram) place(box calleeBox, descend bool) {
 	t.Boxes = append(t.Boxes, box)
-	t.Width = max(t.Width, box.X+callBox+1)
+	t.Width = max(t.Width, box.X+callBoxWidth+1)
 	edges := t.edgesFrom(box.Name)
 	if !descend || len(edges) == 0 {
-		t.Height += callRow
+		t.Height += callRowHeight
 		return
 	}
-	slices.SortStableFunc(edges, func(a, b run.CallEdge) int { return cmp.Compare(t.below(b), t.below(a)) })
+	slices.SortStableFunc(edges, func(a, b run.CallEdge) int { return cmp.Compare(t.branchLatency(b), t.branchLatency(a)) })
 	for _, e := range edges {
-		if t.Height >= maxCallRows*callRow {
+		if t.Height >= maxCallRows*callRowHeight {
 			return
 		}
-		next := t.box(e.To, box.X+callColumn)
-		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBox, box.Y, callBend, next.Y, next.X)
+		next := t.newBox(e.To, box.X+callColumnWidth)
+		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset, next.Y, next.X)
 		next.Calls = callLabel(e)
-		next.LinkAdded = t.added("link", e.Added)
-		next.SlowLink = e.Added > majorShare*t.total
-		t.place(next, t.isFirst(e))
+		next.LinkAdded = t.addedLatencyLabel("link", e.Added)
+		next.SlowLink = e.Added > highlightShare*t.totalAdded
+		t.place(next, t.isTreeEdge(e))
 	}
 }
 
-// box returns a node's box in the next free row.
-func (t *callDiagram) box(name string, x int) callee {
+// newBox returns a node's box, positioned in the next free row.
+func (t *callDiagram) newBox(name string, x int) calleeBox {
 	n := t.node(name)
-	box := callee{X: x, Y: t.Height + callRow/2, Name: name, Text: name}
+	box := calleeBox{X: x, Y: t.Height + callRowHeight/2, Name: name, Text: name}
 	if letters := []rune(name); len(letters) > maxCallLabel {
 		box.Text = "…" + string(letters[len(letters)-maxCallLabel+1:])
 	}
-	box.Added = t.added(cmp.Or(states[n.State].label, string(n.State)), n.Added)
+	box.Added = t.addedLatencyLabel(cmp.Or(stateStyles[n.State].label, string(n.State)), n.Added)
 	switch {
-	case n.Added > majorShare*t.total:
+	case n.Added > highlightShare*t.totalAdded:
 		box.Class = "faulty"
 	case !n.Observed:
 		box.Class = "client"
@@ -112,26 +112,27 @@ func (t *callDiagram) edgesFrom(name string) []run.CallEdge {
 	return slices.DeleteFunc(slices.Clone(t.Edges), func(e run.CallEdge) bool { return e.From != name })
 }
 
-// isFirst reports whether e is the first edge to its callee. These edges form a tree below the clients.
-func (t *callDiagram) isFirst(e run.CallEdge) bool {
+// isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the clients.
+func (t *callDiagram) isTreeEdge(e run.CallEdge) bool {
 	first := slices.IndexFunc(t.Edges, func(x run.CallEdge) bool { return x.To == e.To })
 	return t.Edges[first] == e && e.To != t.Nodes[0].Name
 }
 
-// below returns the latency that an edge and its branch added.
-func (t *callDiagram) below(e run.CallEdge) float64 {
+// branchLatency returns the latency that an edge and everything below it added.
+func (t *callDiagram) branchLatency(e run.CallEdge) float64 {
 	sum := e.Added + t.node(e.To).Added
-	if t.isFirst(e) {
+	if t.isTreeEdge(e) {
 		for _, next := range t.edgesFrom(e.To) {
-			sum += t.below(next)
+			sum += t.branchLatency(next)
 		}
 	}
 	return sum
 }
 
-func (t *callDiagram) added(what string, ns float64) string {
+// addedLatencyLabel formats the latency that a node or link added. It returns "" if that latency is negligible.
+func (t *callDiagram) addedLatencyLabel(what string, ns float64) string {
 	switch {
-	case ns <= visibleShare*t.total:
+	case ns <= minVisibleShare*t.totalAdded:
 		return ""
 	case t.NoBaseline:
 		return what + " " + quantity.Time(int64(ns))

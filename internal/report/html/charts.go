@@ -17,8 +17,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Charts is the data that the page's script draws; web/data.js has the same types. Points in time are in seconds since
-// the run's zero, and latencies in ns.
+// Charts is the data that the page's script draws; web/data.js declares the same types. Points in time are in seconds
+// since the start of the run, and latencies are in ns.
 type Charts struct {
 	Start  float64 `json:"start"`
 	End    float64 `json:"end"`
@@ -26,7 +26,7 @@ type Charts struct {
 	Faults []Band  `json:"faults"`
 	Marks  []Mark  `json:"marks"`
 	Charts []Chart `json:"charts"`
-	Flames []Flame `json:"flames,omitempty"` // for each node, on and off the CPU
+	Flames []Flame `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
 }
 
 // A Band is a labelled time interval: a phase, fault, load entry or action.
@@ -34,7 +34,7 @@ type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
 	Text  string  `json:"text"`
-	Short string  `json:"short,omitempty"` // label where space is short: the fault's id
+	Short string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
 }
 
 // A Mark is a labelled point in time.
@@ -48,12 +48,12 @@ type Mark struct {
 type Chart struct {
 	ID     string  `json:"id"`   // id of the element to draw into
 	Unit   string  `json:"unit"` // ns, per_s, count, share
-	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles in log nines
+	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %)
 	Log    bool    `json:"log,omitempty"`
 	Stack  bool    `json:"stack,omitempty"` // whether the lines are stacked
 	Small  bool    `json:"small,omitempty"` // whether the legend is hidden
 	Names  bool    `json:"names,omitempty"` // whether faults and marks are labelled
-	Top    float64 `json:"top,omitempty"`   // minimum top of the y axis
+	Top    float64 `json:"top,omitempty"`   // the y axis extends to at least this value
 	X      Numbers `json:"x"`
 	Lines  []Line  `json:"lines"`
 	Limits []Limit `json:"limits,omitempty"`
@@ -86,15 +86,15 @@ func (n Numbers) MarshalJSON() ([]byte, error) {
 	out := make([]*json.Number, len(n))
 	for i, v := range n {
 		if !math.IsNaN(v) && !math.IsInf(v, 0) {
-			s := json.Number(short(v))
+			s := json.Number(formatFourDigits(v))
 			out[i] = &s
 		}
 	}
 	return json.Marshal(out)
 }
 
-// short prints four digits that matter.
-func short(v float64) string {
+// formatFourDigits formats v with four significant digits and without an exponent.
+func formatFourDigits(v float64) string {
 	if v == 0 {
 		return "0"
 	}
@@ -107,17 +107,17 @@ func short(v float64) string {
 
 func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
 
-// A curve is a line of response times that an expectation can be about.
+// A curve identifies a latency line in a chart. An expectation can set a limit on it.
 type curve struct {
 	quantile string // a percentile such as p99, or max or mean
-	kind     string // of operation, or all
+	kind     string // kind of operation, or "all"
 }
 
-// String returns the curve's name as expectations spell it.
+// String returns the curve's name as it is written in an expectation.
 func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
-// mostCurves is how many lines of response times can be told apart in one chart.
-const mostCurves = 6
+// maxCurves is the number of latency lines that a reader can still distinguish in one chart.
+const maxCurves = 6
 
 // clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
 func clientCharts(r run.Result, t *timeline) []Chart {
@@ -125,10 +125,10 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	kinds := slices.Clone(t.kinds)
 	var curves []curve
 	for _, l := range limits {
-		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < mostCurves {
+		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < maxCurves {
 			curves = append(curves, l.curve)
 		}
-		if k := history.Kind(cmp.Or(l.curve.kind, l.rate)); k != "" && !slices.Contains(kinds, k) {
+		if k := history.Kind(cmp.Or(l.curve.kind, l.throughputKind)); k != "" && !slices.Contains(kinds, k) {
 			kinds = append(kinds, k)
 		}
 	}
@@ -142,7 +142,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		!slices.ContainsFunc(curves, func(c curve) bool { return c.kind == delivery }) {
 		curves = append(curves, curve{"p99", delivery})
 	}
-	x := t.middles()
+	x := t.midpoints()
 	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
 	drawn := map[string]int{}
@@ -153,7 +153,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	done := func(c *tally) int64 { return c.done }
 	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
-		{Text: "successful", Colour: ink, Values: t.rate("all", done)},
+		{Text: "successful", Colour: totalColour, Values: t.rate("all", done)},
 		{Text: "requested", Colour: slate, Dash: 1, Values: t.rate("all", func(c *tally) int64 { return c.due })},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
@@ -162,21 +162,21 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		{Text: "late", Colour: slate, Values: t.rate("all", func(c *tally) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {
-		rate.Lines = rate.Lines[:1] // its schedule is unknown
+		rate.Lines = rate.Lines[:1] // drop the requested rate: a load tool's schedule is unknown
 	}
 	for _, l := range limits {
-		l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]
+		l.Colour = colours[cmp.Or(l.curve.kind, l.throughputKind, "all")]
 		switch {
-		case l.rate != "":
+		case l.throughputKind != "":
 			rate.Limits = append(rate.Limits, l.Limit)
 			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {
-				rate.Lines = append(rate.Lines, Line{Text: l.rate, Colour: l.Colour, Values: t.rate(l.rate, done)})
+				rate.Lines = append(rate.Lines, Line{Text: l.throughputKind, Colour: l.Colour, Values: t.rate(l.throughputKind, done)})
 			}
 		case slices.Contains(curves, l.curve) || l.curve == curve{}:
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
-	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
+	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heatMap()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		if slices.Contains(t.background, kind) {
 			continue
@@ -190,63 +190,65 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	return []Chart{response, rate, errors, heat}
 }
 
-// rate returns a count of each slice per second.
+// rate returns, for each time slice, the value of count divided by the slice's width in seconds.
 func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
-	return t.each(kind, func(c *tally) float64 { return float64(count(c)) / t.seconds() })
+	return t.mapSlices(kind, func(c *tally) float64 { return float64(count(c)) / t.sliceSeconds() })
 }
 
-func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
+func (t *timeline) sliceSeconds() float64 { return float64(t.width) / 1e9 }
 
+// quantiles returns the curve's latency (a percentile, the maximum or the mean) in each time slice.
 func (t *timeline) quantiles(c curve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
-		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) }) // NaN without any
+		// the mean; NaN if the slice has no operations
+		return t.mapSlices(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
 	}
-	return t.each(c.kind, func(s *tally) float64 { return s.quantile(q) })
+	return t.mapSlices(c.kind, func(s *tally) float64 { return s.quantile(q) })
 }
 
-// each takes a number of every slice, for one kind of operation.
-func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
+// mapSlices applies f to the tally of one kind of operation in each time slice, and returns the results.
+func (t *timeline) mapSlices(kind string, f func(*tally) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
-		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(all) {
-			out[i] = number(&t.slices[i][k])
+		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(allKinds) {
+			out[i] = f(&t.slices[i][k])
 		} else {
-			out[i] = number(&tally{})
+			out[i] = f(&tally{})
 		}
 	}
 	return out
 }
 
-// A bound is the limit of an expectation and what it is about.
-type bound struct {
+// A metricLimit is the limit of an expectation, together with the chart line to which it applies.
+type metricLimit struct {
 	Limit
-	curve curve  // of response times
-	rate  string // the kind of operation whose throughput it is about
+	curve          curve  // the latency curve, for a limit on latency
+	throughputKind string // the kind of operation, for a limit on throughput
 }
 
-// limitsOf returns the limits that can be drawn over the run's time. Those in relation to
-// another phase are in the units of that phase's number.
-func limitsOf(r run.Result, t *timeline) (out []bound) {
-	n := numbersOf(r)
+// limitsOf returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
+// phase, such as "3x baseline", is converted to an absolute value.
+func limitsOf(r run.Result, t *timeline) (out []metricLimit) {
+	n := metricSource(r)
 	for _, e := range r.Expectations {
 		s, err := expect.Of(e, r)
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
-		if e.Reason == run.FaultNotFired { // its period does not exist
+		if e.Reason == run.FaultNotFired { // the fault was never injected, so there is no period to draw
 			continue
 		}
 		kind := cmp.Or(s.Metric.Op, "all")
-		b := bound{Limit: Limit{Verdict: string(e.Verdict)}}
+		b := metricLimit{Limit: Limit{Verdict: string(e.Verdict)}}
 		_, timed := s.Metric.Quantile()
 		switch {
 		case s.Metric.Name == "time_to_recover":
-			var deadlines []bound
+			var deadlines []metricLimit
 			for _, f := range n.Faults {
 				if f.Fired && slices.Contains([]string{"", f.ID, plan.EntryID(f.ID), f.Kind}, s.Metric.Fault) {
 					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
-					b.Text = "recovery deadline" + lineNumber(e)
+					b.Text = "recovery deadline" + lineSuffix(e)
 					deadlines = append(deadlines, b)
 				}
 			}
@@ -255,7 +257,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		case timed || s.Metric.Name == metric.Mean:
 			b.curve = curve{s.Metric.Name, kind}
 		case s.Metric.Name == "throughput":
-			b.rate = kind
+			b.throughputKind = kind
 		default:
 			continue
 		}
@@ -265,13 +267,13 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		}
 		b.Value = value
 		shown := quantity.Time(int64(value))
-		if b.rate != "" {
+		if b.throughputKind != "" {
 			shown = quantity.Digits(value) + "/s"
 		}
-		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineNumber(e))
-		own, _ := expect.Periods(s, n)
-		var lines []bound
-		for _, sp := range own {
+		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineSuffix(e))
+		periods, _ := expect.Periods(s, n)
+		var lines []metricLimit
+		for _, sp := range periods {
 			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
 			lines = append(lines, b)
 		}
@@ -280,8 +282,8 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 	return out
 }
 
-// numbersOf returns what is needed to find the periods of a result's expectations.
-func numbersOf(r run.Result) metric.Source {
+// metricSource returns a result's phases and timeline entries in the form that [expect.Periods] needs.
+func metricSource(r run.Result) metric.Source {
 	n := metric.Source{Phases: r.Phases}
 	for _, f := range r.Faults {
 		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: f.End > f.Start})
@@ -294,15 +296,15 @@ func numbersOf(r run.Result) metric.Source {
 	return n
 }
 
-// lineNumber is where the expectation stands in its file.
-func lineNumber(e run.Expectation) string {
+// lineSuffix returns " (line N)" for the expectation's line in its file, or "" if the line is unknown.
+func lineSuffix(e run.Expectation) string {
 	if e.Line == 0 {
 		return ""
 	}
 	return fmt.Sprintf(" (line %d)", e.Line)
 }
 
-// limitValue is a limit in ns or operations a second.
+// limitValue returns an expectation's limit in ns or in operations per second, and whether it could be determined.
 func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bool) {
 	switch s.Limit.Form {
 	case metric.Time:
@@ -319,10 +321,10 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 	}
 	ops, ok := phases[i].Ops[cmp.Or(s.Metric.Op, "all")]
 	q := ops.Response
-	of := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
-	value, stored := of[s.Metric.Name]
-	if !stored { // a result has only the usual percentiles
-		value = t.over(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
+	storedValues := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
+	value, stored := storedValues[s.Metric.Name]
+	if !stored { // a result stores only the common percentiles; compute others from the timeline
+		value = t.sumOverPhase(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
 	}
 	value *= s.Limit.Ratio.Factor()
 	return value, ok && value > 0

@@ -11,14 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A factList is a titled list of a timeline's entries.
+// A factList is a titled list of timeline entries.
 type factList struct {
 	Title   string
 	Facts   []Fact
 	Omitted int
 }
 
-// entryLists returns the load entries, actions and fixes, each if the run has any.
+// entryLists returns the lists of load entries, actions and fixes. It omits empty lists.
 func entryLists(res run.Result) (out []factList) {
 	load := factList{Title: "Load"}
 	actions := factList{Title: "Actions"}
@@ -28,18 +28,18 @@ func entryLists(res run.Result) (out []factList) {
 	for _, e := range entries {
 		when := fmt.Sprintf("at %s for %s", quantity.At(e.Start), quantity.Time(e.End-e.Start))
 		load.Facts = append(load.Facts,
-			Fact{mark(e.Verified), e.Label() + ": " + e.Requested, allOf(when, text.LoadMeasured(e))})
+			Fact{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.LoadMeasured(e))})
 	}
 	load.Omitted = omitted
-	acted, omitted := shortlist(res.Actions, func(a run.Action) int64 {
+	listedActions, omitted := shortlist(res.Actions, func(a run.Action) int64 {
 		return entryRank(a.ID, a.Verified == run.BitYes, max(a.Done-a.Start, 0))
 	})
-	for _, a := range acted {
+	for _, a := range listedActions {
 		actions.Facts = append(actions.Facts,
-			Fact{mark(a.Verified), a.ID + " " + text.Acted(a), allOf(text.ActionOutcome(a), text.ActionImpact(a))})
+			Fact{verdictMark(a.Verified), a.ID + " " + text.Acted(a), joinClauses(text.ActionOutcome(a), text.ActionImpact(a))})
 	}
 	actions.Omitted = omitted
-	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: repaired(res)}} {
+	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: fixFacts(res)}} {
 		if len(l.Facts) > 0 {
 			out = append(out, l)
 		}
@@ -48,11 +48,12 @@ func entryLists(res run.Result) (out []factList) {
 }
 
 func actionLabel(a run.Action) string {
-	return strings.TrimSpace(a.ID + " " + a.Kind + " " + placeOf(a.Nodes))
+	return strings.TrimSpace(a.ID + " " + a.Kind + " " + describeLocation(a.Nodes))
 }
 
-// addPlanned draws the rate of a plan with load entries on the throughput chart, beside the offered one.
-func addPlanned(rate *Chart, load plan.Load, res run.Result, t *timeline) {
+// addPlannedRate adds a line with the planned rate to the throughput chart, for comparison with the offered rate. It
+// does nothing unless the plan has load entries.
+func addPlannedRate(rate *Chart, load plan.Load, res run.Result, t *timeline) {
 	if len(load.Entries) == 0 || len(res.Phases) == 0 {
 		return
 	}

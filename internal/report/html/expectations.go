@@ -16,40 +16,40 @@ import (
 	"brownout/internal/run"
 )
 
-// guarantees explain the history checks.
-var guarantees = map[string]string{
+// checkExplanations maps each history check to a short explanation for the reader.
+var checkExplanations = map[string]string{
 	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
 	string(expect.Durable):      "checked against the final reads",
 }
 
-// An expected is an expectation with a picture of its value beside its limit.
-type expected struct {
+// An expectationView is an expectation with a gauge that compares its observed value with its limit.
+type expectationView struct {
 	run.Expectation
 	Gauge *gauge
-	Means string // in plain words; "" if it says so itself
+	Means string // explanation of the expectation; "" if it needs none
 }
 
-// A gauge is a bar for a value, a line where the limit is, and the range that is allowed, in
-// percent of its width.
+// A gauge is a small chart with a bar for the observed value, a line for the limit, and the allowed range. All fields
+// are in percent of the gauge's width.
 type gauge struct {
 	Value, Limit float64
 	AllowedFrom  float64
 	AllowedWide  float64
 }
 
-// gaugeOf draws an expectation's value beside its limit; nil if it has none.
-func gaugeOf(e run.Expectation, res run.Result) *gauge {
+// newGauge returns the gauge of an expectation, or nil if the expectation has no observed value or no limit.
+func newGauge(e run.Expectation, res run.Result) *gauge {
 	s, err := expect.Of(e, res)
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
 		return nil
 	}
 	value := *e.Observed
 	limit := *e.Limit
-	whole := 1.25 * max(value, limit)
-	if whole <= 0 || math.IsInf(whole, 0) {
+	fullScale := 1.25 * max(value, limit)
+	if fullScale <= 0 || math.IsInf(fullScale, 0) {
 		return nil
 	}
-	at := func(v float64) float64 { return math.Round(1000*max(v, 0)/whole) / 10 }
+	at := func(v float64) float64 { return math.Round(1000*max(v, 0)/fullScale) / 10 }
 	g := &gauge{Value: at(value), Limit: at(limit)}
 	switch s.Cmp[0] {
 	case '<':
@@ -67,9 +67,9 @@ func gaugeOf(e run.Expectation, res run.Result) *gauge {
 // A faultView is a fault with its requested and measured intensity as text.
 type faultView struct {
 	run.Fault
-	Dose  string // asked and measured
-	Rest  string // how it was measured
-	After string // how long its traces stayed
+	Dose  string // the requested and the measured intensity
+	Rest  string // the probe's full message, if Dose has only its first clause
+	After string // how long latency took to recover after the fault
 }
 
 func newFaultView(f run.Fault) faultView {
@@ -77,7 +77,7 @@ func newFaultView(f run.Fault) faultView {
 	measured := text.FirstClause(f.Why)
 	switch {
 	case !text.Injected(f):
-		b.Dose = allOf(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
+		b.Dose = joinClauses(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
@@ -101,8 +101,8 @@ func newFaultView(f run.Fault) faultView {
 	return b
 }
 
-// repaired says what each fix did for the clients.
-func repaired(r run.Result) (out []Fact) {
+// fixFacts returns a list item for each fix: when it was applied and how much performance it restored.
+func fixFacts(r run.Result) (out []Fact) {
 	for _, f := range r.Fixes {
 		when := "never applied"
 		if f.Done > 0 {
@@ -111,29 +111,29 @@ func repaired(r run.Result) (out []Fact) {
 		if f.Regained != nil {
 			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
 		}
-		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
-		out = append(out, Fact{mark(f.TookHold), name, allOf(when, f.Why)})
+		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
+		out = append(out, Fact{verdictMark(f.TookHold), name, joinClauses(when, f.Why)})
 	}
 	return out
 }
 
-// about is a scenario's description, tags and load.
-type about struct {
+// scenarioInfo holds a scenario's description, tags and load.
+type scenarioInfo struct {
 	Description string    `json:"description"`
 	Tags        []string  `json:"tags"`
 	Load        plan.Load `json:"load"`
 }
 
-// readAbout reads them from the plan. A run without a readable plan has none.
-func readAbout(fsys fs.FS) (a about) {
+// readScenarioInfo reads the scenarioInfo from the run's plan. It returns the zero value if the plan is unreadable.
+func readScenarioInfo(fsys fs.FS) (a scenarioInfo) {
 	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
-		return about{}
+		return scenarioInfo{}
 	}
-	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
+	return scenarioInfo{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
 }
 
-// maxScenario is how much of a scenario the page shows, in bytes.
-const maxScenario = 16 << 10
+// maxScenarioBytes is the maximum length of the scenario text that the page shows.
+const maxScenarioBytes = 16 << 10
 
 func readScenario(fsys fs.FS) (string, error) {
 	f, err := fsys.Open(run.ScenarioFile)
@@ -141,6 +141,6 @@ func readScenario(fsys fs.FS) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxScenario))
+	b, err := io.ReadAll(io.LimitReader(f, maxScenarioBytes))
 	return strings.ToValidUTF8(string(b), "?"), err
 }

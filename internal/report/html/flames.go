@@ -17,14 +17,14 @@ import (
 const (
 	maxFlameNodes   = 5
 	maxFlamePeriods = 10
-	maxFrames       = 600 // of one graph; the narrowest are left out
+	maxFrames       = 600 // frames per graph; the narrowest are left out
 	maxFrameName    = 120 // bytes
 )
 
-// The thread time that one sample of package stacks stands for, in ns.
+// The thread time in ns that one stack sample of package stacks represents.
 const (
-	onCPUSample  = 1e9 / 49.0
-	offCPUSample = 2e8
+	onCPUSampleNS  = 1e9 / 49.0
+	offCPUSampleNS = 2e8
 )
 
 // A Flame is the profile of one node, on or off the CPU, in each period.
@@ -32,56 +32,61 @@ type Flame struct {
 	Node    string  `json:"node"`
 	On      bool    `json:"on"`
 	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
-	Samples []int   `json:"samples"` // for each period
+	Samples []int   `json:"samples"` // number of stack samples in each period
 }
 
-// A Frame is a function below its callers.
+// A Frame is one function at one position in the call tree of a flame graph.
 type Frame struct {
 	Name  string  `json:"name"`
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
 
-	Differs []int `json:"differs,omitempty"` // the periods in which it differs significantly from the first
+	// indices of the periods in which Time differs significantly from the first period's
+	Differs []int `json:"differs,omitempty"`
 }
 
-// flames holds the flame graphs of a run.
-type flames struct {
-	Periods []string // titles
+// flameGraphs holds the flame graphs of a run.
+type flameGraphs struct {
+	Periods []string // title of each period
 	Nodes   []string
-	Omitted int // nodes
+	Omitted int // number of nodes that have no graph
 	graphs  []Flame
 }
 
-// A flamePeriod is a title and the spans whose samples it sums.
+// A flamePeriod is a titled set of time spans whose stack samples are summed into one flame graph.
 type flamePeriod struct {
 	title string
 	spans [][2]int64
 }
 
-// has reports whether a sample's interval lies in the period, but for the jitter of the sampler's ticks.
-func (p flamePeriod) has(sample run.StackSample) bool {
+// contains reports whether a sample's interval lies in the period. It allows 10 % of the interval for the jitter of the
+// sampler's ticks.
+func (p flamePeriod) contains(sample run.StackSample) bool {
 	slack := sample.For / 10
 	return slices.ContainsFunc(p.spans, func(s [2]int64) bool {
 		return sample.T-sample.For >= s[0]-slack && sample.T <= s[1]+slack
 	})
 }
 
-// flamePeriods returns a period and those to compare with it: the baseline, the fault phase and, if there are several,
-// its first faults, load entries and actions; or, if that phase is too short for a sample, the worst slowdown and the
-// time before it; or else the whole run alone.
+// flamePeriods returns the periods to draw, starting with the reference for the others. In order of preference, the
+// periods are:
+//   - the baseline and the fault phase, if each is long enough for a sample, followed by the first timeline entries if
+//     there are several
+//   - the time before the worst slowdown, and that slowdown
+//   - the whole run
 func flamePeriods(res run.Result, end int64) []flamePeriod {
-	const least = int64(1e9) // the interval of stack samples
+	const minLength = int64(1e9) // ns; the interval between stack samples
 	periods := []flamePeriod{{title: "baseline"}, {title: "fault"}}
 	for _, p := range res.Phases {
 		for i := range periods {
-			if p.Name == periods[i].title && p.End-p.Start >= least {
+			if p.Name == periods[i].title && p.End-p.Start >= minLength {
 				periods[i].spans = append(periods[i].spans, [2]int64{p.Start, p.End})
 			}
 		}
 	}
 	if periods[0].spans != nil && periods[1].spans != nil {
 		add := func(id, kind string, start, end int64) {
-			if end-start >= least && len(periods) < maxFlamePeriods {
+			if end-start >= minLength && len(periods) < maxFlamePeriods {
 				periods = append(periods, flamePeriod{id + " " + kind, [][2]int64{{start, end}}})
 			}
 		}
@@ -99,8 +104,8 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 		}
 		return periods
 	}
-	w, _ := worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
-	if w != nil && w.Start >= 2*least && w.End-w.Start >= least {
+	w, _ := worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
+	if w != nil && w.Start >= 2*minLength && w.End-w.Start >= minLength {
 		return []flamePeriod{
 			{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}},
 		}
@@ -108,7 +113,7 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 	return []flamePeriod{{"whole run", [][2]int64{{0, end}}}}
 }
 
-// A callTree sums stacks, in ns for each period.
+// A callTree is a tree of stack frames. Each node holds its total thread time in ns for each period.
 type callTree struct {
 	time    [maxFlamePeriods]float64
 	callees map[string]*callTree
@@ -128,48 +133,48 @@ func (t *callTree) add(frames string, period int, ns float64) {
 	}
 }
 
-// A nodeProfile holds the stacks of one node, and for how long they were sampled in each period.
+// A nodeProfile holds a node's on-CPU and off-CPU call trees, and how long the node was sampled in each period, in ns.
 type nodeProfile struct {
-	on, off callTree
-	sampled [maxFlamePeriods]float64
+	onCPU, offCPU callTree
+	sampledNS     [maxFlamePeriods]float64
 }
 
 func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bool) {
-	p.sampled[period] += float64(sample.For)
+	p.sampledNS[period] += float64(sample.For)
 	for _, s := range sample.On {
-		p.on.add(s.Frames, period, float64(s.NS))
+		p.onCPU.add(s.Frames, period, float64(s.NS))
 	}
 	for _, s := range sample.Off {
 		if _, known := idle[s.Frames]; !known {
 			idle[s.Frames] = run.StackKind(s.Frames, false) == run.StackIdle
 		}
 		if !idle[s.Frames] {
-			p.off.add(s.Frames, period, float64(s.NS))
+			p.offCPU.add(s.Frames, period, float64(s.NS))
 		}
 	}
 }
 
 // readFlames returns the flame graphs of a run, or nil if it has no stacks. On an error it returns what could be read.
-func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
+func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	periods := flamePeriods(res, end)
 	profiles := map[string]*nodeProfile{}
-	idle := map[string]bool{} // by stack: classifying is slow
-	var damage error
+	idle := map[string]bool{} // caches whether a stack is idle, because classifying it is slow
+	var readErr error
 	for sample, err := range run.Stacks(fsys) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			damage = err
+			readErr = err
 		}
 		for i, period := range periods {
-			if err == nil && period.has(sample) {
+			if err == nil && period.contains(sample) {
 				profiles[sample.Node] = cmp.Or(profiles[sample.Node], &nodeProfile{})
 				profiles[sample.Node].add(sample, i, idle)
 			}
 		}
 	}
 	if len(profiles) == 0 {
-		return nil, damage
+		return nil, readErr
 	}
-	out := &flames{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
+	out := &flameGraphs{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
 	out.Omitted = max(len(out.Nodes)-maxFlameNodes, 0)
 	out.Nodes = out.Nodes[:len(out.Nodes)-out.Omitted]
 	for _, p := range periods {
@@ -177,15 +182,16 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 	}
 	for _, node := range out.Nodes {
 		p := profiles[node]
-		sampled := p.sampled[:len(periods)]
+		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
-			Flame{node, true, p.on.frames(sampled, onCPUSample), p.on.samples(len(periods), onCPUSample)},
-			Flame{node, false, p.off.frames(sampled, offCPUSample), p.off.samples(len(periods), offCPUSample)})
+			Flame{node, true, p.onCPU.frames(sampled, onCPUSampleNS), p.onCPU.samples(len(periods), onCPUSampleNS)},
+			Flame{node, false, p.offCPU.frames(sampled, offCPUSampleNS), p.offCPU.samples(len(periods), offCPUSampleNS)})
 	}
-	return out, damage
+	return out, readErr
 }
 
-// suspectsFirst orders nodes: the bottleneck's, then those of other suspects, then by their number.
+// suspectsFirst returns a comparison function for node names. It sorts the bottleneck's node first, then the other
+// suspects' nodes, then the rest. Ties are ordered by node number.
 func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	rank := func(node string) int {
 		switch {
@@ -199,7 +205,8 @@ func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), len(a)-len(b), cmp.Compare(a, b)) }
 }
 
-// frames flattens the widest part of a tree. A frame is never wider than its caller, so the result is a tree.
+// frames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider than
+// its caller, so the callers of every returned frame are included.
 func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
 		for i := range sampled {
@@ -207,23 +214,23 @@ func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 		}
 		return widest
 	}
-	var walk func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int))
-	walk = func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int)) {
+	var walk func(f *callTree, name string, depth int, minWidth float64, visit func(*callTree, string, int))
+	walk = func(f *callTree, name string, depth int, minWidth float64, visit func(*callTree, string, int)) {
 		visit(f, name, depth)
 		for _, name := range slices.Sorted(maps.Keys(f.callees)) {
-			if width(f.callees[name]) > least {
-				walk(f.callees[name], name, depth+1, least, visit)
+			if width(f.callees[name]) > minWidth {
+				walk(f.callees[name], name, depth+1, minWidth, visit)
 			}
 		}
 	}
-	least := 0.002
+	minWidth := 0.002
 	var widths []float64
-	walk(t, "", 0, least, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
+	walk(t, "", 0, minWidth, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
 	slices.Sort(widths)
 	if len(widths) > maxFrames {
-		least = widths[len(widths)-maxFrames]
+		minWidth = widths[len(widths)-maxFrames]
 	}
-	walk(t, "all", 0, least, func(f *callTree, name string, depth int) {
+	walk(t, "all", 0, minWidth, func(f *callTree, name string, depth int) {
 		frame := Frame{Name: escape.Line(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
 		for i, ns := range sampled {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
@@ -244,8 +251,8 @@ func (t *callTree) samples(periods int, sample float64) (counts []int) {
 	return counts
 }
 
-// ratesDiffer reports whether a samples in one time and b in another are too far apart for one rate. This is a G-test
-// at p < 0.0001, so that chance rarely colours any of a graph's hundreds of frames.
+// ratesDiffer reports whether a samples in timeA and b samples in timeB indicate different rates. It uses a G-test at p
+// < 0.0001, so that few of a graph's hundreds of frames are highlighted by chance.
 func ratesDiffer(a, timeA, b, timeB float64) bool {
 	const critical = 15.1
 	term := func(n, time float64) float64 {

@@ -31,19 +31,19 @@ const (
 	Elsewhere = "elsewhere" // a symbolic link to a run outside the served directory
 )
 
-// alive is how recently a run must have written to be taken for one that goes on.
-const alive = 15 * time.Second
+// activityTimeout is how long after its last write a run without a result is still considered to be running.
+const activityTimeout = 15 * time.Second
 
 // Summarize returns the summary of a run, including what could not be read.
 func Summarize(fsys fs.FS, now time.Time) Summary {
-	var missing gaps
+	var missing gapList
 	res, err := run.ReadResult(fsys)
 	judged := err == nil
-	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < alive
+	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < activityTimeout
 	if !judged {
 		res = run.Result{}
 		if !running {
-			missing.add(noVerdict, err)
+			missing.add(missingVerdict, err)
 		}
 	}
 	m, err := run.ReadManifest(fsys)
@@ -55,9 +55,9 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 		res.Scenario = m.Scenario
 		res.Target = m.Target
 	}
-	s := Summary{Scenario: res.Scenario, Started: started(m), Target: targetWords(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: slower(res), Lacks: []string{}}
+	s := Summary{Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: p99Slowdown(res), Lacks: []string{}}
 	if judged {
-		s.Cause = cause(res.Verdict, text.Checked(res).Diagnosis)
+		s.Cause = slowdownCause(res.Verdict, text.Checked(res).Diagnosis)
 		s.Notes = text.Notes(res)
 		if unchecked := text.Unchecked(res); unchecked != "" {
 			s.Notes = append(s.Notes, unchecked)
@@ -73,7 +73,7 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	return s
 }
 
-// lastWritten is when a run last recorded something.
+// lastWritten returns the latest modification time of a run's recorded files.
 func lastWritten(fsys fs.FS) (last time.Time) {
 	for _, name := range []string{run.ManifestFile, run.EventsFile, run.TelemetryFile, run.SpoolFile, run.HistoryFile} {
 		if st, err := fs.Stat(fsys, name); err == nil && st.ModTime().After(last) {
@@ -83,16 +83,15 @@ func lastWritten(fsys fs.FS) (last time.Time) {
 	return last
 }
 
-func targetWords(t run.Target) string {
+func describeTarget(t run.Target) string {
 	if t.Kind == "" {
 		return ""
 	}
 	return text.Cluster(t)
 }
 
-// slower compares the slowest hundredth of the operations while something was broken with that of
-// the calm time before.
-func slower(r run.Result) float64 {
+// p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.
+func p99Slowdown(r run.Result) float64 {
 	p99 := map[string]float64{}
 	for _, p := range r.Phases {
 		p99[p.Name] = float64(p.Ops["all"].Response.P99)

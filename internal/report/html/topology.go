@@ -16,24 +16,24 @@ import (
 
 // Bounds and sizes of the diagrams; lengths are in SVG units.
 const (
-	maxDiagrams = 12  // of single faults
-	maxMeshes   = 900 // links in all those diagrams together
-	maxDrawn    = 40  // nodes
-	maxName     = 12  // characters of a label
-	charWidth   = 7.4 // of the diagrams' monospace font, rounded up
-	boxHeight   = 34
-	tagHeight   = 15
-	clientNode  = "client"
+	maxDiagrams   = 12  // maximum number of diagrams that show a single fault
+	maxTotalLinks = 900 // maximum number of links in all single-fault diagrams together
+	maxDrawnNodes = 40  // maximum number of nodes in a diagram
+	maxNameLength = 12  // maximum length of a node's label, in characters
+	charWidth     = 7.4 // character width of the diagrams' monospace font, rounded up
+	boxHeight     = 34
+	tagHeight     = 15
+	clientNode    = "client"
 )
 
-// A diagram shows the nodes in a ring, the links between them and some faults.
+// A diagram shows the nodes in a ring, the links between them, and the faults on both.
 type diagram struct {
 	Title, Note   string
 	Width, Height float64
 	Mesh          string // SVG path of all links
 	Links         []faultyLink
 	Boxes         []nodeBox
-	Tags          []box // fault ids on links
+	Tags          []box // labels with fault ids, placed on the links
 }
 
 // A box is a label with its centre and size.
@@ -66,8 +66,8 @@ func (b box) overlaps(o box, gap float64) bool {
 	return math.Abs(b.X-o.X) < (b.W+o.W)/2+gap && math.Abs(b.Y-o.Y) < (b.H+o.H)/2+gap
 }
 
-// edge returns the point just outside the box on the line from its centre to that of another.
-func (b box) edge(o box) (x, y float64) {
+// edgeToward returns the point just outside the box on the line from its centre to the centre of o.
+func (b box) edgeToward(o box) (x, y float64) {
 	dx := o.X - b.X
 	dy := o.Y - b.Y
 	share := min((b.W/2+2)/math.Abs(dx), (b.H/2+2)/math.Abs(dy))
@@ -78,46 +78,48 @@ func round1(v float64) float64 { return math.Round(10*v) / 10 }
 
 func textWidth(s string) float64 { return charWidth*float64(utf8.RuneCountInString(s)) + 6 }
 
-// nodes returns the names of the run's nodes in natural order.
-func (r *record) nodes() (names []string) {
+// nodeNames returns the names of the run's nodes in natural order.
+func (r *runData) nodeNames() (names []string) {
 	for _, e := range r.events {
 		if e.Type == run.NodeStarted && fs.ValidPath(e.Node) {
 			names = append(names, e.Node)
 		}
 	}
-	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // a run may have been copied without them
+	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // the directories may be missing from a copied run
 	for _, d := range dirs {
 		if d.IsDir() {
 			names = append(names, d.Name())
 		}
 	}
 	if len(names) == 0 {
-		names = plan.Target{Nodes: min(r.result.Target.Nodes, maxDrawn)}.Layout().Names()
+		names = plan.Target{Nodes: min(r.result.Target.Nodes, maxDrawnNodes)}.Layout().Names()
 	}
-	slices.SortFunc(names, naturally)
+	slices.SortFunc(names, compareNatural)
 	return slices.Compact(names)
 }
 
-// naturally orders names by their prefix and then by their number: n2 before n10.
-func naturally(a, b string) int {
+// compareNatural orders names by their prefix and then by their number: n2 before n10.
+func compareNatural(a, b string) int {
 	prefix := func(s string) string { return strings.TrimRight(s, "0123456789") }
 	return cmp.Or(strings.Compare(prefix(a), prefix(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// diagrams returns an overview with all faults and, if there are several, a diagram for each, as far as they fit.
-func (r *record) diagrams() (out []diagram, omitted int) {
-	names := r.nodes()
+// diagrams returns an overview of all faults and, if there are several faults, a diagram for each. omitted is the
+// number of faults that got no diagram because of the size limits.
+func (r *runData) diagrams() (out []diagram, omitted int) {
+	names := r.nodeNames()
 	if len(names) == 0 {
 		return nil, 0
 	}
 	names = append([]string{clientNode}, names...)
-	moved := map[string][]string{} // nodes to which a fault followed its role
+	moved := map[string][]string{} // by fault id, the nodes to which the fault moved when it followed a role
 	for _, e := range r.events {
 		if e.Type == run.FaultChanged {
 			moved[e.Fault] = append(moved[e.Fault], e.Nodes...)
 		}
 	}
-	var faults, entries []run.Fault // first repetitions, and all under the ids of those
+	// faults has only first repetitions; entries has every repetition, under the first one's id
+	var faults, entries []run.Fault
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {
 			continue
@@ -135,17 +137,17 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 		}
 		entries = append(entries, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
 	}
-	all := draw(names[:min(len(names), maxDrawn)], entries, r.leadersAt(0))
+	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], entries, r.leadersAt(0))
 	all.Title = "All faults"
 	if len(entries) == 0 {
 		all.Title = "No fault was injected"
 	}
-	if len(names) > maxDrawn {
-		all.Note = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawn)
-		names = names[:maxDrawn]
+	if len(names) > maxDrawnNodes {
+		all.Note = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawnNodes)
+		names = names[:maxDrawnNodes]
 	}
-	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxMeshes/(len(names)*len(names)), 1))] {
-		d := draw(names, []run.Fault{f}, r.leadersAt(f.Start))
+	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxTotalLinks/(len(names)*len(names)), 1))] {
+		d := layOutTopology(names, []run.Fault{f}, r.leadersAt(f.Start))
 		d.Title = faultLabel(f)
 		d.Note = quantity.At(f.Start) + " to " + quantity.At(f.End)
 		out = append(out, d)
@@ -157,7 +159,7 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 }
 
 // leadersAt returns the leader of each shard at a time.
-func (r *record) leadersAt(t int64) map[int]string {
+func (r *runData) leadersAt(t int64) map[int]string {
 	leaders := map[int]string{}
 	for _, e := range r.events {
 		if e.Type != run.LeaderChanged || e.T > t {
@@ -172,7 +174,8 @@ func (r *record) leadersAt(t int64) map[int]string {
 	return leaders
 }
 
-func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
+// layOutTopology returns a diagram of the named nodes that marks the given faults and leaders.
+func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	var d diagram
 	onNode := make([][]string, len(names))
 	for _, f := range faults {
@@ -189,9 +192,9 @@ func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	for i, name := range names {
 		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
 		b.Text = name
-		if utf8.RuneCountInString(name) > maxName { // the number at its end distinguishes it
+		if utf8.RuneCountInString(name) > maxNameLength { // abbreviate the middle: the number at the end distinguishes nodes
 			runes := []rune(name)
-			b.Text = string(runes[:maxName-4]) + "…" + string(runes[len(runes)-3:])
+			b.Text = string(runes[:maxNameLength-4]) + "…" + string(runes[len(runes)-3:])
 		}
 		for _, leader := range leaders {
 			if leader == name && !strings.HasPrefix(b.Text, "★") {
@@ -273,8 +276,8 @@ func (d *diagram) connect() {
 	for i := range d.Links {
 		l := &d.Links[i]
 		from, to := d.Boxes[l.from].box, d.Boxes[l.to].box
-		x1, y1 := from.edge(to)
-		x2, y2 := to.edge(from)
+		x1, y1 := from.edgeToward(to)
+		x2, y2 := to.edgeToward(from)
 		l.Path = fmt.Sprintf("M%.0f %.0fL%.0f %.0f", x1, y1, x2, y2)
 		text := idsLabel(l.ids)
 		for _, along := range []float64{0.5, 0.32, 0.68} {

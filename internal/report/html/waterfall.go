@@ -12,11 +12,11 @@ import (
 	"brownout/internal/run"
 )
 
-// maxWaterfallRows bounds the waterfall of a request that the kernel timed.
+// maxWaterfallRows is the maximum number of rows in the waterfall of a request that was timed in the kernel.
 const maxWaterfallRows = 40
 
-// requestStates have the label of each state of a request, and the state of a time account that has its colour.
-var requestStates = map[run.RequestState]struct {
+// requestStateStyles holds the label of each request state, and the entry of stateStyles whose colour it uses.
+var requestStateStyles = map[run.RequestState]struct {
 	label string
 	like  run.State
 }{
@@ -31,7 +31,8 @@ var requestStates = map[run.RequestState]struct {
 	run.StateUnattributed: {"unattributed", run.Unexplained},
 }
 
-// readWaterfall returns the slowest request of a client that arrived in a call graph's window, or nil.
+// readWaterfall returns the waterfall of the slowest client request that arrived during a call graph's window, or nil
+// if there is none.
 func readWaterfall(fsys fs.FS, g *run.CallGraph) (*Journey, error) {
 	var slowest run.SlowRequest
 	for sample, err := range run.Requests(fsys) {
@@ -67,16 +68,17 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 			Class: fmt.Sprint("fill", colour),
 		}
 	}
-	rows := []Bar{row(depth, fmt.Sprintf("%s:%s, %s", r.Node, r.Port, r.Command), r.Start, r.NS, ink)}
+	rows := []Bar{row(depth, fmt.Sprintf("%s:%s, %s", r.Node, r.Port, r.Command), r.Start, r.NS, totalColour)}
 	callees := slices.SortedFunc(slices.Values(r.Callees), func(a, b run.SlowRequest) int {
 		return cmp.Compare(a.Start, b.Start)
 	})
 	for i, s := range r.Steps {
-		if float64(s.NS) >= visibleShare*float64(root.NS) {
-			colour := states[requestStates[s.State].like].colour
+		if float64(s.NS) >= minVisibleShare*float64(root.NS) {
+			colour := stateStyles[requestStateStyles[s.State].like].colour
 			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
 		}
-		// A nearby callee has its request before the caller begins to wait, so its midpoint decides.
+		// Place a callee by its midpoint, because a nearby callee can receive the request before the caller begins to
+		// wait.
 		for len(callees) > 0 && (callees[0].Start+callees[0].NS/2 < s.Start+s.NS || i == len(r.Steps)-1) {
 			rows = append(rows, requestRows(callees[0], root, depth+2)...)
 			callees = callees[1:]
@@ -85,10 +87,10 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 	return rows
 }
 
-// waitLabel names a step, and the thread that it waited behind.
+// waitLabel returns the label of a request's step, including the thread that the request waited for, if any.
 func waitLabel(w run.RequestWait) string {
 	name := func(state run.RequestState, why string) string {
-		label := cmp.Or(requestStates[state].label, string(state))
+		label := cmp.Or(requestStateStyles[state].label, string(state))
 		if state == run.StatePeer {
 			label += " " + cmp.Or(w.Peer.Node, w.Peer.Addr, "a peer")
 		}

@@ -12,7 +12,7 @@ import (
 
 // PDF writes the chart as a one-page PDF. The output is deterministic.
 func (c Chart) PDF(w io.Writer) error {
-	const px = 0.75 // in points
+	const px = 0.75 // size of one pixel in points
 	l := c.layout()
 	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: l.width * px, Ht: l.height * px}})
 	f.SetAutoPageBreak(false, 0)
@@ -20,37 +20,38 @@ func (c Chart) PDF(w io.Writer) error {
 	f.SetCreationDate(time.Unix(0, 0))
 	f.SetModificationDate(time.Unix(0, 0))
 	f.SetTitle(c.Title, true)
-	// Publishers want fonts that are part of the file.
+	// Embed the fonts, as publishers require.
 	f.AddUTF8FontFromBytes(font, "", goregular.TTF)
 	f.AddUTF8FontFromBytes(font, "B", gobold.TTF)
 	f.AddPage()
 	f.TransformBegin()
 	f.TransformScale(100*px, 100*px, 0, 0)
-	l.draw(pdf{f})
+	l.draw(pdfCanvas{f})
 	f.TransformEnd()
 	return f.Output(w)
 }
 
 const font = "Go"
 
-type pdf struct{ *fpdf.Fpdf }
+type pdfCanvas struct{ *fpdf.Fpdf }
 
-// rgb reads a colour, as in #d55e00.
+// rgb parses a colour such as #d55e00.
 func rgb(colour string) (r, g, b int) {
 	if _, err := fmt.Sscanf(colour, "#%02x%02x%02x", &r, &g, &b); err != nil {
-		panic(fmt.Sprintf("colour %q: %v", colour, err)) // all of them are in this package
+		// The colours are this package's constants, so this is a programming error.
+		panic(fmt.Sprintf("colour %q: %v", colour, err))
 	}
 	return r, g, b
 }
 
-func (f pdf) rect(x, y, width, height float64, fill string, opacity float64) {
+func (f pdfCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
 	f.SetAlpha(opacity, "Normal")
 	f.SetFillColor(rgb(fill))
 	f.Rect(x, y, width, height, "F")
 	f.SetAlpha(1, "Normal")
 }
 
-func (f pdf) line(points [][2]float64, s stroke) {
+func (f pdfCanvas) line(points [][2]float64, s stroke) {
 	f.SetDrawColor(rgb(s.colour))
 	f.SetLineWidth(s.width)
 	if s.dashed {
@@ -64,12 +65,12 @@ func (f pdf) line(points [][2]float64, s stroke) {
 	f.DrawPath("D")
 }
 
-func (f pdf) dot(x, y float64, fill string) {
+func (f pdfCanvas) dot(x, y float64, fill string) {
 	f.SetFillColor(rgb(fill))
 	f.Circle(x, y, 3, "F")
 }
 
-func (f pdf) text(x, y float64, text string, s style) {
+func (f pdfCanvas) text(x, y float64, text string, s style) {
 	weight := ""
 	if s.bold {
 		weight = "B"
@@ -82,9 +83,9 @@ func (f pdf) text(x, y float64, text string, s style) {
 		f.TransformRotate(90, x, y)
 	}
 	switch s.anchor {
-	case middle:
+	case anchorMiddle:
 		x -= f.GetStringWidth(text) / 2
-	case end:
+	case anchorEnd:
 		x -= f.GetStringWidth(text)
 	}
 	f.Text(x, y, text)

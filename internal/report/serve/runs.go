@@ -15,28 +15,28 @@ import (
 	"brownout/internal/run"
 )
 
-// runs are those of a folder. Nothing outside of it is read: links that lead out are named, and
-// not followed.
-type runs struct {
-	root  *os.Root
-	one   sync.Mutex // held while the folder is looked through
-	mu    sync.Mutex
-	known map[string]known // summaries of runs that have ended, by name
+// A runIndex reads the runs of one directory and caches their summaries. It reads nothing outside the directory: a
+// symbolic link that leads out is listed but not followed.
+type runIndex struct {
+	root   *os.Root
+	scanMu sync.Mutex // held while the directory is scanned
+	mu     sync.Mutex
+	cache  map[string]cachedSummary // summaries of finished runs, by name; guarded by mu
 }
 
-// known is a summary and the files that it was made from.
-type known struct {
-	files [2]state
+// A cachedSummary is a run's summary, with the state of the result and manifest files that it was made from.
+type cachedSummary struct {
+	files [2]fileState
 	html.Summary
 }
 
-type state struct {
+type fileState struct {
 	size    int64
-	changed time.Time
+	modTime time.Time
 }
 
 // open returns a run's directory.
-func (r *runs) open(name string) (fs.FS, error) {
+func (r *runIndex) open(name string) (fs.FS, error) {
 	if strings.ContainsRune(name, '/') || !fs.ValidPath(name) || name == "." {
 		return nil, fmt.Errorf("run %q: invalid run name", name)
 	}
@@ -48,30 +48,31 @@ func (r *runs) open(name string) (fs.FS, error) {
 	return fsys, nil
 }
 
-// summaries returns the folder's runs, the newest first.
-func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
-	r.one.Lock() // whoever comes second finds all summaries made
-	defer r.one.Unlock()
+// summaries returns the summaries of the directory's runs, newest first.
+func (r *runIndex) summaries(now time.Time) ([]html.Summary, error) {
+	r.scanMu.Lock() // Scan one at a time, so that a concurrent caller finds the summaries cached.
+	defer r.scanMu.Unlock()
 	entries, err := fs.ReadDir(r.root.FS(), ".")
 	if err != nil {
 		return nil, err
 	}
 	found := make([]*html.Summary, len(entries))
-	var all sync.WaitGroup
-	turns := make(chan struct{}, 8)
+	var wg sync.WaitGroup
+	workers := make(chan struct{}, 8)
 	for i, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || e.Name() == "latest" || e.Type()&(fs.ModeDir|fs.ModeSymlink) == 0 {
 			continue
 		}
-		turns <- struct{}{}
-		all.Go(func() {
+		workers <- struct{}{}
+		wg.Go(func() {
 			found[i] = r.summary(e, now)
-			<-turns
+			<-workers
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	out := []html.Summary{}
-	for _, s := range slices.Backward(found) { // names begin with the time
+	// Run names begin with their start time, so reverse order is newest first.
+	for _, s := range slices.Backward(found) {
 		if s != nil {
 			out = append(out, *s)
 		}
@@ -79,26 +80,26 @@ func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
 	return out, nil
 }
 
-// summary tells one run; nil if there is none.
-func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
+// summary returns the summary of a directory entry, or nil if the entry is not a run.
+func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	name := e.Name()
 	if e.Type()&fs.ModeSymlink != 0 {
 		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
-			to, _ := r.root.Readlink(name) // without it the rest is still true
+			to, _ := r.root.Readlink(name) // On an error, the message only lacks the link's target.
 			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, "+
 				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}
 	}
-	var files [2]state
+	var files [2]fileState
 	for i, file := range []string{run.ResultFile, run.ManifestFile} {
 		if st, err := r.root.Stat(name + "/" + file); err == nil {
-			files[i] = state{st.Size(), st.ModTime()}
+			files[i] = fileState{st.Size(), st.ModTime()}
 		}
 	}
 	r.mu.Lock()
-	k, ok := r.known[name]
+	k, ok := r.cache[name]
 	r.mu.Unlock()
 	if ok && k.files == files {
 		return &k.Summary
@@ -111,7 +112,7 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	s.Run = name
 	if s.Verdict != html.Running {
 		r.mu.Lock()
-		r.known[name] = known{files, s}
+		r.cache[name] = cachedSummary{files, s}
 		r.mu.Unlock()
 	}
 	return &s

@@ -24,9 +24,9 @@ const (
 	oddName = `javascript:alert('<b>1')?#%2e &`
 )
 
-// folder makes one with recorded runs: each verdict, two that are damaged, one that goes on, one
-// whose user wrote markup, one that lies elsewhere, and what is no run.
-func folder(t testing.TB) string {
+// newRunsDir creates a directory of recorded runs: one for each verdict, two damaged runs, one in progress, one with
+// markup in its text fields, a link to a run elsewhere, and a directory that is not a run.
+func newRunsDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
 	recorded := filepath.Join("..", "..", "analysis", "judge", "testdata")
@@ -82,7 +82,7 @@ func folder(t testing.TB) string {
 	return dir
 }
 
-func open(t testing.TB, dir, address string) *Site {
+func openSite(t testing.TB, dir, address string) *Site {
 	t.Helper()
 	s, err := New(dir, address)
 	if err != nil {
@@ -92,21 +92,21 @@ func open(t testing.TB, dir, address string) *Site {
 	return s
 }
 
-// get asks as a browser of this host does.
+// get sends a GET request to the site as a local browser would, and returns the status, body and headers.
 func get(s *Site, path string) (int, string, http.Header) {
 	w := httptest.NewRecorder()
 	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:7777"+path, nil))
 	return w.Code, w.Body.String(), w.Header()
 }
 
-func TestTheListSaysWhatIsMissing(t *testing.T) {
-	s := open(t, folder(t), "127.0.0.1:0")
+func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
+	s := openSite(t, newRunsDir(t), "127.0.0.1:0")
 	_, body, _ := get(s, "/runs.json")
 	var got struct{ Runs []html.Summary }
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
 		t.Fatal(err, body)
 	}
-	want := map[string][2]string{ // verdict, and what is missing
+	want := map[string][2]string{ // the expected verdict and message about missing data, by run
 		"run-pass":      {"pass", ""},
 		"run-fail":      {"fail", ""},
 		"run-violation": {"violation", ""},
@@ -128,9 +128,9 @@ func TestTheListSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestNothingElseIsServed(t *testing.T) {
-	dir := folder(t)
-	s := open(t, dir, "127.0.0.1:0")
+func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
+	dir := newRunsDir(t)
+	s := openSite(t, dir, "127.0.0.1:0")
 	for path, want := range map[string]int{
 		"/": 200, "/web/chart.js": 200, "/runs/run-pass": 200, "/runs/run-live": 200, "/runs/" + url.PathEscape(oddName): 200,
 		"/beside.json?run=run-pass&run=run-fail": 200,
@@ -138,7 +138,8 @@ func TestNothingElseIsServed(t *testing.T) {
 		"/runs/run-pass/manifest.json": 404, "/beside.json?run=../run-pass": 404, "/beside.json?run=run-elsewhere": 404, "/beside.json": 400, "/etc/passwd": 404,
 	} {
 		code, body, header := get(s, path)
-		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently { // the path without its dots
+		// Follow the redirect to the cleaned path.
+		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently {
 			code, body, header = get(s, header.Get("Location"))
 		}
 		if code != want && (want != 404 || body == "" || strings.Contains(path, "run")) || strings.Contains(body, "secret") {
@@ -153,8 +154,8 @@ func TestNothingElseIsServed(t *testing.T) {
 	}
 }
 
-func TestWhoMayAsk(t *testing.T) {
-	dir := folder(t)
+func TestAcceptedHostsAndMethods(t *testing.T) {
+	dir := newRunsDir(t)
 	for _, tt := range []struct {
 		address, method, host string
 		want                  int
@@ -175,21 +176,22 @@ func TestWhoMayAsk(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(tt.method, "/runs.json", nil)
 		r.Host = tt.host
-		open(t, dir, tt.address).Handler().ServeHTTP(w, r)
+		openSite(t, dir, tt.address).Handler().ServeHTTP(w, r)
 		if w.Code != tt.want {
 			t.Errorf("at %s: %s for host %q: %d, want %d", tt.address, tt.method, tt.host, w.Code, tt.want)
 		}
 	}
 }
 
-// TestExternalPagesInABrowser uses the list as people do; serve.js in internal/report/html/web/test says how.
+// TestExternalPagesInABrowser drives the list of runs in a browser. The steps are in
+// internal/report/html/web/test/serve.js.
 func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
 	needs.Host(t, needs.Browser("../html/web"))
-	dir := folder(t)
-	server := httptest.NewServer(open(t, dir, "127.0.0.1:0").Handler())
+	dir := newRunsDir(t)
+	server := httptest.NewServer(openSite(t, dir, "127.0.0.1:0").Handler())
 	defer server.Close()
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
@@ -203,7 +205,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	t.Logf("%s", out)
 }
 
-// BenchmarkList reads the list of 1000 runs for the first time. The goal is a second.
+// BenchmarkList measures the first, uncached request for a list of 1000 runs. The goal is one second.
 func BenchmarkList(b *testing.B) {
 	dir := b.TempDir()
 	for i := range 1000 {
@@ -222,7 +224,7 @@ func BenchmarkList(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		s := open(b, dir, "127.0.0.1:0")
+		s := openSite(b, dir, "127.0.0.1:0")
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/runs.json", nil))
 		n, _ := io.Copy(io.Discard, w.Body)

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// faultAdvice says what to do about the fault that made a run inconclusive, by the cause that its probe recorded or by
-// what it measured. It is empty if the result shows neither.
+// faultAdvice returns a remedy for the fault that made a run inconclusive. It chooses the remedy from the cause that
+// the fault's probe recorded, or else from the probe's measurement. It returns "" if neither suggests a remedy.
 func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
@@ -40,36 +40,36 @@ func faultAdvice(r run.Result) string {
 	}
 	switch cause {
 	case run.TooShort:
-		return longer(f)
+		return adviseLongerFault(f)
 	case run.NotCalled:
-		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f, r.Target))
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, adviseExercisingFault(f, r.Target))
 	case run.NotReached:
-		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
+		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
 	case run.OutsideDisk:
 		return "keep those files below {data}, or for a compose service name their directory in " +
 			"target.services.NAME.data; a file that the store does not need after a crash belongs in /run"
 	case run.Undone:
 		return fmt.Sprintf("something outside the run removed %s; find out what, and run it again without that", f.ID)
 	}
-	other := overlapping(r.Faults, f)
+	other := overlappingFaultID(r.Faults, f)
 	switch {
 	case cause == run.Overlapped || cause == "" && other != "" && r.Reason == run.FaultUnmeasured:
-		return apart(f, other)
-	case cause == run.ProbeStarved || busy(r.Host):
+		return adviseSeparatingFaults(f, other)
+	case cause == run.ProbeStarved || hostWasBusy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultNotSeen:
 		return ""
 	case other != "":
-		return apart(f, other)
+		return adviseSeparatingFaults(f, other)
 	}
 	family, _, _ := strings.Cut(f.Kind, ".")
 	calibrate := fmt.Sprintf("brownout calibrate %s shows which values this host injects accurately", family)
-	switch off := intensityOff(f); {
-	case off > 0:
+	switch direction := compareIntensity(f); {
+	case direction > 0:
 		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: reduce the load; %s", f.ID,
 			calibrate)
-	case off < 0:
+	case direction < 0:
 		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
 	}
 	return ""
@@ -77,25 +77,25 @@ func faultAdvice(r run.Result) string {
 
 func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
 
-// busy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
-func busy(host run.Noise) bool {
-	const most = 0.3
-	return host.Noise == "noisy" || host.StolenCPU > most
+// hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
+func hostWasBusy(host run.Noise) bool {
+	const maxStolenCPU = 0.3
+	return host.Noise == "noisy" || host.StolenCPU > maxStolenCPU
 }
 
-// longestFor is the longest fault that a scenario accepts.
-const longestFor = 24 * time.Hour
+// maxFaultDuration is the longest fault duration (the field `for`) that a scenario accepts.
+const maxFaultDuration = 24 * time.Hour
 
-// longer says how long a fault has to last for its probe.
-func longer(f run.Fault) string {
+// adviseLongerFault returns advice on how long a fault must last so that its probe gets enough samples.
+func adviseLongerFault(f run.Fault) string {
 	needs := f.NeedsFor()
 	lasted := time.Duration(f.End - f.Start)
-	if needs <= lasted { // the estimate was too low
+	if needs <= lasted { // the probe underestimated the duration that it needs
 		needs = (2*lasted + time.Second).Truncate(time.Second)
 	}
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
 	switch {
-	case needs > longestFor:
+	case needs > maxFaultDuration:
 		return head + "the fault is too rare to be verified in any run; raise its percentage"
 	case f.Requested["profile"] != nil:
 		return head + fmt.Sprintf("use a profile and a duration (for) that hold the full intensity for %s at a time",
@@ -107,10 +107,10 @@ func longer(f run.Fault) string {
 	return head + "set for: " + quantity.Duration(needs)
 }
 
-// provoke says how to make the store do what a fault affects.
-func provoke(f run.Fault, t run.Target) string {
+// adviseExercisingFault returns advice on how to make the store perform the operations that fault f affects.
+func adviseExercisingFault(f run.Fault, t run.Target) string {
 	for _, setting := range []string{"sync_interval", "appendfsync"} { // NATS and Redis sync on a timer by default
-		if now := t.Config[setting]; now != "" && now != "always" && f.Requested["op"] == "fsync" {
+		if current := t.Config[setting]; current != "" && current != "always" && f.Requested["op"] == "fsync" {
 			return "set target.config." + setting + ": always"
 		}
 	}
@@ -132,8 +132,8 @@ func provoke(f run.Fault, t run.Target) string {
 	return "increase the share of writes or the fault's duration (for)"
 }
 
-// tighten says how to make the store reach a limit.
-func tighten(f run.Fault) string {
+// adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
+func adviseReachingLimit(f run.Fault) string {
 	if f.Kind == "memory.limit" { // the range between no effect and an OOM kill is narrow without page cache
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 			"or use memory.pressure, which needs no limit"
@@ -141,7 +141,7 @@ func tighten(f run.Fault) string {
 	k, _ := plan.KindNamed(f.Kind)
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
-			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
+			if current := plan.Params(f.Requested).Float(p.Key()); current > minParamValue(p) {
 				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load",
 					quantity.Field(p.Key(), v),
 					p.Min)
@@ -151,25 +151,26 @@ func tighten(f run.Fault) string {
 	return "increase the load"
 }
 
-// leastOf returns the lower bound of a limit as a plan stores it.
-func leastOf(p plan.Param) float64 {
+// minParamValue returns the lowest allowed value of a limit parameter, in the unit in which a plan stores it.
+func minParamValue(p plan.Param) float64 {
 	parse := map[plan.Type]func(string) (int64, error){
 		plan.BitRate: quantity.ParseBitRate, plan.ByteRate: quantity.ParseByteRate,
 		plan.ByteSize: quantity.ParseSize, plan.Count: quantity.ParseCount,
 	}[p.Type]
 	if parse == nil {
-		v, _ := quantity.ParsePercent(p.Min) // a test of the scenarios reads all bounds
+		v, _ := quantity.ParsePercent(p.Min) // a scenario test checks that every bound parses
 		return v
 	}
 	v, _ := parse(p.Min)
 	return float64(v)
 }
 
-// overlapping returns the id of another fault that was active at the same time at one of f's nodes or links, or "".
-func overlapping(all []run.Fault, f run.Fault) string {
-	ends := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
+// overlappingFaultID returns the id of another fault that was active at the same time as f on one of f's nodes or
+// links, or "" if there is none.
+func overlappingFaultID(all []run.Fault, f run.Fault) string {
+	endpoints := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
 	for _, o := range all {
-		shared := slices.ContainsFunc(ends(o), func(n string) bool { return n != "" && slices.Contains(ends(f), n) })
+		shared := slices.ContainsFunc(endpoints(o), func(n string) bool { return n != "" && slices.Contains(endpoints(f), n) })
 		if o.ID != f.ID && shared && o.Start < f.End && f.Start < o.End {
 			return o.ID
 		}
@@ -177,7 +178,9 @@ func overlapping(all []run.Fault, f run.Fault) string {
 	return ""
 }
 
-func apart(f run.Fault, other string) string {
+// adviseSeparatingFaults returns the advice to schedule f and an overlapping fault at different times. other is that
+// fault's id, or "" if it is unknown.
+func adviseSeparatingFaults(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
 	}
@@ -186,10 +189,10 @@ func apart(f run.Fault, other string) string {
 		f.ID, other)
 }
 
-// intensityOff is 1 if the probe measured a stronger fault than was requested, -1 for a weaker one, and 0 if it
-// measured about the same, or nothing that compares.
-func intensityOff(f run.Fault) int {
-	const same = 0.05
+// compareIntensity returns 1 if the probe measured a stronger fault than was requested, and -1 if it measured a weaker
+// one. It returns 0 if the two are within 5 % of each other, or if no measurement is comparable with the request.
+func compareIntensity(f run.Fault) int {
+	const tolerance = 0.05
 	requested := plan.Params(f.Requested)
 	measured := plan.Params(f.Measured)
 	if measured.Has("n") && measured.Float("n") == 0 {
@@ -197,7 +200,7 @@ func intensityOff(f run.Fault) int {
 	}
 	for _, pair := range []struct {
 		requested, measured string
-		limit               bool // lower is stronger
+		limit               bool // the value is a limit, so a lower value is a stronger fault
 	}{
 		{"asked_percent", "percent", f.Kind == "cpu.quota"},
 		{"percent", "percent", false},
@@ -214,13 +217,14 @@ func intensityOff(f run.Fault) int {
 	} {
 		want := requested.Float(pair.requested)
 		got := measured.Float(pair.measured)
-		if strings.HasPrefix(pair.requested, "asked_") { // the probe has worked it out
+		// the probe computed this requested value and stored it with its measurements
+		if strings.HasPrefix(pair.requested, "asked_") {
 			want = measured.Float(pair.requested)
 		}
 		switch {
 		case want <= 0 || !measured.Has(pair.measured):
 			continue
-		case got >= (1-same)*want && got <= (1+same)*want:
+		case got >= (1-tolerance)*want && got <= (1+tolerance)*want:
 			return 0
 		case got > want != pair.limit:
 			return 1

@@ -19,23 +19,24 @@ func Conflicts(r run.Result) []run.Conflict {
 	return all
 }
 
-// Sentence returns a violation in one sentence. The checker's explanation has the proof, with exact times.
+// Sentence summarizes a violation in one sentence. The full proof, with exact times, is in the checker's explanation.
 func Sentence(v run.Conflict) string {
-	if s := overtaken(v); s != "" {
+	if s := describeStaleRead(v); s != "" {
 		return s
 	}
 	if v.Core != nil && v.Brief == "" {
-		return v.Text // another tool's history, whose times may be made up
+		return v.Text // the history may come from another tool and have synthetic times, so do not round them
 	}
 	return Rounded(cmp.Or(v.Brief, v.Text))
 }
 
-// LossExample returns a lost write in one sentence.
+// LossExample describes a lost write in one sentence.
 func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text)) }
 
-// overtaken describes a read that returned an older value than an acknowledged write's; "" for any other conflict.
-func overtaken(v run.Conflict) string {
-	core, err := coreOf(&v)
+// describeStaleRead describes a read that returned an older value than an earlier acknowledged write had set. It
+// returns "" for any other kind of conflict.
+func describeStaleRead(v run.Conflict) string {
+	core, err := decodeCoreOps(&v)
 	if err != nil || v.Overtaken == nil {
 		return ""
 	}
@@ -51,37 +52,38 @@ func overtaken(v run.Conflict) string {
 	if read.Kind != hist.Get || write.Return > read.Call {
 		return ""
 	}
-	var say foreign.Words
+	var terms foreign.Words
 	written := string(write.Kind)
 	if write.Value != nil {
-		written += " " + value(say, write.Value, false)
+		written += " " + formatValue(terms, write.Value, false)
 	}
 	found := "no value"
 	if read.Result != nil {
-		found = "the older " + value(say, read.Result, true)
+		found = "the older " + formatValue(terms, read.Result, true)
 	}
 	when := "at " + At(read.Call)
 	if At(read.Call) == At(write.Return) {
 		when = Duration(read.Call-write.Return) + " later"
 	}
-	return joined(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
-		written, labelled(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
+	return joinNonEmpty(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
+		written, withLabel(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
 }
 
-// LossCount returns how many acknowledged writes were lost, and on how many keys.
+// LossCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
 func LossCount(d run.Durability) string {
 	keys := map[string]bool{}
 	for _, l := range d.Lost {
 		keys[l.Key] = true
 	}
-	on := counted(len(keys), "key")
+	on := pluralize(len(keys), "key")
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, counted(d.Acknowledged, "acknowledged write"), on)
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, pluralize(d.Acknowledged, "acknowledged write"), on)
 }
 
-// LossGroups returns which node acknowledged how many of the lost writes, and when. The counts add up to all losses.
+// LossGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
+// The numbers add up to the total of lost writes.
 func LossGroups(d run.Durability) (groups []string) {
 	all := len(d.Lost) + d.Unlisted
 	rest := all
@@ -94,11 +96,11 @@ func LossGroups(d run.Durability) (groups []string) {
 		if At(l.First) == At(l.Last) {
 			when = "at " + At(l.First)
 		}
-		groups = append(groups, joined(" ", count, "acknowledged", labelled("by ", l.Node), when))
+		groups = append(groups, joinNonEmpty(" ", count, "acknowledged", withLabel("by ", l.Node), when))
 		rest -= l.Writes
 	}
 	if rest > 0 && groups != nil {
-		groups = append(groups, counted(rest, "other"))
+		groups = append(groups, pluralize(rest, "other"))
 	}
 	return groups
 }

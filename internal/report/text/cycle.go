@@ -8,22 +8,23 @@ import (
 	"brownout/internal/run"
 )
 
-// A Cycle is a column of transactions. An arrow leads from each to the next, and from the last back to the first.
+// A Cycle is the layout of a dependency cycle, drawn as a column of transactions. An arrow leads from each transaction
+// to the next, and from the last back to the first.
 type Cycle struct {
 	Boxes  []CycleBox
 	Height int
 }
 
-// A CycleBox is a transaction and the dependency that leaves it. Positions are in pixels.
+// A CycleBox is the layout of one transaction and of its outgoing dependency. Positions are in pixels.
 type CycleBox struct {
 	Top, Height int
-	Lines       []CycleText // its name, then its steps
-	Arrow       string      // an SVG path
-	Label       CycleText   // of the arrow
+	Lines       []CycleText // the transaction's name, then its steps
+	Arrow       string      // SVG path of the arrow to the next transaction
+	Label       CycleText   // label of the arrow
 	Sentence    string
 }
 
-// A CycleText is a line of text at its baseline.
+// A CycleText is a line of text and the y coordinate of its baseline.
 type CycleText struct {
 	Y    int
 	Text string
@@ -33,7 +34,7 @@ var dependencyNames = map[string]string{
 	"ww": "write-write", "wr": "write-read", "rw": "read-write", "realtime": "real time",
 }
 
-// newCycle lays out a violation's cycle; nil if it has none.
+// newCycle lays out a violation's dependency cycle. It returns nil if the violation has no cycle.
 func newCycle(v run.Conflict) *Cycle {
 	const lineHeight, gap, maxSteps, maxColumns = 18, 40, 8, 50
 	if len(v.Cycle) == 0 || len(v.Cycle) != len(v.Steps) {
@@ -43,7 +44,7 @@ func newCycle(v run.Conflict) *Cycle {
 	for i, d := range v.Cycle {
 		lines := slices.Concat([]string{d.Name}, d.Steps[:min(len(d.Steps), maxSteps)])
 		if more := len(d.Steps) - maxSteps; more > 0 {
-			lines = append(lines, "and "+counted(more, "more step"))
+			lines = append(lines, "and "+pluralize(more, "more step"))
 		}
 		if !v.Untimed {
 			lines[0] += ", ended at " + quantity.At(v.Steps[i].At)
@@ -53,7 +54,7 @@ func newCycle(v run.Conflict) *Cycle {
 			box.Lines = append(box.Lines, CycleText{box.Top + (n+1)*lineHeight, shorten(line, maxColumns)})
 		}
 		bottom := box.Top + box.Height
-		label := fmt.Sprintf("%d. %s%s", i+1, dependencyNames[d.Kind], labelled(" on ", d.Key))
+		label := fmt.Sprintf("%d. %s%s", i+1, dependencyNames[d.Kind], withLabel(" on ", d.Key))
 		box.Label = CycleText{bottom + gap/2 + 4, shorten(label, maxColumns)}
 		box.Arrow = fmt.Sprintf("M60 %d v%d m-5 -8 l5 8 l5 -8", bottom, gap-1)
 		if i == len(v.Cycle)-1 {
@@ -65,20 +66,22 @@ func newCycle(v run.Conflict) *Cycle {
 	return c
 }
 
-// strongestNote names the strongest isolation level that a check saw hold; "" if it is the check's own, or unknown.
-func strongestNote(c run.Check) string {
+// strongestLevelNote returns a note that names the strongest isolation level that the history satisfies. It returns ""
+// if that is the level that c checks, or if it is unknown.
+func strongestLevelNote(c run.Check) string {
 	if c.Strongest == c.Name {
 		return ""
 	}
-	return labelled("strongest level that held: ", c.Strongest)
+	return withLabel("strongest level that held: ", c.Strongest)
 }
 
-// isolationRow shows the check of an isolation level, with each dependency of its first cycle.
-func (s *screen) isolationRow(c run.Check) judgedRow {
+// isolationRow returns the row for an isolation-level check. If the check's first violation is a short cycle, the row
+// has a note for each dependency in it.
+func (s *screen) isolationRow(c run.Check) verdictRow {
 	const maxEdges = 6
 	evidence := fmt.Sprint(c.Evidence.N, " ", c.Evidence.Unit)
 	if len(c.Violations) == 0 {
-		return judgedRow{verdict: string(c.Verdict), name: c.Name, value: joined("; ", evidence, strongestNote(c))}
+		return verdictRow{verdict: string(c.Verdict), name: c.Name, value: joinNonEmpty("; ", evidence, strongestLevelNote(c))}
 	}
 	row := s.anomalyRow(c)
 	if v := c.Violations[0]; v.Cycle != nil && len(v.Steps) <= maxEdges {
@@ -87,6 +90,6 @@ func (s *screen) isolationRow(c run.Check) judgedRow {
 			row.notes = append(row.notes, step.Text)
 		}
 	}
-	row.notes = append(row.notes, joined("; ", strongestNote(c), evidence))
+	row.notes = append(row.notes, joinNonEmpty("; ", strongestLevelNote(c), evidence))
 	return row
 }

@@ -31,7 +31,7 @@ func Why(d run.Diagnosis) string {
 	return text
 }
 
-// Bottleneck returns the sentence about a run's bottleneck, or nothing if it has none.
+// Bottleneck returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no bottleneck.
 func Bottleneck(d run.Diagnosis) []string {
 	if d.Bottleneck == nil || d.Answer == run.NotChecked {
 		return nil
@@ -41,7 +41,7 @@ func Bottleneck(d run.Diagnosis) []string {
 
 // Diagnosis prints a diagnosis with its evidence for a terminal.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
-	b := t.printer()
+	b := t.newPrinter()
 	if why := cmp.Or(Why(d), d.Text); len(d.Slow) == 0 && why != "" {
 		b.printf("%s\n", why)
 	}
@@ -51,7 +51,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		}
 		b.printf("%s to %s  %s\n", At(t.Start), At(t.End), t.Text)
 		for _, s := range t.Suspects {
-			suspect(b, t, s)
+			printSuspect(b, t, s)
 		}
 		if len(t.Felt) > 0 {
 			b.WriteString("  client impact\n")
@@ -75,13 +75,13 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 			b.WriteByte('\n')
 		}
 		b.printf("Bottleneck: %s\n", Rounded(x.Text))
-		evidenceLines(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
+		printEvidence(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
 	}
 	if len(d.Accounts) > 0 {
-		requestTime(b, d.Accounts)
-		callGraph(b, d.Graph)
-		threadTime(b, d.Accounts[0])
-		links(b, d.Accounts[0])
+		printRequestTime(b, d.Accounts)
+		printCallGraph(b, d.Graph)
+		printThreadTime(b, d.Accounts[0])
+		printLinks(b, d.Accounts[0])
 	}
 	switch d.Method {
 	case run.ByRequests:
@@ -92,10 +92,11 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	for _, m := range d.Missing {
 		b.printf("\nNot available: %s\n", m)
 	}
-	return b.show(w)
+	return b.writeWrapped(w)
 }
 
-func suspect(b *printer, t run.SlowTime, s run.Suspect) {
+// printSuspect prints one suspected cause of the slowdown t, with its evidence and remedy.
+func printSuspect(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" && s.Role != s.Node {
 		role = " (" + s.Role + ")"
@@ -111,11 +112,11 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
 		s.Culprit, s.Node, role, At(s.Onset), share, s.Confidence, explains)
-	evidenceLines(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
+	printEvidence(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
 }
 
-// evidenceLines prints the evidence about a node, then the remedy.
-func evidenceLines(b *printer, indent, node string, all []string, remedy, command string) {
+// printEvidence prints the evidence about a node, then the remedy and the command to run in production.
+func printEvidence(b *printer, indent, node string, all []string, remedy, command string) {
 	for _, e := range all {
 		b.printf("%s%s\n", indent, strings.TrimPrefix(e, node+": "))
 	}

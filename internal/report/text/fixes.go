@@ -8,14 +8,14 @@ import (
 	"brownout/internal/run"
 )
 
-// fixes says what each fix changed, in a line of its own.
-func fixes(b *printer, r run.Result) {
+// printFixes prints a line for each fix with the change that it made.
+func printFixes(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.marked(string(f.TookHold), f.ID), Fixed(r, f))
+		b.printf("  %s  %s\n", b.withMark(string(f.TookHold), f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
@@ -29,7 +29,7 @@ func Fixed(r run.Result, f run.Fix) string {
 		switch {
 		case fault.ID != f.Fault:
 		case f.Kind == "limit.raise":
-			_, value, _ := strings.Cut(params(f.Requested), " ") // behind the parameter's name
+			_, value, _ := strings.Cut(paramsOrNothing(f.Requested), " ") // drop the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
 			what = fault.Kind + " healed"
@@ -39,7 +39,7 @@ func Fixed(r run.Result, f run.Fix) string {
 	case f.Kind == "load.thin":
 		what = fmt.Sprintf("load reduced to %v %%", f.Requested["to"])
 	case f.Fault == "" && len(f.Requested) > 0:
-		what += " " + params(f.Requested)
+		what += " " + paramsOrNothing(f.Requested)
 	}
 	if len(f.Nodes) > 0 {
 		what += " on " + strings.Join(f.Nodes, ", ")
@@ -54,11 +54,12 @@ func Fixed(r run.Result, f run.Fix) string {
 	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
 		return what
 	}
-	return what + ": " + change(f) + ", " + back(f)
+	return what + ": " + formatFixMetric(f) + ", " + formatRegained(f)
 }
 
-// change is the number in which clients had lost, before the fault, before the fix and after it.
-func change(f run.Fix) string {
+// formatFixMetric formats the client metric that the fault degraded, with three values: at the baseline, before the fix
+// and after the fix.
+func formatFixMetric(f run.Fix) string {
 	name := f.Lost
 	show := func(p *run.Pace) string { return Duration(p.P50) }
 	switch f.Lost {
@@ -72,8 +73,8 @@ func change(f run.Fix) string {
 	return fmt.Sprintf("%s %s → %s → %s", name, show(f.Before), show(f.Slow), show(f.Fixed))
 }
 
-// back says which share of the loss came back.
-func back(f run.Fix) string {
+// formatRegained returns a phrase that states how much of the lost performance the fix restored.
+func formatRegained(f run.Fix) string {
 	switch {
 	case f.Regained == nil:
 		return "client impact too small to measure the improvement"
@@ -83,8 +84,8 @@ func back(f run.Fix) string {
 	return fmt.Sprintf("%.0f %% of the loss recovered", min(*f.Regained, 1)*100)
 }
 
-// fixesPage is the part of summary.md about fixes.
-func fixesPage(b *printer, r run.Result) {
+// printFixesMarkdown prints the "Fixes" section of summary.md.
+func printFixesMarkdown(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
@@ -102,7 +103,7 @@ func fixesPage(b *printer, r run.Result) {
 		}
 		about := f.Why
 		if f.TookHold == run.BitYes && f.Fixed != nil {
-			about = back(f)
+			about = formatRegained(f)
 		}
 		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
 			Mark(string(f.TookHold)), f.TookHold,

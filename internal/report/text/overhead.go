@@ -11,14 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-// OverheadWords compares the testbed's CPU use with the nodes'.
+// OverheadWords returns a phrase that compares the testbed's CPU use with the nodes'.
 func OverheadWords(o run.Overhead) string {
-	words := fmt.Sprintf("testbed %s CPUs", cpusOf(o, o.Testbed))
+	words := fmt.Sprintf("testbed %s CPUs", formatCPUs(o, o.Testbed))
 	if o.Ratio > 0 {
-		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", cpusOf(o, o.Nodes), o.Ratio)
+		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", formatCPUs(o, o.Nodes), o.Ratio)
 	}
 	if o.Faults*1000 >= o.For {
-		words += fmt.Sprintf("; faults injected %s CPUs", cpusOf(o, o.Faults))
+		words += fmt.Sprintf("; faults injected %s CPUs", formatCPUs(o, o.Faults))
 	}
 	return words
 }
@@ -30,21 +30,22 @@ func OverheadParts(o run.Overhead) string {
 	var words []string
 	for _, p := range parts {
 		if *p.CPU > 0 {
-			words = append(words, p.Label+" "+cpusOf(o, *p.CPU))
+			words = append(words, p.Label+" "+formatCPUs(o, *p.CPU))
 		}
 	}
 	return strings.Join(words, ", ")
 }
 
-func cpusOf(o run.Overhead, ns int64) string {
+// formatCPUs formats ns of CPU time as the mean number of CPUs that were busy during the period that o covers.
+func formatCPUs(o run.Overhead, ns int64) string {
 	return fmt.Sprintf("%.3f", float64(ns)/float64(max(o.For, 1)))
 }
 
-// scrapeFacts describes a Prometheus endpoint for the plan.
-func scrapeFacts(s *plan.Scrape) string {
+// describeScrape describes how a plan scrapes a Prometheus endpoint. It returns "" if s is nil.
+func describeScrape(s *plan.Scrape) string {
 	if s == nil {
 		return ""
 	}
-	return joined(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
-		labelled("keep ", strings.Join(s.Keep, " ")))
+	return joinNonEmpty(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
+		withLabel("keep ", strings.Join(s.Keep, " ")))
 }

@@ -12,19 +12,19 @@ import (
 )
 
 // ResourceName returns the name of a resource and where it applies.
-func ResourceName(r run.Resource) string { return r.Name + " on " + someNodes(r.Nodes) }
+func ResourceName(r run.Resource) string { return r.Name + " on " + abbreviateNodes(r.Nodes) }
 
-// someNodes lists nodes or links, and only counts those beyond the first dozen.
-func someNodes(nodes []string) string {
-	const most = 12
-	if len(nodes) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
+// abbreviateNodes lists the first 12 nodes or links, followed by the number of the rest.
+func abbreviateNodes(nodes []string) string {
+	const maxNodes = 12
+	if len(nodes) > maxNodes {
+		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:maxNodes], ", "), len(nodes)-maxNodes)
 	}
 	return strings.Join(nodes, ", ")
 }
 
-// resources prints each limit and link delay of the baseline with its verification.
-func resources(b *printer, r run.Result) {
+// printResources prints each resource limit and link delay that applies throughout the run, with its verification.
+func printResources(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\nResources\n")
 	}
@@ -33,12 +33,12 @@ func resources(b *printer, r run.Result) {
 		if x.Verified == run.BitYes {
 			verdict = "verified"
 		}
-		b.printf("  %s\n      %s: %s\n", b.marked(string(x.Verified), ResourceName(x)), verdict, x.Why)
+		b.printf("  %s\n      %s: %s\n", b.withMark(string(x.Verified), ResourceName(x)), verdict, x.Why)
 	}
 }
 
-// mergeVerified joins the verified entries that have the same name and request. The first one's measurement stands
-// for all.
+// mergeVerified merges the verified resources that have the same name and requested values. The merged resource keeps
+// the first one's measurement.
 func mergeVerified(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {
@@ -53,8 +53,8 @@ func mergeVerified(all []run.Resource) (out []run.Resource) {
 	return out
 }
 
-// resourcesPage is the part of summary.md about resources.
-func resourcesPage(b *printer, r run.Result) {
+// printResourcesMarkdown prints the "Resources" section of summary.md.
+func printResourcesMarkdown(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
 	}
@@ -63,8 +63,8 @@ func resourcesPage(b *printer, r run.Result) {
 	}
 }
 
-// planResources prints the regions, link delays and resources of a plan.
-func planResources(b *printer, p *plan.Plan) {
+// printPlanResources prints the regions, link delays and resources of a plan.
+func printPlanResources(b *printer, p *plan.Plan) {
 	var lines []string
 	if top := p.Network.Topology; top != nil {
 		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
@@ -77,8 +77,8 @@ func planResources(b *printer, p *plan.Plan) {
 			} else if d.Between != nil {
 				ends = strings.Join(d.Between, " ↔ ")
 			}
-			lines = append(lines, joined(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
-				nonZero("jitter ", d.Jitter, quantity.Duration)))
+			lines = append(lines, joinNonEmpty(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
+				labelIfNonZero("jitter ", d.Jitter, quantity.Duration)))
 		}
 	}
 	b.list("Links", lines)
@@ -89,9 +89,9 @@ func planResources(b *printer, p *plan.Plan) {
 		if r.CPU > 0 {
 			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
 		}
-		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
-			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
-			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), nonZero("open files ", r.Files, quantity.Count)))
+		lines = append(lines, name+": "+joinNonEmpty(", ", cpu, labelIfNonZero("memory ", r.MemoryBytes, quantity.Size),
+			labelIfNonZero("disk latency ", r.Latency, quantity.Duration), labelIfNonZero("IOPS ", r.IOPS, quantity.Count),
+			labelIfNonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), labelIfNonZero("open files ", r.Files, quantity.Count)))
 	}
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")

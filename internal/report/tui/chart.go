@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// blocks are a cell that is filled from below by eighths.
-var blocks = []rune(" ▁▂▃▄▅▆▇█")
+// blockRunes holds the characters for a cell that is filled from the bottom by 0 to 8 eighths.
+var blockRunes = []rune(" ▁▂▃▄▅▆▇█")
 
-// none marks a column without a value.
-var none = math.NaN()
+// noValue marks a chart column that has no value.
+var noValue = math.NaN()
 
-// chart draws a value from 0 to 1 for each column, in rows lines from the top. level is
-// marked where there is room for it, unless it is [none].
-func chart(values []float64, rows int, level float64) []string {
+// barChart draws one column for each value from 0 to 1, and returns the chart's rows lines from top to bottom. Unless
+// level is [noValue], a chart of several rows has a dotted line at that height in the empty cells.
+func barChart(values []float64, rows int, level float64) []string {
 	const steps = 8
 	mark := -1
 	if rows > 1 && !math.IsNaN(level) {
@@ -26,35 +26,37 @@ func chart(values []float64, rows int, level float64) []string {
 		for _, v := range values {
 			filled := 0
 			if !math.IsNaN(v) {
-				all := max(1, int(math.Round(v*float64(rows*steps)))) // what was measured is seen
-				filled = min(max(all-floor*steps, 0), steps)
+				// at least one step, so that every measured value is visible
+				totalSteps := max(1, int(math.Round(v*float64(rows*steps))))
+				filled = min(max(totalSteps-floor*steps, 0), steps)
 			}
 			if filled == 0 && floor == mark {
 				b.WriteRune('┈')
 				continue
 			}
-			b.WriteRune(blocks[filled])
+			b.WriteRune(blockRunes[filled])
 		}
 		out[i] = b.String()
 	}
 	return out
 }
 
-// A scale puts values between 0 and 1.
+// A scale maps a value to a height between 0 and 1.
 type scale func(v float64) float64
 
-// linear has 0 at the bottom and most at the top.
-func linear(most float64) scale {
-	return func(v float64) float64 { return min(ratio(v, most), 1) }
+// linearScale returns a linear scale from 0 to top.
+func linearScale(top float64) scale {
+	return func(v float64) float64 { return min(ratio(v, top), 1) }
 }
 
-// logarithmic has least at the bottom and most at the top, which is at least eight times as much.
-func logarithmic(least, most float64) scale {
-	span := math.Log(max(ratio(most, least), 8))
+// logScale returns a logarithmic scale from bottom to top. It raises top if necessary, so that the scale spans at least
+// a factor of eight.
+func logScale(bottom, top float64) scale {
+	span := math.Log(max(ratio(top, bottom), 8))
 	return func(v float64) float64 {
-		if least <= 0 || v <= least {
+		if bottom <= 0 || v <= bottom {
 			return 0
 		}
-		return min(math.Log(v/least)/span, 1)
+		return min(math.Log(v/bottom)/span, 1)
 	}
 }

@@ -18,69 +18,69 @@ import (
 type Model struct {
 	mu    sync.Mutex
 	title string
-	total time.Duration // of the plan
+	total time.Duration // planned duration of the run
 	plan  *plan.Plan
 
-	zero     time.Time // of the run's time line; the zero value until the load begins
-	phase    string
-	doing    string // what goes on before the first phase and after the last
-	manual   bool   // a person has changed the run
-	held     string // the phase that a person has go on
-	violated string // a contradiction that was found
-	faults   []*fault
-	nodes    []*node
-	leads    map[int]string // leader of each shard
-	load     workload.Progress
-	points   []point
-	baseline *baseline // nil until the baseline is over
-	logged   []logged
-	latest   int64 // time of the latest sample
+	startTime        time.Time // wall-clock time of the run's time 0; the zero value until the load begins
+	phase            string
+	activity         string // status text shown before the first phase and after the last
+	changedManually  bool   // whether the user has changed the run by healing a fault or holding a phase
+	heldPhase        string // the phase that the user is holding; "" if none is held
+	violation        string // description of the consistency violation found; "" if there is none
+	faults           []*fault
+	nodes            []*node
+	leaders          map[int]string // leader of each shard
+	load             workload.Progress
+	points           []loadPoint
+	baseline         *baselineLoad // nil until the baseline is over
+	eventLines       []eventLine
+	latestSampleTime int64 // time of the latest sample
 }
 
 // A fault is a planned fault with its current state.
 type fault struct {
 	plan.Fault
-	state     state
-	from, to  time.Duration // active
-	nodes     string
-	requested string
-	bit       run.Bit
-	seen      string // what was measured, in words
-	manual    bool
+	state                faultState
+	injectedAt, healedAt time.Duration // when the fault was actually injected and healed
+	nodes                string
+	requested            string
+	verified             run.Bit
+	measurement          string // the probe's measurement, or the reason why the fault failed
+	healedManually       bool
 }
 
-type state int
+type faultState int
 
 const (
-	planned state = iota
-	active
-	healed
-	failed
+	faultPlanned faultState = iota
+	faultActive
+	faultHealed
+	faultFailed
 )
 
-// A point is the load of a second.
-type point struct {
+// A loadPoint holds the load's p99 latency and throughput over one second.
+type loadPoint struct {
 	at     time.Duration
 	p99    float64 // ns
 	okPerS float64
 }
 
-// baseline holds the load's metrics in the baseline phase.
-type baseline struct{ p99, okPerS float64 }
+// baselineLoad holds the load's median metrics in the baseline phase.
+type baselineLoad struct{ p99, okPerS float64 }
 
-// A logged event is one line of the event list.
-type logged struct {
-	at   time.Duration // meaningless before the run's zero
-	live bool          // it is after that
-	text string
+// An eventLine is one line of the event list.
+type eventLine struct {
+	at      time.Duration // time since the run's time 0; valid only if hasTime is set
+	hasTime bool          // whether the load had started when the event occurred
+	text    string
 }
 
-// Most events that are kept to be shown, more than the tallest screen has lines.
-const maxLogged = 200
+// maxEventLines is the number of event lines that a Model keeps. It exceeds the height of the tallest screen.
+const maxEventLines = 200
 
 // New returns the state of a run before it starts. label identifies one of several runs; it is "" for a single run.
 func New(p *plan.Plan, label string) *Model {
-	m := &Model{plan: p, title: p.Scenario, leads: map[int]string{}, doing: "starting the nodes"}
+	m := &Model{plan: p, title: p.Scenario, leaders: map[int]string{}, activity: "starting the nodes"}
 	if label != "" {
 		m.title = label
 	}
@@ -98,7 +98,7 @@ func New(p *plan.Plan, label string) *Model {
 	return m
 }
 
-// selectorOf says in the scenario's words where a fault is to be.
+// selectorOf returns the nodes or links that a fault targets, as the scenario writes them.
 func selectorOf(f plan.Fault) string {
 	if f.From != "" || f.To != "" {
 		return f.From + ">" + f.To
@@ -111,89 +111,90 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e.Type == run.LoadStarted {
-		m.zero = now.Add(-time.Duration(e.T))
+		m.startTime = now.Add(-time.Duration(e.T))
 	}
 	if text := Line(e); text != "" {
-		m.logged = append(m.logged, logged{time.Duration(e.T), !m.zero.IsZero(), text})
-		m.logged = m.logged[max(0, len(m.logged)-maxLogged):]
+		m.eventLines = append(m.eventLines, eventLine{time.Duration(e.T), !m.startTime.IsZero(), text})
+		m.eventLines = m.eventLines[max(0, len(m.eventLines)-maxEventLines):]
 	}
 	switch e.Type {
 	case run.PhaseStarted:
-		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" { // it waits for the last heal
+		// recovery may start late, because it waits for the last fault to heal
+		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" {
 			planned := m.plan.Phases[n-1].Start
 			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))
 			m.total = m.plan.Phases[n-1].End
 		}
 		m.phase = e.Phase
 		if e.Phase != "warmup" && e.Phase != "baseline" && m.baseline == nil {
-			m.baseline = m.settled()
-			m.remember()
+			m.baseline = m.measureBaseline()
+			m.saveNodeBaselines()
 		}
 	case run.PhaseHeld:
-		m.held = e.Phase
-		m.manual = true
+		m.heldPhase = e.Phase
+		m.changedManually = true
 	case run.PhaseReleased:
-		m.lengthen(time.Duration(e.T))
-		m.held = ""
+		m.extendHeldPhase(time.Duration(e.T))
+		m.heldPhase = ""
 	case run.LoadEnded:
 		m.phase = ""
-		m.doing = "running the final reads"
+		m.activity = "running the final reads"
 	case run.RunEnded:
-		m.doing = "stopping the nodes"
+		m.activity = "stopping the nodes"
 	case run.Violated:
-		m.violated = e.Text
+		m.violation = e.Text
 	case run.LeaderChanged:
 		shard := 0
-		if d := dataOf[run.LeaderData](e); d.Shard != nil {
+		if d := eventData[run.LeaderData](e); d.Shard != nil {
 			shard = *d.Shard
 		}
-		m.leads[shard] = e.Node
+		m.leaders[shard] = e.Node
 	case run.NodeExited, run.NodeStarted:
 		if i := slices.IndexFunc(m.nodes, func(n *node) bool { return n.name == e.Node }); i >= 0 {
 			m.nodes[i].down = e.Type == run.NodeExited
 		}
 	}
 	if i := slices.IndexFunc(m.faults, func(f *fault) bool { return f.ID == e.Fault }); i >= 0 {
-		m.faults[i].event(e)
-		m.manual = m.manual || m.faults[i].manual
+		m.faults[i].applyEvent(e)
+		m.changedManually = m.changedManually || m.faults[i].healedManually
 	}
 }
 
-// event takes in one of the fault's own.
-func (f *fault) event(e run.Event) {
+// applyEvent updates the fault's state from an event about this fault.
+func (f *fault) applyEvent(e run.Event) {
 	at := time.Duration(e.T)
 	if len(e.Nodes) > 0 && e.Type != run.FixApplied {
 		f.nodes = strings.Join(e.Nodes, " ")
 	}
 	switch e.Type {
 	case run.FaultFired:
-		f.state = active
-		f.from = at
+		f.state = faultActive
+		f.injectedAt = at
 		f.requested = Dose(e.Requested)
 	case run.FaultMeasured:
-		f.bit = e.Bit
-		f.seen = e.Text
+		f.verified = e.Bit
+		f.measurement = e.Text
 	case run.FaultRemoved:
-		f.manual = true
+		f.healedManually = true
 	case run.FaultHealed:
-		f.state = healed
-		f.to = at
+		f.state = faultHealed
+		f.healedAt = at
 	case run.TriggerFired:
 		f.Start, f.End = at, at+f.End-f.Start
 	case run.FaultFailed, run.TriggerExpired:
-		if f.state == planned {
-			f.state = failed
-			f.from = at
-			f.to = at
+		if f.state == faultPlanned {
+			f.state = faultFailed
+			f.injectedAt = at
+			f.healedAt = at
 		}
-		f.bit = run.BitNo
-		f.seen = e.Text
+		f.verified = run.BitNo
+		f.measurement = e.Text
 	}
 }
 
-// lengthen has the phase that is held go on until now, and puts off what comes after it.
-func (m *Model) lengthen(now time.Duration) {
-	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.held })
+// extendHeldPhase extends the held phase until now, and postpones all later phases and faults accordingly.
+func (m *Model) extendHeldPhase(now time.Duration) {
+	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.heldPhase })
 	if i < 0 || now <= m.plan.Phases[i].End {
 		return
 	}
@@ -204,9 +205,9 @@ func (m *Model) lengthen(now time.Duration) {
 	}
 }
 
-// settled is the load of the baseline: the middle of what was seen of each of its seconds.
-// The first second still has the warm-up's in it.
-func (m *Model) settled() *baseline {
+// measureBaseline returns the medians of the per-second load metrics in the baseline phase, or nil if there are none.
+// It skips the phase's first second, whose metrics still include the warm-up.
+func (m *Model) measureBaseline() *baselineLoad {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == "baseline" })
 	if i < 0 {
 		return nil
@@ -221,34 +222,34 @@ func (m *Model) settled() *baseline {
 	if p99 == nil {
 		return nil
 	}
-	return &baseline{stats.Median(p99), stats.Median(rate)}
+	return &baselineLoad{stats.Median(p99), stats.Median(rate)}
 }
 
-// Load records the load generator's latest second.
+// Load records the load generator's metrics for the latest second.
 func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.load = p
-	if m.zero.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
+	if m.startTime.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
 		return
 	}
-	m.points = append(m.points, point{now.Sub(m.zero), float64(p.P99), p.OKPerS})
+	m.points = append(m.points, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
 }
 
 // Sample records a node's telemetry sample.
 func (m *Model) Sample(s run.Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.latest = max(m.latest, s.T)
+	m.latestSampleTime = max(m.latestSampleTime, s.T)
 	for _, n := range m.nodes {
 		if n.name == s.Node {
-			n.sample(s)
+			n.addSample(s)
 			return
 		}
 	}
 }
 
-// ratio returns how many times b fits into a; 0 if that says nothing.
+// ratio returns a/b, or 0 if b is not positive or the result is not finite.
 func ratio(a, b float64) float64 {
 	if r := a / b; b > 0 && !math.IsNaN(r) && !math.IsInf(r, 0) {
 		return r

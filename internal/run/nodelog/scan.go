@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// maxScanned is how many bytes of a line [Log.Scan] passes on.
-const maxScanned = 32 << 10
+// maxScannedBytes is the length to which [Scan] truncates a line.
+const maxScannedBytes = 32 << 10
 
 // An Entry is one line of a log file.
 type Entry struct {
@@ -20,21 +20,21 @@ type Entry struct {
 
 // Files returns the paths of the node's log files, which need not exist.
 func (l Log) Files() []string {
-	return []string{path.Join(l.Dir, files[0]), path.Join(l.Dir, files[1])}
+	return []string{path.Join(l.Dir, logFileNames[0]), path.Join(l.Dir, logFileNames[1])}
 }
 
-// Scan calls each for every line of a file that is not blank, in constant memory. Very long lines are truncated.
-func Scan(fsys fs.FS, name string, each func(Entry)) error {
+// Scan calls visit for every non-blank line of a file, in constant memory. Very long lines are truncated.
+func Scan(fsys fs.FS, name string, visit func(Entry)) error {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	in := bufio.NewReaderSize(f, maxScanned)
+	in := bufio.NewReaderSize(f, maxScannedBytes)
 	for number := 1; ; number++ {
 		b, err := in.ReadSlice('\n')
 		if text := strings.TrimRight(string(b), " \t\r\n"); text != "" {
-			each(Entry{number, text})
+			visit(Entry{number, text})
 		}
 		for errors.Is(err, bufio.ErrBufferFull) {
 			_, err = in.ReadSlice('\n')
@@ -62,18 +62,18 @@ const (
 // Severity classifies the line by its log level and its words. It is too slow to call for each of a million lines.
 func (e Entry) Severity() Severity {
 	return [...]Severity{
-		harmless: Info, chatter: Warning, remark: Warning, warning: Warning, failure: Error, cause: Fatal, fatal: Fatal,
+		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning, rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
 	}[rankOf(e.Text)]
 }
 
 // Is reports whether the entry is the line that a result quotes as a failed node's first error.
 func (e Entry) Is(firstError string) bool {
-	// The quote of a JSON line is decoded, so only its first word is sure to be in the raw text.
+	// firstError holds the decoded text of a JSON line, so only its first word is certain to appear in the raw text.
 	word := firstError[:strings.IndexAny(firstError+" ", " :\"\\<>&")]
 	if firstError == "" || !strings.Contains(e.Text, word) {
 		return false
 	}
-	shown := line{text: e.Text}.shown()
-	thrown, more := strings.CutPrefix(firstError, strings.TrimSuffix(shown, ":")+": ")
-	return shown == firstError || more && exception().MatchString(thrown)
+	display := logLine{text: e.Text}.displayText()
+	rest, hasPrefix := strings.CutPrefix(firstError, strings.TrimSuffix(display, ":")+": ")
+	return display == firstError || hasPrefix && exceptionPattern().MatchString(rest)
 }

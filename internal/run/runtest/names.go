@@ -9,23 +9,24 @@ import (
 )
 
 var (
-	number = regexp.MustCompile(`\d+`)
-	owned  = regexp.MustCompile(`^\w+: `) // begins the meaning of numbers that one kind of target alone has
+	digitsPattern       = regexp.MustCompile(`\d+`)
+	targetPrefixPattern = regexp.MustCompile(`^\w+: `) // matches a prefix such as "etcd: " in the Doc of a target-specific metric
 )
 
-// Names fails a test unless values, all metrics of one source, has exactly the names that [run.Metrics] lists.
+// Names fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
+// lists for that source. Target-specific metrics may be absent.
 func Names(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
-	written := map[string]bool{run.ReadingsFailed: true} // by the sampler, for every source
+	written := map[string]bool{run.ReadingsFailed: true} // the sampler writes this metric for every source
 	for name := range values {
 		if _, ok := run.MetricNamed(source, name); !ok {
 			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)
 		}
 		written[name] = true
-		written[number.ReplaceAllString(name, "#")] = true
+		written[digitsPattern.ReplaceAllString(name, "#")] = true
 	}
 	for _, m := range run.Metrics {
-		if m.Source != source || owned.MatchString(m.Doc) {
+		if m.Source != source || targetPrefixPattern.MatchString(m.Doc) {
 			continue
 		}
 		for _, name := range m.Names() {

@@ -8,7 +8,8 @@ import (
 	"sync"
 )
 
-// Block renders a mapping or list with one entry per line. A collection of scalars, and an item of a list, stay on one.
+// Block renders a mapping or list in block style, with one entry per line. List items, and nested mappings that hold
+// only scalars, are rendered in flow style.
 func (n *Node) Block(indent string) string {
 	var b strings.Builder
 	for _, item := range n.Items {
@@ -54,9 +55,9 @@ func Quote(s string) string {
 	return strconv.Quote(s)
 }
 
-var plain = sync.OnceValue(func() *regexp.Regexp {
+var plainScalarPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9 ./%_+-]*[A-Za-z0-9%])?$`)
 })
 
 // IsPlain reports whether text needs no quotes anywhere in YAML.
-func IsPlain(text string) bool { return plain().MatchString(text) }
+func IsPlain(text string) bool { return plainScalarPattern().MatchString(text) }
