@@ -235,7 +235,7 @@ func (l *codecStats) perCommand(bytes int) int { return bytes / max(l.commands, 
 func (l *codecStats) allAsRequested() bool { return l.asRequested == l.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
 	if ask, err := codecOf(d); err == nil && ask != m.request {
 		// The parameters have changed, so the earlier samples no longer apply.
@@ -262,6 +262,8 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 		}
 	}
+	readCtx, cancel = metricsContext(ctx)
+	defer cancel()
 	values := map[string]any{}
 	var whys, bads []string
 	for _, c := range m.nodes {

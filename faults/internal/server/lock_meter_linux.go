@@ -151,8 +151,14 @@ func lockMetricsSince(now, was kvserver.Locks) kvserver.Locks {
 
 func meanLatency(l kvserver.Latency) time.Duration { return time.Duration(l.SumNS / max(l.Count, 1)) }
 
+// metricsContext returns the context for one read of the nodes' metrics. The read may follow the end of the
+// measurement window, which is the end of ctx.
+func metricsContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+}
+
 func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
 	// Start over after a restart, which resets the node's metrics.
 	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.startCounts) {
@@ -165,6 +171,8 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		m.startCounts = lives
 	}
 	<-ctx.Done()
+	readCtx, cancel = metricsContext(ctx)
+	defer cancel()
 	all, err := m.sampleSince(readCtx, m.begun, m.startMetrics)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
