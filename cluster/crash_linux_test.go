@@ -201,7 +201,7 @@ func hostResources() []string {
 	}
 	mounts, _ := os.ReadFile("/proc/self/mountinfo")
 	for line := range strings.Lines(string(mounts)) {
-		if f := strings.Fields(line); strings.Contains(f[4], "TestKill") || strings.Contains(line, "slowfs") || strings.Contains(line, "net:[") {
+		if f := strings.Fields(line); strings.Contains(f[4], "TestExclusiveKilled") || strings.Contains(line, "slowfs") || strings.Contains(line, "net:[") {
 			view = append(view, line)
 		}
 	}

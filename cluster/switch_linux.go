@@ -135,7 +135,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	}
 	<-loaded
 	if err != nil {
-		return nil, err
+		return s, err // the deferred function closes it, and returns nil
 	}
 	for _, table := range []string{"iptables", "ip6tables", "arptables"} {
 		// The namespace has no firewall rules, and br_netfilter's hooks take 6 % of a send. The module may be absent.
