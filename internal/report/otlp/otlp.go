@@ -21,7 +21,10 @@ const Batch = 500
 
 // Write writes parts of a trace as one document.
 func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
-	prefix := `{"resourceSpans":[`
+	if _, err := io.WriteString(w, `{"resourceSpans":[`); err != nil {
+		return err
+	}
+	prefix := ""
 	for part := range parts {
 		for _, r := range part.ResourceSpans {
 			b, err := json.Marshal(r)
