@@ -21,7 +21,7 @@ func (u *unknownPathError) Unwrap() error { return &u.hintedError }
 // A pathGuess is a path that the user may have meant. shown is the part of the path that a hint prints.
 type pathGuess struct{ path, shown string }
 
-// unknownPathError returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
+// unknownPath returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
 // at done. The error's guesses are fields of the same name elsewhere, and fields of sp with a similar name.
 func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError {
 	name := rest

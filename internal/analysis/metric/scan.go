@@ -56,7 +56,7 @@ func NewParser(textKind, text string, ops []string) (*Parser, error) {
 func (p *Parser) scan() error {
 	if len(p.text) > MaxLength {
 		return &Error{
-			Text: p.text[:20] + "...", Width: 1,
+			Text: fmt.Sprintf("%.20s...", p.text), Width: 1,
 			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.textKind, len(p.text), MaxLength),
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -140,6 +141,7 @@ func TestColouredTextEqualsPlainTextWithoutCodes(t *testing.T) {
 
 func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
 	r := sampleResults["violation"]
+	r.Consistency.Violations = slices.Clone(r.Consistency.Violations) // other tests share the sample
 	r.Consistency.Violations[0].Text = "bytes \x00\x1b\xff and ]]> and <tags>"
 	var b bytes.Buffer
 	if err := JUnit(&b, nil, r); err != nil {
