@@ -226,7 +226,7 @@ func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) 
 	var out []int32
 	for i := range core {
 		q := a.queryOf[i]
-		if q < 0 || len(a.candidates[q]) == 1 || ignore != nil && ignore(i) {
+		if q < 0 || len(a.candidates[q]) == 1 || (ignore != nil && ignore(i)) {
 			continue
 		}
 		out = append(out, a.firstAlternative[q]+int32(a.solver.chosenIndex(int(q))))

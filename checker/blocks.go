@@ -458,7 +458,7 @@ func (e *blockEngine) witnesses(v int32) []int32 {
 	if x.firstReader >= 0 {
 		return append(out, x.firstReader)
 	}
-	if x.writer < 0 || e.ops[x.writer].completed() && e.ops[x.writer].Kind != history.Append {
+	if x.writer < 0 || (e.ops[x.writer].completed() && e.ops[x.writer].Kind != history.Append) {
 		return out
 	}
 	if e.anySuccessor == nil {

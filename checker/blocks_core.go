@@ -194,7 +194,7 @@ func (e *blockEngine) closure(indexes []int32, maxOps int) map[int32]bool {
 		if x := &e.versions[v]; x.linked && x.pred != 0 && len(in) < maxOps {
 			indexes = append(indexes, e.versions[x.pred].writer)
 		}
-		if o := &e.ops[i]; o.writes() && (!o.completed() || o.Kind == history.Append && e.versions[v].linked) {
+		if o := &e.ops[i]; o.writes() && (!o.completed() || (o.Kind == history.Append && e.versions[v].linked)) {
 			indexes = append(indexes, e.witnesses(v)...) // these prove that the write took effect, and after which version
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // of the block engine: it applies the operations one by one to an optional string, and checks their times.
 func verifyLinearization(ops []op, order []int32) string {
 	state := (*string)(nil)
-	same := func(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
+	same := func(a, b *string) bool { return (a == nil && b == nil) || (a != nil && b != nil && *a == *b) }
 	placed := make([]bool, len(ops))
 	latest := int64(-1 << 63) // the latest call so far
 	for _, i := range order {

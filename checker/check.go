@@ -164,7 +164,7 @@ func (o *op) completed() bool { return o.Outcome == history.OK }
 
 // observes reports whether o completed and returned the value that it found.
 func (o *op) observes() bool {
-	return o.completed() && (o.Kind == history.Get || o.Kind == history.CAS && !o.Blind)
+	return o.completed() && (o.Kind == history.Get || (o.Kind == history.CAS && !o.Blind))
 }
 
 // writes reports whether o may change the state.

@@ -267,7 +267,7 @@ func TestCheckRejectsMalformedHistories(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := Check(t.Context(), tt.ops, Options{})
-			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("Check = %v, want %q", err, tt.want)
 			}
 		})

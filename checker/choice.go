@@ -203,7 +203,7 @@ func (c *choiceSolver) decideNext() bool {
 				open = noClause
 				break
 			}
-			if c.value[a] == 0 && (open == noClause || c.savedPhase[a] && !c.savedPhase[open]) {
+			if c.value[a] == 0 && (open == noClause || (c.savedPhase[a] && !c.savedPhase[open])) {
 				open = a
 			}
 		}

@@ -30,7 +30,7 @@ func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 		var ops []op
 		for i := range all {
 			o := &all[i]
-			if o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get {
+			if o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get) {
 				continue
 			}
 			ret := o.Return

@@ -166,7 +166,7 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 	}
 	for o := range key.Ops() {
 		x := op{Op: o}
-		contributesTo := func(r op) bool { return x.isBareDelete() || r.Result != nil && mayBePartOf(o, *r.Result) }
+		contributesTo := func(r op) bool { return x.isBareDelete() || (r.Result != nil && mayBePartOf(o, *r.Result)) }
 		if o.Outcome != history.Fail && x.writes() && slices.ContainsFunc(finals.ops, contributesTo) {
 			sources.add(new(*o))
 		}
@@ -208,7 +208,7 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
 		// a store that allows stale reads may show a write before it is durable
-		if reported[x.ID] || d.staleReads && !x.completed() {
+		if reported[x.ID] || (d.staleReads && !x.completed()) {
 			continue
 		}
 		if d.lostInAudit == nil {

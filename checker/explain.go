@@ -411,7 +411,7 @@ func (f *conflictFinder) reportPair(a, b *block) {
 	// Use the earliest operations that prove the conflict.
 	x := b.firstCalledAfter(a.minReturn, nil)
 	z := a.firstCalledAfter(b.minReturn, nil)
-	if b.writer == nil || a.writer != nil && x.Call > z.Call {
+	if b.writer == nil || (a.writer != nil && x.Call > z.Call) {
 		a, b, x, z = b, a, z, x
 	}
 	if w := b.writer; w != nil && w.Call > a.minReturn {
@@ -608,7 +608,7 @@ func (f *conflictFinder) findMissingWrites() {
 				return
 			}
 			x := &f.ops[i]
-			if !x.writes() || x.ret >= z.Call || x.Call <= since || x.Value != nil && inValue[*x.Value] || x.isBareDelete() && !p.hasBase {
+			if !x.writes() || x.ret >= z.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) || (x.isBareDelete() && !p.hasBase) {
 				continue
 			}
 			writeProof := f.proofOfWrite(x)
@@ -616,7 +616,7 @@ func (f *conflictFinder) findMissingWrites() {
 				continue
 			}
 			label := labelStale
-			if f.isLost(x, f.blockOf(&v)) || x.completed() && f.hasPartWrittenAfter(p, x) {
+			if f.isLost(x, f.blockOf(&v)) || (x.completed() && f.hasPartWrittenAfter(p, x)) {
 				label = lostLabel(x)
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
@@ -644,7 +644,7 @@ func (f *conflictFinder) findMissingWrites() {
 // identify its writes.
 func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
 	p := f.values.parse(&v)
-	if p.parseCount != 1 || len(p.parts) == 0 || !p.hasBase && f.values.hasBareDelete || p.hasBase && len(p.parts) == 1 {
+	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasBareDelete) || (p.hasBase && len(p.parts) == 1) {
 		return 0, nil, false
 	}
 	if !p.hasBase {
@@ -662,4 +662,4 @@ func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok boo
 	return base.ret, proof, proof != nil
 }
 
-func equal(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
+func equal(a, b *string) bool { return a == b || (a != nil && b != nil && *a == *b) }

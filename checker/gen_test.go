@@ -160,7 +160,7 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 		if bad == swapOnMismatch {
 			match = true
 		}
-		if bad == refuseSwap || bad == applyFailed && rng.IntN(2) == 0 {
+		if bad == refuseSwap || (bad == applyFailed && rng.IntN(2) == 0) {
 			match = false
 		}
 		if o.Outcome == history.OK {
@@ -278,7 +278,7 @@ func checkWithPorcupine(ops []history.Op, ordered bool) bool {
 		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call), cmp.Compare(a.Return, b.Return), cmp.Compare(unknownSortKey(&a), unknownSortKey(&b)))
 	})
 	byClient = slices.DeleteFunc(byClient, func(o history.Op) bool {
-		return o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get
+		return o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get)
 	})
 	waited := map[int64]bool{}
 	for i := 1; i < len(byClient); i++ {
@@ -289,7 +289,7 @@ func checkWithPorcupine(ops []history.Op, ordered bool) bool {
 	var in []porcupine.Operation
 	for i := range ops {
 		o := &ops[i]
-		if o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get {
+		if o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get) {
 			continue
 		}
 		ret := o.Return

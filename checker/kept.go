@@ -106,7 +106,7 @@ func (c *writeCounter) addRead(r *op) {
 	for i := range c.live {
 		w := &c.live[i]
 		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // other tools do not start elements with "+"
-		if w.unknown && w.value == "" || !w.unknown && w.ret >= r.Call {
+		if (w.unknown && w.value == "") || (!w.unknown && w.ret >= r.Call) {
 			continue
 		}
 		if !parts[w.value] && !(unmarked && strings.Contains(value, w.value)) {

@@ -51,7 +51,7 @@ func (f *conflictFinder) markLostWrites() {
 // isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
 // reads prove the loss, or a write that was called after x had returned was applied to version a.
 func (f *conflictFinder) isLost(x *op, a *block) bool {
-	return x.completed() && (f.lostWrites[x.ID] || a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret }))
+	return x.completed() && (f.lostWrites[x.ID] || (a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret })))
 }
 
 // lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.

@@ -303,7 +303,7 @@ func observedVersions(k *keyHistory) (found []int32, ok bool) {
 	}
 	for i := range ops {
 		found[i] = -1
-		if o := &ops[i]; !o.observes() || o.Result == nil && w.hasBareDelete {
+		if o := &ops[i]; !o.observes() || (o.Result == nil && w.hasBareDelete) {
 			continue
 		}
 		switch p := w.parse(ops[i].Result); {

@@ -42,7 +42,7 @@ func decideAppendOnly(p segment) Verdict {
 		start = *p.init
 	}
 	w := newValueIndex(p.ops)
-	if w.hasEmptyValue || longest != nil && len(*longest) < len(start) {
+	if w.hasEmptyValue || (longest != nil && len(*longest) < len(start)) {
 		return Unknown
 	}
 	var parsed parsedValue

@@ -191,7 +191,7 @@ func TestOnlineAcceptsOperationsInAnyOrder(t *testing.T) {
 				break
 			}
 		}
-		if tt.want == nil && reported != "" || tt.want != nil && reported == "" {
+		if (tt.want == nil && reported != "") || (tt.want != nil && reported == "") {
 			t.Errorf("%s: told %q, want %q", tt.name, reported, tt.want)
 		}
 		for _, w := range tt.want {

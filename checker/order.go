@@ -59,7 +59,7 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 			default:
 				v := e.packed[a].version()
 				w := e.packed[b].version()
-				if position[v] > position[w] || v == w && e.packed[b].writes {
+				if position[v] > position[w] || (v == w && e.packed[b].writes) {
 					return false, true
 				}
 			}

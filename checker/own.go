@@ -180,7 +180,7 @@ func checkKey(k *keyHistory, l *budget, backToBack backToBackClients) keyResult 
 				runs = append(runs, all[i])
 			}
 		}
-		if n > 0 && len(runs) == 0 || l.ctx.Err() != nil {
+		if (n > 0 && len(runs) == 0) || l.ctx.Err() != nil {
 			break
 		}
 		fine, c := onFineClock(k, runs)

@@ -302,7 +302,7 @@ func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict
 		Step: func(s, in, _ any) (bool, any) {
 			now := s.(ordered)
 			o := in.(input)
-			if w.shouldStop() || o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0 {
+			if w.shouldStop() || (o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0) {
 				return false, s
 			}
 			ok, next := t.apply(now.state, o.modelOp)
@@ -411,7 +411,7 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		at.end = o.Return
 		rows[o.Client] = at
 		// These operations are not part of the search, but may help the reader, so draw them as annotations.
-		if o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get {
+		if o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get) {
 			notes = append(notes, porcupine.Annotation{ClientId: at.n, Start: o.Call, End: min(o.Return, end), Description: label.Operation(o.Op), BackgroundColor: "#dddddd"})
 			continue
 		}

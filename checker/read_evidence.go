@@ -17,7 +17,7 @@ type readEvidence struct {
 }
 
 func (e *readEvidence) isInitial(v *string) bool {
-	return v == e.initialValue || v != nil && e.initialValue != nil && *v == *e.initialValue
+	return v == e.initialValue || (v != nil && e.initialValue != nil && *v == *e.initialValue)
 }
 
 // add counts the next operation. It retains only the initial value, which histories from other tools can have.
@@ -31,7 +31,7 @@ func (e *readEvidence) add(h *history.Op) {
 	}
 	o := op{Op: h}
 	at, restored := e.restored[h.Key]
-	if o.observes() && (!e.isInitial(h.Result) || h.Swapped || restored && at <= h.Call) {
+	if o.observes() && (!e.isInitial(h.Result) || h.Swapped || (restored && at <= h.Call)) {
 		e.count++
 	}
 	if !restored && o.completed() && o.writes() && e.isInitial(h.Value) {

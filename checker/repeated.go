@@ -109,7 +109,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 				}
 			}
 		}
-		if !z.observes() || z.writes() && equal(z.Value, z.Result) {
+		if !z.observes() || (z.writes() && equal(z.Value, z.Result)) {
 			continue
 		}
 		by := &deletes
@@ -118,7 +118,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 			by = writersByValue[*z.Result]
 		}
 		// the rules for unique values cover this read
-		if by == nil || len(by.all) < 2 && z.Result != nil || len(by.all) == 0 {
+		if by == nil || (len(by.all) < 2 && z.Result != nil) || len(by.all) == 0 {
 			continue
 		}
 		n, _ := slices.BinarySearchFunc(by.all, z.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })

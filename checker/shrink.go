@@ -177,13 +177,13 @@ func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 		take(i)
 	}
 	for i := range ops {
-		drop[i] = drop[i] || len(removed) > 0 && ops[i].Blind
+		drop[i] = drop[i] || (len(removed) > 0 && ops[i].Blind)
 	}
 	for changed := true; changed; {
 		changed = false
 		for i := range ops {
 			o := &ops[i]
-			if drop[i] || !w.usesAny(o.Result, removed) && !w.usesAny(o.Expect, removed) {
+			if drop[i] || (!w.usesAny(o.Result, removed) && !w.usesAny(o.Expect, removed)) {
 				continue
 			}
 			take(i)

@@ -225,7 +225,7 @@ func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
 			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
 		// on a busy host the diagnosis can time out, and the text lists the operations instead
 		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
-		if tt.list && (!diagnosed || listed != len(got.Ops)) || !tt.list && !(diagnosed && listed == 1) && !(more && listed == 9) {
+		if (tt.list && (!diagnosed || listed != len(got.Ops))) || (!tt.list && !(diagnosed && listed == 1) && !(more && listed == 9)) {
 			t.Errorf("%s: %d told of %d: %s", tt.name, listed, len(got.Ops), got.Text)
 		}
 	}

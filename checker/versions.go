@@ -24,7 +24,7 @@ type block struct {
 }
 
 func (b *block) add(o *op) {
-	if o.ret < b.minReturn || b.minReturnOp == nil && b.minReturn != math.MinInt64 {
+	if o.ret < b.minReturn || (b.minReturnOp == nil && b.minReturn != math.MinInt64) {
 		b.minReturn = o.ret
 		b.minReturnOp = o
 	}

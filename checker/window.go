@@ -45,7 +45,7 @@ func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
 	w.ops = make([]history.Op, 0, w.size+w.size/4)
 	full := w.size
 	for o, horizon := range p.Ops() {
-		if o.Outcome == history.OK || o.Outcome == history.Unknown && o.Kind != history.Get {
+		if o.Outcome == history.OK || (o.Outcome == history.Unknown && o.Kind != history.Get) {
 			w.ops = append(w.ops, *o)
 			w.writes.add(&op{Op: o})
 			a.longestSegment++

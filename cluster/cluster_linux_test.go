@@ -108,7 +108,7 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 		if b, err := os.ReadFile(filepath.Join(n.Dir(), "data/secret")); err != nil || string(b) != "of-"+n.Name() {
 			t.Errorf("%s's backing: %q, %v", n.Name(), b, err)
 		}
-		if view.DataFS == "" || cfg.Disk != DiskPlain && !strings.HasPrefix(view.DataFS, "fuse") {
+		if view.DataFS == "" || (cfg.Disk != DiskPlain && !strings.HasPrefix(view.DataFS, "fuse")) {
 			t.Errorf("%s has %q at /data, want the slow file system", n.Name(), view.DataFS)
 		}
 		pids, err := n.Pids()
@@ -478,7 +478,7 @@ func TestWatchReportsEveryChangeOfLeader(t *testing.T) {
 		reported.Store(&st)
 		waitUntil(t, ctx, "leader event", func() bool { return len(ev.ofType(run.LeaderChanged)) == i+2 })
 		e := ev.ofType(run.LeaderChanged)[i+1]
-		if e.Node != st.Leader || c.Leaders()[0] != st.Leader || st.Leader != "" && e.Data["term"] != float64(st.Term) {
+		if e.Node != st.Leader || c.Leaders()[0] != st.Leader || (st.Leader != "" && e.Data["term"] != float64(st.Term)) {
 			t.Errorf("event %+v, leader %q; want %+v", e, c.Leaders()[0], st)
 		}
 	}

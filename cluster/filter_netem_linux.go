@@ -34,7 +34,7 @@ sets:
 			imps = append(imps, slot.imp)
 		}
 		imp := wire.Compose(imps...)
-		if pairImp.RateBitsPerSec > 0 || imp.RateBitsPerSec > 0 && bits.OnesCount8(set) > 1 {
+		if pairImp.RateBitsPerSec > 0 || (imp.RateBitsPerSec > 0 && bits.OnesCount8(set) > 1) {
 			return nil, &unsupported.Error{
 				What: "netem", Why: "packets with different faults cannot share one rate limit", Cure: "provider: wire",
 			}

@@ -31,7 +31,7 @@ const (
 // moveToDisks puts the containers' roots and shared volumes on the nodes' disks, before those are mounted.
 func (c *Cluster) moveToDisks() error {
 	layers := c.cfg.LayersOnDisk || c.cfg.WatchFiles
-	if !layers && !c.cfg.Resources.LimitsDisk() || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
+	if (!layers && !c.cfg.Resources.LimitsDisk()) || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
 		return nil
 	}
 	if err := c.moveSharedToOwners(); err != nil || !layers {

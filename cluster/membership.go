@@ -32,7 +32,7 @@ func (n *Node) IsMember() bool {
 }
 
 // inStoreConfig reports whether the store's configuration lists the node.
-func (n *Node) inStoreConfig() bool { return n.IsMember() || n.Serves() && n.Membership() == Down }
+func (n *Node) inStoreConfig() bool { return n.IsMember() || (n.Serves() && n.Membership() == Down) }
 
 // Founder reports whether the node's data dates from the store's first start. A node that is not a founder must not
 // bootstrap a cluster: it is a spare, or was wiped in order to be added again.

@@ -129,7 +129,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	pair := [2]int{src, dst}
 	other := s.active[pair]
 	healthy := wire.Impairment{}
-	if imp != healthy && (other != healthy && !other.Partition || s.filters.uses(pair, bpf.Wire)) {
+	if imp != healthy && ((other != healthy && !other.Partition) || s.filters.uses(pair, bpf.Wire)) {
 		return errTwoProviders
 	}
 	p := s.netem.pairs[pair]

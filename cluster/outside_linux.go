@@ -37,7 +37,7 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 		walkMount(root, dir, func(name string, st fs.FileInfo) {
 			rel, _ := filepath.Rel(dir, name)
 			path := filepath.Join(seenAt, rel)
-			if st.Size() == 0 || output[path] || !mapped[path] && n.sandbox.wasStarting(st.ModTime()) {
+			if st.Size() == 0 || output[path] || (!mapped[path] && n.sandbox.wasStarting(st.ModTime())) {
 				return
 			}
 			if head := headOf(root.OpenFile, name); !strings.HasPrefix(head, elfMagic) {

@@ -56,7 +56,7 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 	if !b.c.goingDown() {
 		// An exit with a restart is expected during startup: services that start together crash until their
 		// dependencies are up.
-		n.emitExit(t, cause, expect || t.completed() || willRestart && (faulted || !b.clusterUp.Load()), willRestart)
+		n.emitExit(t, cause, expect || t.completed() || (willRestart && (faulted || !b.clusterUp.Load())), willRestart)
 	}
 	if willRestart && n.restart(t, wait) {
 		return

@@ -80,7 +80,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	shard := max(w.Shard, 0)
 	leading := map[string]bool{}
 	for _, g := range ReplicaGroups(st) {
-		if g.Shard == shard || name == selector.Leaders && !strings.HasPrefix(w.Of, "shard ") {
+		if g.Shard == shard || (name == selector.Leaders && !strings.HasPrefix(w.Of, "shard ")) {
 			for _, node := range g.Leaders() {
 				leading[node] = true
 			}

@@ -127,7 +127,7 @@ func (c *Cluster) moveSharedToOwners() error {
 // that mount a parent directory, such as the whole project. It is false for a directory that is mounted where sockets
 // usually are, because a socket would not work between the disk and its backing files.
 func (u sharedMount) isSoleWriter(all []sharedMount) bool {
-	if u.ReadOnly || u.node.group.Job || !u.node.Serves() && u.Kind != MountBind && u.Subpath == "" {
+	if u.ReadOnly || u.node.group.Job || (!u.node.Serves() && u.Kind != MountBind && u.Subpath == "") {
 		return false
 	}
 	if st, err := os.Lstat(u.path); err == nil && !st.IsDir() {

@@ -146,7 +146,7 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 // isPermanent reports whether a retry cannot fix err: a command is missing or not executable, or a login was refused.
 func isPermanent(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
-	return ok && (e.Result.Code == 126 || e.Result.Code == 127) || access.Refused(err)
+	return (ok && (e.Result.Code == 126 || e.Result.Code == 127)) || access.Refused(err)
 }
 
 // unwrapInitError returns the error of a failed [Command.Init] without the [NotReadyError] around it, because the

@@ -45,7 +45,7 @@ func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) boo
 	kept := t.keepSurvivorsRefs > 0
 	exitedAmongSurvivors := t.startedWithSurvivors && time.Since(t.startedAt) < stableUptime
 	t.startedWithSurvivors = false
-	if !kept && !exitedAmongSurvivors || t.exitExpected || b.c.goingDown() {
+	if (!kept && !exitedAmongSurvivors) || t.exitExpected || b.c.goingDown() {
 		b.mu.Unlock()
 		return false
 	}

@@ -691,7 +691,7 @@ func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range st.Pairs {
-		if c := p.Counters; c.Unsplit != 0 || p.Src == 0 && (c.Corrupted == 0 || c.Dropped == 0 || c.Duplicated == 0) {
+		if c := p.Counters; c.Unsplit != 0 || (p.Src == 0 && (c.Corrupted == 0 || c.Dropped == 0 || c.Duplicated == 0)) {
 			t.Errorf("%d to %d: %+v", p.Src, p.Dst, c)
 		}
 	}

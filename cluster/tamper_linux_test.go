@@ -93,7 +93,7 @@ func TestIntactDetectsExternalChanges(t *testing.T) {
 			begun := time.Now()
 			err := r.Intact(t.Context(), 0, 1)
 			t.Logf("%v, in %v", err, time.Since(begun))
-			if got := Tampered(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) || tt.want != "" && got == "" {
+			if got := Tampered(err); (tt.want == "" && err != nil) || !strings.Contains(got, tt.want) || (tt.want != "" && got == "") {
 				t.Errorf("Intact = %v, want %q", err, tt.want)
 			}
 		})

@@ -108,7 +108,7 @@ func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 	go func() {
 		// Let calls on files outside the disk continue, such as sockets, pipes and logs.
 		where, err := c.Where()
-		if c.NR != syscall.SYS_SYNC && (err != nil || !t.disk.contains(where) && !isProbe(where)) {
+		if c.NR != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbe(where))) {
 			l.Continue(c.ID)
 			return
 		}

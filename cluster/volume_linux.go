@@ -96,7 +96,7 @@ func (c *containerSpec) populateMount(m mountSpec, to string) error {
 		cp.bounded = true
 		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
-	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir()) {
+	if st, err := os.Lstat(from); err != nil || (m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir())) {
 		return makeOwnedDir(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
 	}
 	return cp.copy(from, to)
@@ -181,7 +181,7 @@ func (c *copier) copyDir(from, to string) error {
 
 func isRunDir(dir string) bool {
 	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
-	return has(sharedBindsDir) || has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
+	return has(sharedBindsDir) || (has("nodes") && (has(run.CleanupFile) || has(run.PlanFile)))
 }
 
 func copyFile(from, to string) error {

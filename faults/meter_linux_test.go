@@ -100,7 +100,7 @@ func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
 				t.Error(err)
 			}
 			// If the host prolonged a pause, the meter rejects it for its length before it checks the mechanism.
-			if r.Yes || !strings.Contains(r.Why, tt.want) && !r.tookEffect() {
+			if r.Yes || (!strings.Contains(r.Why, tt.want) && !r.tookEffect()) {
 				t.Errorf("Measure = %v, %q; want no, because of %q", r.Yes, r.Why, tt.want)
 			}
 		})

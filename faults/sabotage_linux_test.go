@@ -18,7 +18,7 @@ func checkNotVerified(t *testing.T, bench faults.Bench, kind string, site faults
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
 	r := awaitReading(t, m, dose, window, func(r reading) bool {
 		inReason := func(one string) bool { return strings.Contains(r.Why, one) }
-		return r.Yes || r.decided() && slices.ContainsFunc(strings.Split(why, "|"), inReason)
+		return r.Yes || (r.decided() && slices.ContainsFunc(strings.Split(why, "|"), inReason))
 	})
 	if r.Yes {
 		t.Errorf("verified: %s; want no, because of %q", r.Why, why)

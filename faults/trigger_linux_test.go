@@ -195,7 +195,7 @@ func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})
 	e := events["f1 fault.measured"]
-	if !tookEffect(e, nil) || e.Bit == run.BitYes && !strings.Contains(e.Text, "1 bit of 1/log flipped") {
+	if !tookEffect(e, nil) || (e.Bit == run.BitYes && !strings.Contains(e.Text, "1 bit of 1/log flipped")) {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))

@@ -201,7 +201,7 @@ func (b *fsmBugs) beginEntry() {
 func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
-	if o.kind == opDel || o.kind == opSet && tombstone(string(o.args[1])) {
+	if o.kind == opDel || (o.kind == opSet && tombstone(string(o.args[1]))) {
 		if v, exists := f.keys.Get(o.args[0]); exists && !tombstone(v) {
 			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.commandCount})
 		}

@@ -138,7 +138,7 @@ func TestResultsOfSessionsAreBounded(t *testing.T) {
 func TestHistogramBuckets(t *testing.T) {
 	for _, v := range []uint64{0, 1, 7, 8, 9, 15, 16, 17, 31, 32, 1000, 123456789, math.MaxInt64} {
 		i := bucketOf(v)
-		if top := bucketTop(i); int64(v) > top || i > 0 && int64(v) <= bucketTop(i-1) {
+		if top := bucketTop(i); int64(v) > top || (i > 0 && int64(v) <= bucketTop(i-1)) {
 			t.Errorf("%d is in bucket %d, which ends at %d and begins after %d", v, i, top, bucketTop(max(i-1, 0)))
 		}
 	}

@@ -132,7 +132,7 @@ func TestWebPageCannotWrite(t *testing.T) {
 	} {
 		c := k.dial(0)
 		io.WriteString(c.conn, head+body)
-		if got, err := io.ReadAll(bufio.NewReader(c.conn)); len(got) > 0 || err != nil && !errors.Is(err, syscall.ECONNRESET) {
+		if got, err := io.ReadAll(bufio.NewReader(c.conn)); len(got) > 0 || (err != nil && !errors.Is(err, syscall.ECONNRESET)) {
 			t.Errorf("%s was answered %q, %v; want the end", name, got, err)
 		}
 		k.dial(0).mustReply("(nil)", "GET", "pwned")

@@ -29,7 +29,7 @@ func TestPlantedBugRequiresAllowBugs(t *testing.T) {
 		{"typo", true, "not one of"},
 	} {
 		err := Config{Bug: tt.bug, AllowBugs: tt.allow}.checkBug()
-		if (err != nil) != (tt.want != "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err != nil) != (tt.want != "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("bug %q, allowed %v: %v, want %q", tt.bug, tt.allow, err, tt.want)
 		}
 	}

@@ -111,7 +111,7 @@ func (d *defender) handOverIfSlow(ctx context.Context, led []*group) {
 	d.lastCPU = used
 
 	found, ok := d.rule.observe(o)
-	if !ok || found.cause == "cpu" && !d.confirmCPUStarvation(ctx, &found) {
+	if !ok || (found.cause == "cpu" && !d.confirmCPUStarvation(ctx, &found)) {
 		return
 	}
 	d.handOverGroups(ctx, led, found.successors, &d.handOvers, "defence: this leader is slow, handing over", "cause", found.cause,

@@ -217,7 +217,7 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 	wg.Wait()
 	var m Metrics
 	k.admin(0, "GET", "/metrics", "", &m)
-	if m.Downstream.Writes != clients || m.Downstream.Took.Count >= m.Downstream.Wait.Count && m.Entries > 3 {
+	if m.Downstream.Writes != clients || (m.Downstream.Took.Count >= m.Downstream.Wait.Count && m.Entries > 3) {
 		t.Errorf("%d entries, %+v", m.Entries, m.Downstream)
 	}
 

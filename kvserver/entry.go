@@ -76,7 +76,7 @@ func (k opKind) acceptsArgCount(n int) bool {
 		return false
 	}
 	a := arity[k]
-	return n == a.min || a.step > 0 && n > a.min && (n-a.min)%a.step == 0
+	return n == a.min || (a.step > 0 && n > a.min && (n-a.min)%a.step == 0)
 }
 
 // An op is one command as it is replicated.

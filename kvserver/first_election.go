@@ -17,7 +17,7 @@ import (
 func (s *server) startFirstElections(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
-		if g.firstStart && g.initialLeader || len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID {
+		if (g.firstStart && g.initialLeader) || (len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID) {
 			own = append(own, g)
 		}
 	}
@@ -68,7 +68,7 @@ func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 			}
 			return err == nil
 		})
-		if len(missing) == 0 || len(missing) <= (len(voters)-1)/2 && time.Since(start) > time.Second {
+		if len(missing) == 0 || (len(missing) <= (len(voters)-1)/2 && time.Since(start) > time.Second) {
 			return
 		}
 		select {

@@ -186,7 +186,7 @@ func (f *frontEnd) serveBuffered(cl *client) error {
 				break
 			}
 			s := f.table.parse(args)
-			if cl.inMulti || s.spec != nil && s.spec.txnControl {
+			if cl.inMulti || (s.spec != nil && s.spec.txnControl) {
 				s = cl.trackTransaction(s)
 			}
 			if len(f.groups) > 1 {

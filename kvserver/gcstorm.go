@@ -40,7 +40,7 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
 	if req.HeapBytes < 0 || req.HeapBytes > maxBallast || req.AllocPerS < 0 || req.LimitBytes < 0 ||
-		req.HeapBytes > 0 && (req.GOGC < 1 || req.GOGC > 10_000) {
+		(req.HeapBytes > 0 && (req.GOGC < 1 || req.GOGC > 10_000)) {
 		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, and the other fields not negative",
 			errBadRequest, int64(maxBallast))
 	}

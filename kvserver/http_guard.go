@@ -19,8 +19,8 @@ var httpRequestSpec = &commandSpec{name: "http", barrier: true, local: closeConn
 func isHTTP(args [][]byte) bool {
 	const host, version = "host:", "HTTP/"
 	name := args[0]
-	return equalsAnyFold(name, "post") || len(name) >= len(host) && equalsAnyFold(name[:len(host)], host) ||
-		len(args) == 3 && bytes.HasPrefix(args[2], []byte(version))
+	return equalsAnyFold(name, "post") || (len(name) >= len(host) && equalsAnyFold(name[:len(host)], host)) ||
+		(len(args) == 3 && bytes.HasPrefix(args[2], []byte(version)))
 }
 
 // closeConnection closes the connection without a reply.

@@ -108,7 +108,7 @@ type activeHold struct {
 // shouldExtend counts a critical section and reports whether to extend it. The extended sections are Share percent of
 // the matching ones, evenly spread.
 func (h *activeHold) shouldExtend(writes bool) bool {
-	if h.Which == "apply" && !writes || h.Which == "read" && writes {
+	if (h.Which == "apply" && !writes) || (h.Which == "read" && writes) {
 		return false
 	}
 	n := float64(h.sections.Add(1))

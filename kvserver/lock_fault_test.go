@@ -67,7 +67,7 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 				wantHeld(tt.read, "GET", "k")
 				var m Metrics
 				k.admin(0, "GET", "/metrics", "", &m)
-				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || tt.write && m.Locks.ApplyHold.MaxNS < int64(add) || tt.read && m.Locks.ReadHold.MaxNS < int64(add) {
+				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || (tt.write && m.Locks.ApplyHold.MaxNS < int64(add)) || (tt.read && m.Locks.ReadHold.MaxNS < int64(add)) {
 					t.Errorf("%+v", m.Locks)
 				}
 				if status, why := k.lockFault(LockRequest{}); status != 200 {

@@ -70,7 +70,7 @@ func (w *lockWatchdog) run(ctx context.Context, node string, log hclog.Logger) e
 		case <-tick.C:
 		}
 		d := w.longestWait(monotonic())
-		if d < w.limit || !last.IsZero() && time.Since(last) < minDumpInterval {
+		if d < w.limit || (!last.IsZero() && time.Since(last) < minDumpInterval) {
 			continue
 		}
 		last = time.Now()

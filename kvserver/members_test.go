@@ -73,7 +73,7 @@ func TestReplaceAMember(t *testing.T) {
 	k.mustPost(0, "/defragment", "")
 	k.admin(0, "GET", "/storage", "", &after)
 	if after.SnapshotIndex <= before.SnapshotIndex || after.FirstIndex <= before.FirstIndex ||
-		after.FileInode != 0 && after.FileInode == before.FileInode {
+		(after.FileInode != 0 && after.FileInode == before.FileInode) {
 		t.Errorf("storage went from %+v to %+v, want a snapshot, a shorter log and a new file", before, after)
 	}
 

@@ -25,7 +25,7 @@ func TestAColdCacheWarmsOnlyIfMissesCompleteInTime(t *testing.T) {
 				now = now.Add(time.Second / time.Duration(tt.perS))
 				rc.lookUp([]byte(strconv.Itoa(random.IntN(keys))), now)
 			}
-			if n := len(rc.loadedAt); tt.warms && n < keys*9/10 || !tt.warms && n > keys/4 {
+			if n := len(rc.loadedAt); (tt.warms && n < keys*9/10) || (!tt.warms && n > keys/4) {
 				t.Errorf("%d of %d keys are cached after 30s", n, keys)
 			}
 		})

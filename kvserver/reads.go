@@ -193,7 +193,7 @@ func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 	if f.term != term {
 		return false, "UNAVAIL leadership is changing"
 	}
-	if f.barrierTerm == term && (f.peersNeeded == 0 || f.c.Reads == "lease" && f.hasLease(f.clock.at(at))) {
+	if f.barrierTerm == term && (f.peersNeeded == 0 || (f.c.Reads == "lease" && f.hasLease(f.clock.at(at)))) {
 		return true, ""
 	}
 	if len(f.waiting) >= f.c.MaxQueue {

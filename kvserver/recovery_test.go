@@ -34,7 +34,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 			acked := map[string]string{}
 			round := 0
 			// run extra rounds on a busy host, which acknowledges few writes
-			for ; round < 4 || len(acked) < 100 && round < 16; round++ {
+			for ; round < 4 || (len(acked) < 100 && round < 16); round++ {
 				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond, tt.leader) {
 					acked[key] = value
 				}

@@ -61,7 +61,7 @@ func (t commandTable) resolve(args [][]byte) parsedCommand {
 		}
 		return parsedCommand{errReply: unknownCommand(args)}
 	}
-	if n := len(args); sp.arity >= 0 && n != sp.arity || n < -sp.arity {
+	if n := len(args); (sp.arity >= 0 && n != sp.arity) || n < -sp.arity {
 		if isHTTP(args) {
 			return parsedCommand{spec: httpRequestSpec, args: args}
 		}
@@ -103,7 +103,7 @@ func appendLower(dst, s []byte) []byte {
 // has the same limits.
 func sizeLimitError(o *op) string {
 	for i, a := range o.args {
-		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS || o.kind == opMSet && i%2 == 1)
+		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS || (o.kind == opMSet && i%2 == 1))
 		switch {
 		case !isValue && len(a) > maxKeyBytes:
 			return fmt.Sprintf("ERR key exceeds maximum allowed size (%d bytes)", maxKeyBytes)
@@ -111,7 +111,7 @@ func sizeLimitError(o *op) string {
 			return fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValueBytes)
 		}
 	}
-	if len(o.session) > maxSessionIDBytes || o.kind == opSession && len(o.args[0]) > maxSessionIDBytes {
+	if len(o.session) > maxSessionIDBytes || (o.kind == opSession && len(o.args[0]) > maxSessionIDBytes) {
 		return fmt.Sprintf("ERR session id exceeds maximum allowed size (%d bytes)", maxSessionIDBytes)
 	}
 	return ""

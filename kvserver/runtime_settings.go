@@ -69,7 +69,7 @@ func (s *server) setGCSettings(_ context.Context, in json.RawMessage) (any, erro
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if r.GOGC < 0 || r.GOGC > 10_000 || r.MemoryBytes < 0 || r.GOGC == 0 && r.MemoryBytes == 0 {
+	if r.GOGC < 0 || r.GOGC > 10_000 || r.MemoryBytes < 0 || (r.GOGC == 0 && r.MemoryBytes == 0) {
 		return nil, fmt.Errorf("%w: gogc must be in 1..10000, or memory_bytes more than 0", errBadRequest)
 	}
 	s.storm.setGCSettings(r)

@@ -55,7 +55,7 @@ func (s *sessions) put(v session) {
 
 // evict removes the least recently used sessions until the rest are within the limits. It never removes the newest one.
 func (s *sessions) evict() {
-	for len(s.byID) > maxSessions || s.bytes > maxSessionBytes && len(s.byID) > 1 {
+	for len(s.byID) > maxSessions || (s.bytes > maxSessionBytes && len(s.byID) > 1) {
 		oldest := s.order.Remove(s.order.Front()).(*session)
 		delete(s.byID, oldest.id)
 		s.bytes -= oldest.last.size()

@@ -80,7 +80,7 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	rising := func(what string, times ...int64) {
 		t.Helper()
 		for i, at := range times {
-			if at == 0 || i > 0 && at < times[i-1] {
+			if at == 0 || (i > 0 && at < times[i-1]) {
 				t.Errorf("%s: stages at %v", what, times)
 				return
 			}

@@ -160,7 +160,7 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	for i, e := range child.Keys {
 		at := slices.IndexFunc(out.Keys, func(o yamldoc.Entry) bool { return o.Key == e.Key })
 		switch {
-		case child.Entry(e.Key) != &child.Keys[i] || at < 0 && e.Value.Kind != yamldoc.Null:
+		case child.Entry(e.Key) != &child.Keys[i] || (at < 0 && e.Value.Kind != yamldoc.Null):
 			// a duplicate key is kept, so that the decoder reports it
 			out.Keys = append(out.Keys, e)
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
@@ -205,8 +205,8 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 		kind := value(child, "kind")
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
 	case "workload.load":
-		return key == "closed" && value(child, "rate") != "" ||
-			key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed"))
+		return (key == "closed" && value(child, "rate") != "") ||
+			(key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed")))
 	}
 	return false
 }
@@ -267,7 +267,7 @@ func rebaseCommand(n, command *yamldoc.Node, dir string, rebase func(string) str
 	}
 	isProgram := command != nil && len(command.Items) > 0 && command.Items[0] == n && strings.Contains(n.Text, "/")
 	_, statErr := os.Stat(filepath.Join(dir, n.Text))
-	if isProgram || statErr == nil && (strings.HasPrefix(n.Text, "./") || strings.HasPrefix(n.Text, "../")) {
+	if isProgram || (statErr == nil && (strings.HasPrefix(n.Text, "./") || strings.HasPrefix(n.Text, "../"))) {
 		n.Text = rebase(n.Text)
 	}
 }

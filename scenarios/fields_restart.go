@@ -76,7 +76,7 @@ func (s *Scenario) validateStaysDown() (out []problem) {
 		_, named := selector.Number(f.On)
 		later := slices.IndexFunc(s.Timeline.Faults, func(o Fault) bool { return named && o.On == f.On && o.At > f.At })
 		switch {
-		case f.On == selector.All || serves && s.Target.Nodes == 1:
+		case f.On == selector.All || (serves && s.Target.Nodes == 1):
 			reject("restart: never would leave no replica to judge")
 		case later >= 0:
 			reject(fmt.Sprintf("%s stays down, but the later fault %s selects it", f.On, faultID(later)))

@@ -153,7 +153,7 @@ func (v *hintVerifier) try(c correction) (remaining, newErrs Errors, ok bool) {
 	remaining = v.check(root)
 	for _, e := range remaining {
 		known := slices.ContainsFunc(v.errs, func(k *Error) bool { return k.Msg == e.Msg })
-		if to := c.to.path(); !known || to != "" && (e.Path == to || isUnder(e.Path, to)) {
+		if to := c.to.path(); !known || (to != "" && (e.Path == to || isUnder(e.Path, to))) {
 			newErrs = append(newErrs, e)
 		}
 	}
@@ -171,7 +171,7 @@ func (v *hintVerifier) choose(o correctionSet) (hint string, remaining Errors, w
 		case !ok:
 		case len(newErrs) == 0:
 			return c.hint, remaining, true
-		case c.name == "" || newErrs[0].Path == c.to.path() && newErrs[0].Code == UnknownField:
+		case c.name == "" || (newErrs[0].Path == c.to.path() && newErrs[0].Code == UnknownField):
 		case bestScore == 0 || errorScore(newErrs) < bestScore:
 			bestScore = errorScore(newErrs)
 			hint = notEnough(c.name, newErrs[0])

@@ -52,7 +52,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	all := slices.Concat(s.movesIntoSiblings(n, e, from), d.movesToAncestors(from))
 	for _, w := range words {
 		c := correction{hint: nearest.Question([]string{w}), from: from, to: location{path, w}}
-		if s.field(w).spec.acceptsShape(e.Value) || n.Entry(w) == nil && d.nearestWithField(key) == nil {
+		if s.field(w).spec.acceptsShape(e.Value) || (n.Entry(w) == nil && d.nearestWithField(key) == nil) {
 			c.name = w
 		}
 		all = append(all, c)
@@ -78,7 +78,7 @@ func (s *spec) acceptsShape(n *yamldoc.Node) bool {
 	case yamldoc.Mapping:
 		return s.fields != nil || s.valueForKey != nil
 	case yamldoc.List:
-		return s.item != nil || s.leaf != nil && s.leaf.separators != nil
+		return s.item != nil || (s.leaf != nil && s.leaf.separators != nil)
 	}
 	return s.leaf != nil
 }
@@ -193,7 +193,7 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 		return
 	}
 	from := location{d.enclosing[len(d.enclosing)-1].path, lastName(path)}
-	if from.path() != path || s.item == nil && len(s.fields) == 0 {
+	if from.path() != path || (s.item == nil && len(s.fields) == 0) {
 		return
 	}
 	all := d.movesElsewhere(yamldoc.Entry{Value: n}, from, from.key)
@@ -239,7 +239,7 @@ func rejectProgramFields(sp *spec, n *yamldoc.Node, kind string) {
 	sp.keyCorrections = map[string][]correction{}
 	for _, f := range programFields(new(Target)) {
 		e := n.Entry(f.name)
-		if e == nil || e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0 {
+		if e == nil || (e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0) {
 			continue
 		}
 		sp.fields = slices.DeleteFunc(sp.fields, func(o field) bool { return o.name == f.name })

@@ -55,7 +55,7 @@ func TestValidateNetworkFaults(t *testing.T) {
 	} {
 		t.Run(tt.fault, func(t *testing.T) {
 			_, err := Parse([]byte(strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault, 1)), "x.yaml")
-			if tt.err == "" && err != nil && !strings.Contains(err.Error(), "during") || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:11:")) {
+			if (tt.err == "" && err != nil && !strings.Contains(err.Error(), "during")) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:11:"))) {
 				t.Errorf("%v; want %q", err, tt.err)
 			}
 		})

@@ -72,7 +72,7 @@ func (doc *document) applyOverride(text string) error {
 		*doc = before
 		return fmt.Errorf("%s is not valid here: %v", value, err)
 	}
-	if n := doc.root.Find(path); n == nil || n.Kind == yamldoc.Scalar && n.Text != value {
+	if n := doc.root.Find(path); n == nil || (n.Kind == yamldoc.Scalar && n.Text != value) {
 		*doc = before
 		return fmt.Errorf("%s cannot be overridden in this file's layout", path)
 	}
@@ -165,7 +165,7 @@ func (doc *document) findSite(path string) (overrideSite, error) {
 		case len(t.missing) == 0 && e == nil && otherFaultKind(t.node, f.name) != "":
 			is := otherFaultKind(t.node, f.name)
 			return t, &hintedError{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
-		case len(t.missing) > 0 || t.node.Kind == yamldoc.Mapping && e == nil:
+		case len(t.missing) > 0 || (t.node.Kind == yamldoc.Mapping && e == nil):
 			t.missing = append(t.missing, f.name)
 		case t.node.Kind != yamldoc.Mapping:
 			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",

@@ -435,7 +435,7 @@ func TestErrorsPointAtTheInvalidText(t *testing.T) {
 		}
 		line := []rune(strings.Split(src, "\n")[e.Line-1])
 		at := string(line[e.Col-1 : min(len(line), e.Col-1+e.Width)])
-		if tt.at != "" && at != tt.at && utf8.ValidString(tt.at) && !strings.Contains(tt.at, "\x00") && !strings.HasPrefix(tt.at, at) || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) {
+		if (tt.at != "" && at != tt.at && utf8.ValidString(tt.at) && !strings.Contains(tt.at, "\x00") && !strings.HasPrefix(tt.at, at)) || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) {
 			t.Errorf("%q for %q: at %q\n%v\nwant at %q: %s (%s)", tt.new, tt.old, at, e, tt.at, tt.msg, tt.hint)
 		}
 	}
@@ -454,7 +454,7 @@ func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
 	} {
 		const own = "{at: 0s, power.loss: {on: n2, restart: 1s, provider: ext4}}"
 		src := strings.Replace(smallScenario, "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", own+"\n    - {at: 0s, for: 3s, "+tt.otherFault+"}", 1)
-		if _, err := Parse([]byte(src), "x.yaml"); tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), "x.yaml:11:60  "+tt.err)) {
+		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), "x.yaml:11:60  "+tt.err))) {
 			t.Errorf("%s: %v, want %q", tt.otherFault, err, tt.err)
 		}
 	}
@@ -472,7 +472,7 @@ func TestPlainDiskRejectsFaultsThatNeedSlowFS(t *testing.T) {
 	} {
 		src := strings.NewReplacer("nodes: 3", "nodes: 3, disk: "+tt.disk, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
 		s, err := Parse([]byte(src), "x.yaml")
-		if tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
+		if (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 			t.Errorf("disk: %s, %s: %v, want %q", tt.disk, tt.fault, err, tt.err)
 		}
 		if err != nil {
@@ -498,7 +498,7 @@ func TestFaultsThatConflictWithTargetSettingsAreRejected(t *testing.T) {
 		{"codec: json", "codec.switch: {on: leader, codec: binary}", ""},
 	} {
 		src := strings.NewReplacer("nodes: 3", "nodes: 3, config: {"+tt.config+"}", "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
-		if _, err := Parse([]byte(src), "x.yaml"); tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
+		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 			t.Errorf("%s with %s: %v, want %q", tt.fault, tt.config, err, tt.err)
 		}
 	}

@@ -158,7 +158,7 @@ func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 					t.Errorf("%s %s: %v", k.Name, p.Name, err)
 				}
 			}
-			if p.Required || len(k.OneOf) > 0 && k.OneOf[0] == p.Name || len(k.AnyOf) > 0 && k.AnyOf[0] == p.Name {
+			if p.Required || (len(k.OneOf) > 0 && k.OneOf[0] == p.Name) || (len(k.AnyOf) > 0 && k.AnyOf[0] == p.Name) {
 				v, err := parseParam(p, paramExample(p))
 				if err != nil {
 					t.Fatal(err)
@@ -175,7 +175,7 @@ func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 			continue
 		}
 		for _, param := range k.Params {
-			if (param.Default != "" && param.With == nil || param.Required) && !p.Faults[0].Params.Has(param.Key()) {
+			if ((param.Default != "" && param.With == nil) || param.Required) && !p.Faults[0].Params.Has(param.Key()) {
 				t.Errorf("%s: no %s in the plan", k.Name, param.Key())
 			}
 		}

@@ -214,9 +214,9 @@ func caseInsensitive(pattern string) string {
 	for i, r := range pattern {
 		escaped := i > 0 && pattern[i-1] == '\\'
 		switch {
-		case r < 'a' || r > 'z' || escaped || inClass && (pattern[i-1] == '-' || pattern[i+1] == '-'):
+		case r < 'a' || r > 'z' || escaped || (inClass && (pattern[i-1] == '-' || pattern[i+1] == '-')):
 			b.WriteRune(r)
-			inClass = (inClass || r == '[' && !escaped) && r != ']'
+			inClass = (inClass || (r == '[' && !escaped)) && r != ']'
 		case inClass:
 			b.WriteString(string([]rune{r, unicode.ToUpper(r)}))
 		default:

@@ -55,7 +55,7 @@ func TestSchemaRejectsTypos(t *testing.T) {
 		}
 		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
 			strings.Contains(m.msg, "not one of") ||
-			strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no") || strings.Contains(m.msg, "unknown unit") || strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, ".")
+			(strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no")) || strings.Contains(m.msg, "unknown unit") || (strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, "."))
 		// the schema cannot express these rules
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
 			form = false
@@ -148,7 +148,7 @@ func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
 		if named, ok := properties[e.Key]; ok {
 			p = named
 		}
-		if d, ok := dependent[e.Key].(object); p == false || ok && schemaViolation(root, d, n, path) != "" {
+		if d, ok := dependent[e.Key].(object); p == false || (ok && schemaViolation(root, d, n, path) != "") {
 			return path + " may not have " + e.Key
 		}
 		if why := schemaViolation(root, p.(object), e.Value, joinPath(path, e.Key)); why != "" {

@@ -83,7 +83,7 @@ func maskOverrides(set []string) (masked []string) {
 		path, value, _ := strings.Cut(text, "=")
 		f := secret.Field{Name: path[strings.LastIndexByte(path, '.')+1:], Text: value}
 		f.Secret = secret.IsLogin(strings.Split(path, "."))
-		if isProgramInput(path) || f.Name != "key" && secret.Named(f.Name) {
+		if isProgramInput(path) || (f.Name != "key" && secret.Named(f.Name)) {
 			s.Learn(f)
 		}
 		masked = append(masked, path+"="+secret.Replace(value, s.Find(f, true), secretReference))

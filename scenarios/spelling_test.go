@@ -125,7 +125,7 @@ func TestHintsSuggestTheIntendedValue(t *testing.T) {
 	} {
 		_, err := Parse([]byte(smallWithField(t, tt[0], tt[1])), "x.yaml")
 		e, ok := errors.AsType[*Error](err)
-		if !ok || !strings.HasSuffix(e.Msg, tt[2]) && !strings.Contains(e.Hint, tt[2]) {
+		if !ok || (!strings.HasSuffix(e.Msg, tt[2]) && !strings.Contains(e.Hint, tt[2])) {
 			t.Errorf("%s: %v\nwant %s", tt[1], err, tt[2])
 		}
 	}

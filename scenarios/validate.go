@@ -154,7 +154,7 @@ func (k Keys) distProblems(path string) []problem {
 		return []problem{{path: path, msg: "the keys beside a hot key are uniform", hint: "remove dist or hot"}}
 	}
 	zipf, hot := k.distParams()
-	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || zipf > 0 && zipf <= 10 || hot > 0 && hot <= 1 {
+	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || (zipf > 0 && zipf <= 10) || (hot > 0 && hot <= 1) {
 		return nil
 	}
 	return []problem{{path: path, msg: fmt.Sprintf(

@@ -29,7 +29,7 @@ func TestFaultSupportDependsOnTheSelectedNodes(t *testing.T) {
 		words := strings.Split(strings.ReplaceAll("on: "+tt.on+", "+tt.params, ": ", "="), ", ")
 		_, onCommandLine := ParseFaultFor(tt.kind, words, s.Target.toPlan())
 		for _, err := range []error{inFile, onCommandLine} {
-			if (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
+			if (err == nil) != (tt.refusal == "") || (err != nil && !strings.Contains(err.Error(), tt.refusal)) {
 				t.Errorf("%s: %v, want %q", fault, err, tt.refusal)
 			}
 		}

@@ -16,7 +16,7 @@ func TestValidateDNSFaultsAndNewAddress(t *testing.T) {
 	} {
 		text := "version: 1\nname: x\ntimeline: {faults: [{at: 0s, for: 3s, " + fault + "}]}\n"
 		_, err := Parse([]byte(text), "x.yaml")
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", fault, err, want)
 		}
 	}

@@ -38,7 +38,7 @@ func (t *Target) validateGroups() (out []problem) {
 		case !selector.ValidGroup(g.Name) || slices.Contains(routingKeywords, g.Name):
 			reject("", "use a-z, 0-9, _ and -, and no node name or selector such as n1, leader or client",
 				"%q cannot name a group", g.Name)
-		case t.groupIndex(g.Name) < i || g.Name == plan.CacheGroup && t.Downstream != nil:
+		case t.groupIndex(g.Name) < i || (g.Name == plan.CacheGroup && t.Downstream != nil):
 			reject("", "rename one of them", "there are two groups called %s", g.Name)
 		case g.Count < 1 || g.Count > maxNodes:
 			reject("nodes", "", "%d nodes is out of range (1 to %d)", g.Count, maxNodes)
@@ -194,7 +194,7 @@ func (s *Scenario) validateEndpoints() []problem {
 		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
 	} else if err := in.CheckNode(endpoints); err != nil {
 		return []problem{problemAt("workload.endpoints", err, clusterPaths...)}
-	} else if entry < 0 || len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n") {
+	} else if entry < 0 || (len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n")) {
 		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
 		known := slices.Concat(routingKeywords[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
 		return reject(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
@@ -227,7 +227,7 @@ func (s *Scenario) validateEndpoints() []problem {
 				"or send requests with workload.kind: http, or run a load tool with workload.command",
 		}}
 	case endpoints == selector.Client &&
-		(builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):
+		(builtIn || (len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]))):
 		return reject("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
 	}
 	return nil

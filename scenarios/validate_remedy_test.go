@@ -120,7 +120,7 @@ func TestRemediesAreAccepted(t *testing.T) {
 func exampleFault(k plan.Kind) faultEntry {
 	e := faultEntry{kind: k.Name}.withRemedy("for: 5s, on: n1")
 	for _, p := range k.Params {
-		if p.Required || len(k.OneOf) > 0 && p.Name == k.OneOf[0] {
+		if p.Required || (len(k.OneOf) > 0 && p.Name == k.OneOf[0]) {
 			e.fields[p.Name] = paramExample(p)
 		}
 	}
@@ -137,7 +137,7 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 			}
 			errs := exampleFault(k).parse(target)
 			// Skip the faults that the target supports.
-			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") {
+			if errs == nil || (k.Name == "codec.switch" && strings.Contains(target, "kvserver")) {
 				continue
 			}
 			i := slices.IndexFunc(errs,

@@ -50,7 +50,7 @@ func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []probl
 func (f *Fault) mayNameRole() bool {
 	return slices.ContainsFunc([]string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}, func(words string) bool {
 		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
-			return w.Kind == selector.Role || w.Kind == selector.Unknown && w.Text != ""
+			return w.Kind == selector.Role || (w.Kind == selector.Unknown && w.Text != "")
 		})
 	})
 }

@@ -76,7 +76,7 @@ func expandSelected(text string, wanted func(reference string) bool) (out string
 // path has no list indexes.
 func keepsReferences(path, value string) bool {
 	path = stripGroup(strings.TrimPrefix(path, "vary."))
-	if path == "target.setup" || strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command") {
+	if path == "target.setup" || (strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command")) {
 		return true
 	}
 	if path == "workload.command" || path == "checks" || path == "checks.command" {

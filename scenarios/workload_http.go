@@ -169,7 +169,7 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 func requestName(method, path string) string {
 	path, _, _ = strings.Cut(path, "?")
 	words := strings.FieldsFunc(path, func(r rune) bool {
-		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r)
+		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r))
 	})
 	return fmt.Sprintf("%.32s", method+"_"+cmp.Or(strings.Join(words, "_"), "root"))
 }

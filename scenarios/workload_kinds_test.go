@@ -24,7 +24,7 @@ func TestWorkloadKindsAreValidatedAtTheirLine(t *testing.T) {
 			"\ntimeline: {baseline: 1s}\n"
 		_, err := Parse([]byte(src), "x.yaml")
 		if (err == nil) != (tt.want == "") ||
-			err != nil && !(strings.Contains(err.Error(), tt.want) && strings.Contains(err.Error(), "x.yaml:4")) {
+			(err != nil && !(strings.Contains(err.Error(), tt.want) && strings.Contains(err.Error(), "x.yaml:4"))) {
 			t.Errorf("%s on %s: %v; want %q at line 4", tt.workload, tt.target, err, tt.want)
 		}
 	}

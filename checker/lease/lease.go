@@ -326,7 +326,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 	ttl := l.ttl - clockError(l.ttl)
 	slices.SortFunc(l.renewals, func(a, b anomaly.Ref) int { return cmp.Compare(a.Sent, b.Sent) })
 	for _, r := range l.renewals {
-		if r.Returned >= last.Sent+ttl || r.Returned > ended && ended < basis.Sent+ttl {
+		if r.Returned >= last.Sent+ttl || (r.Returned > ended && ended < basis.Sent+ttl) {
 			break
 		}
 		last = r
@@ -334,7 +334,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 			basis = r
 		}
 	}
-	if ended >= basis.Sent+ttl || l.firstRelease != nil && l.firstRelease.Sent <= ended ||
+	if ended >= basis.Sent+ttl || (l.firstRelease != nil && l.firstRelease.Sent <= ended) ||
 		c.clockFaults.overlap(l.acquire.Sent, max(ended, basis.Returned)) {
 		return
 	}

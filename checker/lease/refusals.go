@@ -24,7 +24,7 @@ func (k *lockLog) sortAttempts() {
 	busyUntil := int64(math.MinInt64)
 	for i := range k.attempts {
 		a := &k.attempts[i]
-		a.raced = a.Sent <= busyUntil || i+1 < len(k.attempts) && k.attempts[i+1].Sent <= a.Returned
+		a.raced = a.Sent <= busyUntil || (i+1 < len(k.attempts) && k.attempts[i+1].Sent <= a.Returned)
 		busyUntil = max(busyUntil, a.Returned)
 	}
 }
@@ -50,7 +50,7 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 		}
 		unsuccessful = append(unsuccessful, a)
 		if !a.replied || a.raced || c.disturbed.overlap(a.Sent-c.maxTTL-c.maxSlack-expiryGrace, a.Returned) ||
-			unknownFrom <= a.Returned && !k.closelyObserved(a.Ref, c.maxTTL/2) {
+			(unknownFrom <= a.Returned && !k.closelyObserved(a.Ref, c.maxTTL/2)) {
 			continue
 		}
 		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,

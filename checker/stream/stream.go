@@ -400,10 +400,10 @@ func (c *streamChecker) checkFinalRead(s *streamLog, byValueID map[int64]*publis
 		if m.outcome == history.OK {
 			verb = "acknowledged"
 		}
-		earlier := m.outcome == history.OK && m.Returned <= began || m.firstBatch != nil && m.firstBatch.Returned <= began
+		earlier := (m.outcome == history.OK && m.Returned <= began) || (m.firstBatch != nil && m.firstBatch.Returned <= began)
 		passed := m.position() >= 0 && m.position() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
-		case m.lastBatch == firstBatch || m.lost || !earlier && !passed:
+		case m.lastBatch == firstBatch || m.lost || (!earlier && !passed):
 		case ended || passed:
 			m.lost = true
 			c.lost.Add("lost message", func() (string, []checker.Step) {
@@ -447,8 +447,8 @@ func (c *streamChecker) checkGaps(s *streamLog, byValueID map[int64]*publishedMe
 			// If two messages have this offset, the offset was reused, and the consumer skipped nothing.
 			m := placed[at]
 			moved := m.firstBatch != nil && m.deliveredOffset != m.position()
-			reused := at > 0 && placed[at-1].position() == m.position() ||
-				at+1 < len(placed) && placed[at+1].position() == m.position()
+			reused := (at > 0 && placed[at-1].position() == m.position()) ||
+				(at+1 < len(placed) && placed[at+1].position() == m.position())
 			if !m.lost && m.lastBatch != b && !moved && m.Sent < b.Returned && !reused {
 				c.lost.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,

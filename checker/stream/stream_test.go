@@ -150,7 +150,7 @@ func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 		if op.Return = (now + random.Int64N(50)) * 1e6; outcome == history.Unknown {
 			op.Call, op.Return = (now-900)*1e6, (now-800)*1e6
 		}
-		if outcome == history.OK || outcome == history.Unknown && random.IntN(2) == 0 {
+		if outcome == history.OK || (outcome == history.Unknown && random.IntN(2) == 0) {
 			log = append(log, offset, n)
 		}
 		if c := random.IntN(4 * len(from)); c < len(from) && from[c] < int64(len(log)) {

@@ -24,7 +24,7 @@ func executionExists(level Level, rest []Transaction, states []database) bool {
 	}
 	for i, t := range rest {
 		earlier := func(u Transaction) bool { return u.Outcome == checker.OutcomeOK && u.Return < t.Call }
-		if t.Outcome == checker.OutcomeFail || level == StrictSerializable && slices.ContainsFunc(rest, earlier) {
+		if t.Outcome == checker.OutcomeFail || (level == StrictSerializable && slices.ContainsFunc(rest, earlier)) {
 			continue
 		}
 		var next database
@@ -82,7 +82,7 @@ func orderKnown(all []Transaction) bool {
 	for _, t := range all {
 		for _, s := range t.Steps {
 			for _, v := range s.List {
-				read[v] = read[v] || t.Outcome == checker.OutcomeOK && !s.Append
+				read[v] = read[v] || (t.Outcome == checker.OutcomeOK && !s.Append)
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func compareWithBruteForce(t *testing.T, seed uint64) string {
 		f = findingOf(t, all, level)
 		legal := executionExists(level, all, []database{{}})
 		exact := level != SnapshotIsolation || orderKnown(all)
-		if reported := f.Verdict == checker.Illegal; reported && legal || !reported && !legal && exact {
+		if reported := f.Verdict == checker.Illegal; (reported && legal) || (!reported && !legal && exact) {
 			t.Fatalf("seed %d, %s: brute force says %t, the checker %s\n%+v", seed, level, legal, f.Why, all)
 		}
 	}

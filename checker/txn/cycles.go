@@ -177,7 +177,7 @@ func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 			}
 			// A shortest cycle has at most one real-time edge. The endedBefore test above finds that edge when the
 			// search starts at its target.
-			if to == none || e.kind == realtime && limit != math.MaxInt {
+			if to == none || (e.kind == realtime && limit != math.MaxInt) {
 				continue
 			}
 			next := queueEntry{to, i, at.length, e}
@@ -249,7 +249,7 @@ func (a *analysis) classify(cycle []edge) (c anomalyClass) {
 	var adjacent, severalKeys, unknown bool
 	for i, e := range cycle {
 		count[e.kind]++
-		adjacent = adjacent || e.kind == rw && cycle[(i+1)%len(cycle)].kind == rw
+		adjacent = adjacent || (e.kind == rw && cycle[(i+1)%len(cycle)].kind == rw)
 		severalKeys = severalKeys || e.key != cycle[0].key
 		unknown = unknown || !a.txns[e.from].ok
 	}

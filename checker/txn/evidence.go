@@ -29,7 +29,7 @@ func (a *analysis) markOverlaps(k *key) {
 	slices.SortFunc(users, func(x, y keyUser) int { return cmp.Compare(x.call, y.call) })
 	var lastEnd, lastWriteEnd int64 = math.MinInt64, math.MinInt64
 	for _, u := range users {
-		u.overlaps = u.overlaps || u.call < lastWriteEnd || u.writes && u.call < lastEnd
+		u.overlaps = u.overlaps || u.call < lastWriteEnd || (u.writes && u.call < lastEnd)
 		lastEnd = max(lastEnd, u.ret)
 		if u.writes {
 			lastWriteEnd = max(lastWriteEnd, u.ret)
@@ -37,7 +37,7 @@ func (a *analysis) markOverlaps(k *key) {
 	}
 	var nextStart, nextWriteStart int64 = math.MaxInt64, math.MaxInt64
 	for _, u := range slices.Backward(users) {
-		u.overlaps = u.overlaps || nextWriteStart < u.ret || u.writes && nextStart < u.ret
+		u.overlaps = u.overlaps || nextWriteStart < u.ret || (u.writes && nextStart < u.ret)
 		nextStart = u.call
 		if u.writes {
 			nextWriteStart = u.call

@@ -38,7 +38,7 @@ func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
 	const maxUnabridged, tailLength, maxShown = 5, 2, 12
 	var words []string
 	for v := range k.backwards(at) {
-		if k.versions[at].length <= maxUnabridged || len(words) < tailLength || len(words) < maxShown && slices.Contains(relevant, v.value) {
+		if k.versions[at].length <= maxUnabridged || len(words) < tailLength || (len(words) < maxShown && slices.Contains(relevant, v.value)) {
 			words = append(words, a.formatValue(v.value))
 		} else if words[len(words)-1] != "..." {
 			words = append(words, "...")

@@ -110,7 +110,7 @@ func (a *analysis) recordExample(e example) {
 	i := slices.IndexFunc(a.examples, func(old example) bool { return old.anomalyClass == e.anomalyClass })
 	if i < 0 {
 		a.examples = append(a.examples, e)
-	} else if old := &a.examples[i]; e.size < old.size || e.size == old.size && e.at < old.at {
+	} else if old := &a.examples[i]; e.size < old.size || (e.size == old.size && e.at < old.at) {
 		*old = e
 	}
 }

@@ -52,7 +52,7 @@ type decoder struct {
 func (d *decoder) unmarshal(op *checker.Operation) (problem string) {
 	d.steps = d.steps[:0]
 	var request Request
-	if err := op.Data.Decode(&request, nil); err != nil || request.Steps == nil && op.Outcome != history.Fail {
+	if err := op.Data.Decode(&request, nil); err != nil || (request.Steps == nil && op.Outcome != history.Fail) {
 		return fmt.Sprintf(`the request of %s (op %d) needs "steps" with op, key and an integer value`, op.Kind, op.ID)
 	}
 	var reads []int

@@ -162,7 +162,7 @@ func (a *analysis) checkUpdates(k *key, ordered bool) {
 		other := k.accessesOf(updater[base] - 1)
 		first := other[slices.IndexFunc(other, isWrite)]
 		second := own[i]
-		if first.version == none || second.version != none && second.version < first.version {
+		if first.version == none || (second.version != none && second.version < first.version) {
 			first, second = second, first
 		}
 		cycle := []edge{{second.txn, first.txn, k.index, rw}, {first.txn, second.txn, k.index, rw}}

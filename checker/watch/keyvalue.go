@@ -26,7 +26,7 @@ func (k *keyValueChecker) Add(op *history.Op) {
 	if wrote && op.Data == "" && k.checked == 0 {
 		k.noRevisions = true
 	}
-	if op.Kind == Range || !k.noRevisions && (op.Data != "" || op.Kind != history.Get) {
+	if op.Kind == Range || (!k.noRevisions && (op.Data != "" || op.Kind != history.Get)) {
 		q, a := k.decode(op)
 		k.add(op, q, a)
 	}

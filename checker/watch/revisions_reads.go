@@ -70,7 +70,7 @@ func (r *revisionChecker) recordWrite(c *operation) {
 		}
 		k.completeFrom = cmp.Or(k.completeFrom, e.Revision)
 		k.versions = slices.Insert(k.versions, k.countUpTo(e.Revision), version{e, c})
-		for len(k.versions) > maxKeptVersions || len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention {
+		for len(k.versions) > maxKeptVersions || (len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention) {
 			k.completeFrom = max(k.completeFrom, k.versions[0].Revision+1)
 			k.versions = k.versions[1:]
 		}
@@ -91,7 +91,7 @@ func (r *revisionChecker) checkSnapshot(c *operation) {
 	entries := c.read.entries
 	q := c.read.query
 	for i, e := range entries {
-		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || i > 0 && e.Key <= entries[i-1].Key) {
+		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || (i > 0 && e.Key <= entries[i-1].Key)) {
 			r.reportWrongRead(c, nil, e.Key+" out of order or outside the range")
 		}
 		r.checkPresent(c, e)
@@ -136,8 +136,8 @@ func (r *revisionChecker) checkPresent(c *operation, e Entry) {
 	}
 	switch v := k.versions[n-1]; {
 	case v.Revision > e.Revision,
-		v.Revision == e.Revision && (v.Deleted || v.Value != "" && v.Value != e.Value),
-		v.Revision < e.Revision && (v.Value == e.Value || !k.maybeWritten && v.Revision >= k.completeFrom):
+		v.Revision == e.Revision && (v.Deleted || (v.Value != "" && v.Value != e.Value)),
+		v.Revision < e.Revision && (v.Value == e.Value || (!k.maybeWritten && v.Revision >= k.completeFrom)):
 		r.reportWrongRead(c, v.write, saw())
 	}
 }

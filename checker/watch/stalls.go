@@ -71,7 +71,7 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 	proven := c.marker != nil && w.idle.Stalled(max(since, c.marker.end))
 	suspect := c.marker == nil && c.opt.AllCuts && w.idle.Sent-since >= suspectSilence && w.replaced &&
 		(w.role == payload.Live || w.role == payload.Slow)
-	if w.hasAnomaly || !proven && !suspect {
+	if w.hasAnomaly || (!proven && !suspect) {
 		return
 	}
 	pending := c.firstUndelivered(w)
@@ -143,7 +143,7 @@ func (c *watchChecker) checkReachedTarget(owner *watcher) {
 	case waited && w.calledAt > c.marker.end:
 		c.report("stalled watch", w, text, pending.write.step(), c.marker.step(), w.stepBefore(0),
 			owner.lastRequest.Step(owner.lastRequest.Returned, "client %d gave up", w.client))
-	case waited || owner.role != payload.Past && owner.role != payload.Future:
+	case waited || (owner.role != payload.Past && owner.role != payload.Future):
 		c.undecided = cmp.Or(c.undecided, w.name()+" "+text)
 	}
 }

@@ -147,7 +147,7 @@ func (c *watchChecker) checkRevisionGaps() {
 		}
 		revision := max(gaps[0].from, w.from)
 		i := slices.IndexFunc(w.responses, func(r response) bool {
-			return r.progress >= revision || len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision
+			return r.progress >= revision || (len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision)
 		})
 		if i >= 0 && watchesAll[w.prefix] {
 			text := fmt.Sprintf("never received revision %d; revisions are consecutive, so a write with an unknown "+
@@ -172,7 +172,7 @@ func (c *watchChecker) checkSightings() {
 			changes = changes[:sort.Search(len(changes), func(i int) bool { return changes[i].Revision > at })]
 		}
 		w := c.unplacedWriteFor(s, changes)
-		if w == nil || judged[w] && !s.read.final {
+		if w == nil || (judged[w] && !s.read.final) {
 			continue
 		}
 		judged[w] = true
@@ -201,7 +201,7 @@ func (c *watchChecker) unplacedWriteFor(s sighting, changes []*change) *operatio
 			return nil
 		}
 		put := changes[len(changes)-1]
-		beforeRead := s.read.revision > 0 || put.write.outcome == history.OK && put.write.end < s.read.start
+		beforeRead := s.read.revision > 0 || (put.write.outcome == history.OK && put.write.end < s.read.start)
 		if put.Deleted || !beforeRead {
 			return nil
 		}

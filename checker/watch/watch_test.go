@@ -255,7 +255,7 @@ func correctHistory(seed uint64, n, watchers int) []history.Op {
 	keys := 1 + m.random.IntN(40)
 	for i := range int64(n) {
 		kind := history.Kind(workload.Ops[m.random.IntN(len(workload.Ops))])
-		if kind == Compact && m.random.IntN(10) > 0 || n > 10_000 && kind != history.Delete {
+		if (kind == Compact && m.random.IntN(10) > 0) || (n > 10_000 && kind != history.Delete) {
 			kind = history.Put
 		}
 		m.operate(1000+10*i, watchRequest(i+1, kind, "k"+strconv.Itoa(m.random.IntN(keys))))

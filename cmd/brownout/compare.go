@@ -68,7 +68,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 			if err := checkCompareOut(opt.out, args); err != nil {
 				return &usageError{err}
 			}
-			if opt.dryRun && (len(args) == 2 || len(args) == 1 && isComparison(args[0])) {
+			if opt.dryRun && (len(args) == 2 || (len(args) == 1 && isComparison(args[0]))) {
 				return &usageError{errors.New("--dry-run needs a scenario; comparing stored results starts nothing")}
 			}
 			switch len(args) {
@@ -115,7 +115,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 
 // checkCompareOut rejects an output directory whose files a comparison would overwrite.
 func checkCompareOut(out string, args []string) error {
-	if out == "" || len(args) == 1 && filepath.Clean(args[0]) == filepath.Clean(out) && isComparison(out) {
+	if out == "" || (len(args) == 1 && filepath.Clean(args[0]) == filepath.Clean(out) && isComparison(out)) {
 		return nil
 	}
 	switch {
@@ -240,7 +240,7 @@ func (opt compareOptions) compare(
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
 		noMeasurements := len(e.Pairs) == 1 && e.Latest() == "" // the first pair measured nothing, and neither would the next
-		done = e.Look() || violated || noMeasurements || opt.Pairs == 0 && took > opt.timeLimit
+		done = e.Look() || violated || noMeasurements || (opt.Pairs == 0 && took > opt.timeLimit)
 	}
 	return dir, nil
 }

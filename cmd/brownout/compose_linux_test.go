@@ -86,7 +86,7 @@ func TestExternalComposeExample(t *testing.T) {
 	}
 	for _, f := range res.Faults {
 		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
-		if !named || f.Bit != run.BitYes && res.Verdict == run.Pass {
+		if !named || (f.Bit != run.BitYes && res.Verdict == run.Pass) {
 			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
 		}
 	}

@@ -82,7 +82,7 @@ the observation early and prints the diagnosis.`,
 				if len(args) > 0 {
 					return &usageError{errors.New("--live diagnoses a running cluster: remove RUN, or name the cluster with -c")}
 				}
-				if opt.length < 0 || opt.length == 0 && cmd.Flags().Changed("for") {
+				if opt.length < 0 || (opt.length == 0 && cmd.Flags().Changed("for")) {
 					return &usageError{fmt.Errorf("--for %v: want a positive duration, such as 10s", opt.length)}
 				}
 				return diagnoseLive(cmd.Context(), cluster, opt)
@@ -134,7 +134,7 @@ the observation early and prints the diagnosis.`,
 // flags are set, a numeric argument is a pid.
 func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
 	for _, arg := range args {
-		if len(cgroupLists) == 0 || len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "" {
+		if len(cgroupLists) == 0 || (len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "") {
 			pidLists = append(pidLists, arg)
 		} else {
 			cgroupLists = append(cgroupLists, arg)

@@ -60,7 +60,7 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 			switch {
 			case strings.HasPrefix(line, "```"):
 				fenced = !fenced
-			case fenced || strings.HasPrefix(line, "    ") && !strings.Contains(line, "- `"):
+			case fenced || (strings.HasPrefix(line, "    ") && !strings.Contains(line, "- `")):
 				code = []string{line}
 			default:
 				for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {

@@ -24,7 +24,7 @@ func TestDryRunBudget(t *testing.T) {
 		for tick := range uint64(5 * time.Second / dryRunCheckInterval) {
 			got = budget.exceeded(tt.cpu, tt.memory, tick*tt.allocates, tt.printing)
 		}
-		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+		if !strings.Contains(got, tt.want) || (tt.want == "" && got != "") {
 			t.Errorf("%+v: got %q", tt, got)
 		}
 	}

@@ -23,7 +23,7 @@ func findRun(word string) (string, error) {
 	switch parent := filepath.Dir(word); {
 	case isFile(word) && run.Is(run.FS(parent)):
 		return "", usageErrorWithHint(word+" is a file; want a run's directory", suggestedCommand("show", parent))
-	case builtin || isYAML(word) && isRegular(word):
+	case builtin || (isYAML(word) && isRegular(word)):
 		return latestRunOf(word, ids)
 	case isFile(word):
 		return "", usageErrorWithHint(word+" is a file; want a run", suggestedCommand("ls"))

@@ -53,7 +53,7 @@ expect:
 		t.Errorf("the leadership went from %s to %v", was, moved.Measured["leader"])
 	}
 	f := res.Faults[0]
-	if f.Bit != run.BitYes && !hostWasBusy(res) || f.Healed != run.HealedYes || f.End < moved.At {
+	if (f.Bit != run.BitYes && !hostWasBusy(res)) || f.Healed != run.HealedYes || f.End < moved.At {
 		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
 	}
 	if left := awaitClean(t, before); len(left) > 0 {

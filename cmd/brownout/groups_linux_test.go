@@ -42,7 +42,7 @@ func TestExternalPostgreSQLExamples(t *testing.T) {
 				wantPass(t, res)
 			}
 			if (res.Verdict == run.Violation) != (durability == "lost") ||
-				durability != "" && string(res.Durability.Verdict) != durability {
+				(durability != "" && string(res.Durability.Verdict) != durability) {
 				t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
 			}
 			if lines := strings.Count(readFileText(t, file), "\n"); name == "pgbench" && lines > 25 {
@@ -85,7 +85,7 @@ func TestGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
 		}
-		if e.Type == run.StepDone || e.Type == run.LeaderChanged && e.Node != "" {
+		if e.Type == run.StepDone || (e.Type == run.LeaderChanged && e.Node != "") {
 			got = append(got, e.Kind+":"+e.Group)
 		}
 	}

@@ -181,5 +181,5 @@ func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 func isDisposable(r hunt.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
-	return err == nil && (o.Kept || res.Interrupted && o.Broken == "")
+	return err == nil && (o.Kept || (res.Interrupted && o.Broken == ""))
 }

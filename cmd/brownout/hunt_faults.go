@@ -13,7 +13,7 @@ func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
 		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
-	if s.plan.NeedsDNS() || s.base.Target.Compose != nil && len(s.Like.Nodes) > 1 {
+	if s.plan.NeedsDNS() || (s.base.Target.Compose != nil && len(s.Like.Nodes) > 1) {
 		g.UseNames(s.plan.ChangesAddresses())
 	}
 	g.UseAddedFaults(r)

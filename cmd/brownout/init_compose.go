@@ -22,7 +22,7 @@ var composeTemplate string
 
 // composeStarter returns a scenario for a compose file, and the commands that produce its missing images.
 func (opt initOptions) composeStarter(file string) (source []byte, imageCommands []string, err error) {
-	if opt.from != "" || opt.target != "" && opt.target != compose.Kind.Name {
+	if opt.from != "" || (opt.target != "" && opt.target != compose.Kind.Name) {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
 	}
 	dir := filepath.Dir(file)

@@ -199,7 +199,7 @@ func allCells() (all []matrixCell) {
 	for _, s := range allMatrixScenarios() {
 		for i, stat := range metric.Statistics {
 			for k, c := range matrixCommands(stat) {
-				if i == 0 || c.usesStatistic && s.refusal() == "" {
+				if i == 0 || (c.usesStatistic && s.refusal() == "") {
 					all = append(all, matrixCell{matrixScenario: s, stat: stat, command: k})
 				}
 			}

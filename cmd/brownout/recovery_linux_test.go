@@ -59,7 +59,7 @@ func TestRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
 	starved := res.Reason == run.HostBusy || res.Reason == run.TestbedLate
-	if !starved && (code != 1 || res.Reason != run.NotRecovered) ||
+	if (!starved && (code != 1 || res.Reason != run.NotRecovered)) ||
 		!strings.Contains(res.Why, "n1 is not ready") || !strings.Contains(res.Why, "ERROR storage disabled") {
 		t.Fatalf("exit %d, %s: %s\n%s", code, res.Reason, res.Why, stderr)
 	}

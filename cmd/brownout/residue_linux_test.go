@@ -113,7 +113,7 @@ func hostFootprint(t *testing.T) footprint {
 	for _, dir := range []string{"/run", "/dev/shm", "/tmp", "/var/tmp", "/var/lib", "/etc"} {
 		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
-			if isBrownoutName(e.Name()) && dir != "/tmp" || dir == "/tmp" && strings.Contains(e.Name(), "brownout") {
+			if (isBrownoutName(e.Name()) && dir != "/tmp") || (dir == "/tmp" && strings.Contains(e.Name(), "brownout")) {
 				f["file "+filepath.Join(dir, e.Name())] = true
 			}
 		}

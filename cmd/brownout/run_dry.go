@@ -22,7 +22,7 @@ func dryRun(o *output, all []loadedScenario, formatSet bool) error {
 	for i, l := range all {
 		encoded := plan.Encode(l.plan)
 		masked := secret.MaskJSON(encoded)
-		if o.json || !formatSet && !isTerminal(os.Stdout) {
+		if o.json || (!formatSet && !isTerminal(os.Stdout)) {
 			if _, err := o.out.Write(masked); err != nil {
 				return err
 			}

@@ -89,7 +89,7 @@ func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
 	}
 	// The reason names the longest disturbance, which may come from the host.
 	const want = "were stopped for"
-	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !hostWasBusy(res) {
+	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || (!strings.Contains(e.Why, want) && !hostWasBusy(res)) {
 		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)
 	}
 }

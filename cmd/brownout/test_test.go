@@ -52,7 +52,7 @@ func TestSelectScenarios(t *testing.T) {
 			if got := strings.Join(scenarioNames(all), " "); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
-			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}
 		})

@@ -86,7 +86,7 @@ func awaitTraceRecords(ctx context.Context, dir string, op history.Op, active []
 			return nil, nil, fmt.Errorf("%s: %w", dir, err)
 		}
 		story := notes.Story(&notes.Ops[0])
-		if story.Whole() || last && story != nil {
+		if story.Whole() || (last && story != nil) {
 			return notes, story, nil
 		}
 		if last {

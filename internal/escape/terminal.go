@@ -26,7 +26,7 @@ type commandEscaper struct {
 // never has to hold text back.
 func (g *commandEscaper) append(b []byte, s string) []byte {
 	for _, r := range s {
-		if r == ':' && g.afterLeadingColon || r == '[' && g.hashes == 2 {
+		if (r == ':' && g.afterLeadingColon) || (r == '[' && g.hashes == 2) {
 			b = appendRune(b, r)
 		} else {
 			b = utf8.AppendRune(b, r)

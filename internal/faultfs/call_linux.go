@@ -29,7 +29,7 @@ func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
 	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.nodeOwned, exempt: h.exempt}
 	caller, ok := fuse.FromContext(ctx)
 	hasRule := s.engine.Load().Touches(op)
-	if !ok || caller.Pid == 0 || !hasRule && s.opt.Watcher == nil {
+	if !ok || caller.Pid == 0 || (!hasRule && s.opt.Watcher == nil) {
 		return c
 	}
 	done, ok := threadIO.completedCalls(caller.Pid) // caller.Pid is a thread ID
@@ -74,7 +74,7 @@ func mayBeInReadOrWrite(tid int) bool {
 	text := readProcSyscall(tid, time.Millisecond, func() {})
 	var nr int
 	_, err := fmt.Sscan(text, &nr)
-	return strings.HasPrefix(text, "running") || err == nil && readWriteSyscalls[nr]
+	return strings.HasPrefix(text, "running") || (err == nil && readWriteSyscalls[nr])
 }
 
 // readProcSyscall returns the contents of /proc/TID/syscall, which names the system call of a sleeping thread. A thread

@@ -243,7 +243,7 @@ func (j *journal) countTearableFiles() (n int) {
 func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
 	n := len(u.gens)
 	// A probe's generations never expire, so they end only with an fsync.
-	if n == 0 || u.gens[n-1].sealed || u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval {
+	if n == 0 || u.gens[n-1].sealed || (u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval) {
 		u.gens = append(u.gens, &generation{began: now, size: size})
 	}
 	return u.gens[len(u.gens)-1]

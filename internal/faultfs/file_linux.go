@@ -145,7 +145,7 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 }
 
 func (h *file) newChange(off, end int64, write bool) change {
-	durable := h.openedByShell && h.n.s.provisioning.Load() || h.n.s.isLayerProvisioning(h.openedPath)
+	durable := (h.openedByShell && h.n.s.provisioning.Load()) || h.n.s.isLayerProvisioning(h.openedPath)
 	return change{ino: h.n.ino(), path: procFD(h.fd), nodeOwned: h.nodeOwned, durable: durable, off: off, end: end, isWrite: write}
 }
 

@@ -20,8 +20,8 @@ type Filter struct {
 }
 
 func (f Filter) matches(c Call) bool {
-	return (f.Name == "" || f.Name == c.Name || f.Name == "open" && c.Name == "create") &&
-		(f.File == "" || Match(f.File, pathForFilter(c.File)) || c.To != "" && Match(f.File, pathForFilter(c.To)))
+	return (f.Name == "" || f.Name == c.Name || (f.Name == "open" && c.Name == "create")) &&
+		(f.File == "" || Match(f.File, pathForFilter(c.File)) || (c.To != "" && Match(f.File, pathForFilter(c.To))))
 }
 
 // Match reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
@@ -110,7 +110,7 @@ func newScope(s Scoped, runSeed uint64, before []*scope) (_ *scope, err error) {
 
 // decide adds the scope's decision on a call to d.
 func (x *scope) decide(call Call, now time.Duration, d *Decision) {
-	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || x.Share > 0 && (call.Part || !x.sampleShare()) {
+	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
 		return
 	}
 	own := x.engine.decide(call, now)

@@ -449,7 +449,7 @@ func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut)
 
 func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	h, open := n.effectiveHandle(fh).(*file)
-	own := open && h.nodeOwned || !open && isNodeFile(n.Path(n.Root()))
+	own := (open && h.nodeOwned) || (!open && isNodeFile(n.Path(n.Root())))
 	call := Call{Op: Meta, Own: own, File: n.s.pathOf(n)}
 	size, resized := in.GetSize()
 	if resized {

@@ -115,13 +115,13 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	j.mu.Lock()
 	u := j.files[ino]
 	seq := j.seq
-	commits := j.nameChangeSeq[ino] > j.committedSeq || !dataOnly && j.attrChangeSeq[ino] > j.committedSeq
+	commits := j.nameChangeSeq[ino] > j.committedSeq || (!dataOnly && j.attrChangeSeq[ino] > j.committedSeq)
 	j.mu.Unlock()
 	var upTo *generation // the newest generation that f covers
 	if u != nil {
 		var allocated bool
 		upTo, allocated = u.seal()
-		commits = commits || allocated || upTo != nil && !dataOnly // a write changes the file's mtime
+		commits = commits || allocated || (upTo != nil && !dataOnly) // a write changes the file's mtime
 	}
 	if errno := f(upTo != nil || commits); errno != 0 {
 		return errno // the sync failed, so its changes are still not durable
@@ -229,7 +229,7 @@ func (j *journal) expire() {
 		for u.nodeOwned && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackInterval {
 			j.dropGenerations(u, 1)
 		}
-		if len(u.gens) == 0 || !u.nodeOwned && u.isUnlinked() {
+		if len(u.gens) == 0 || (!u.nodeOwned && u.isUnlinked()) {
 			j.release(ino, u)
 		}
 		u.mu.Unlock()

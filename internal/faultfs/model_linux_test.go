@@ -133,7 +133,7 @@ func (in *inode) resize(size int) {
 
 // sync records an fsync, or an fdatasync.
 func (m *model) sync(in *inode, dataOnly bool) {
-	commits := in.lastNameChange > m.committedIndex || in.allocChanged || !dataOnly && (in.written || m.dirtyMtimes[in])
+	commits := in.lastNameChange > m.committedIndex || in.allocChanged || (!dataOnly && (in.written || m.dirtyMtimes[in]))
 	if commits {
 		m.commitAll()
 	}
@@ -246,7 +246,7 @@ func (m *model) rename(to string) {
 	from, in := m.pick(func(p string, _ *inode) bool { return !isAtOrBelow(to, p) && !isAtOrBelow(p, to) })
 	existing := m.current()[to]
 	exchange := existing != nil && m.rng.IntN(3) == 0
-	if in == nil || in == existing || !exchange && existing != nil && (in.dir != existing.dir || !m.isEmptyDir(to)) {
+	if in == nil || in == existing || (!exchange && existing != nil && (in.dir != existing.dir || !m.isEmptyDir(to))) {
 		return
 	}
 	m.log("rename %s %s (exchange: %v)", from, to, exchange)

@@ -267,8 +267,8 @@ func (n prerequisites) add(o *nameChange) {
 }
 
 func (n prerequisites) has(o *nameChange) bool {
-	return o.movesDir && n[entry{0, keyDirMoves}] || slices.ContainsFunc(o.edits, func(e edit) bool {
-		return n[e.entry] || n[entry{e.dir, keyDirContents}] || o.mkdir && n[entry{e.after, keyMkdir}] ||
+	return (o.movesDir && n[entry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e edit) bool {
+		return n[e.entry] || n[entry{e.dir, keyDirContents}] || (o.mkdir && n[entry{e.after, keyMkdir}]) ||
 			n[entry{e.before, keyInodeNames}] || n[entry{e.after, keyInodeNames}]
 	})
 }

@@ -413,7 +413,7 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 		if !x.Op.covers(op) || x.Part&call.exempt != 0 {
 			continue
 		}
-		if x.Bytes > 0 && op != Read && op != Write || x.Ops > 0 && call.Part {
+		if (x.Bytes > 0 && op != Read && op != Write) || (x.Ops > 0 && call.Part) {
 			continue
 		}
 		begin := max(x.next, now)
@@ -437,7 +437,7 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 			continue
 		}
 		x.opCount++
-		if x.Share > 0 && uniform(x.rng) < x.Share || x.Share == 0 && x.opCount > x.After {
+		if (x.Share > 0 && uniform(x.rng) < x.Share) || (x.Share == 0 && x.opCount > x.After) {
 			d.Errno = x.Errno
 		}
 	}

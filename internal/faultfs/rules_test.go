@@ -174,7 +174,7 @@ func TestBuckets(t *testing.T) {
 	}
 	for _, d := range []time.Duration{0, 1, 1023, 1024, 1025, 1151, 1152, 5e6, 20e6, time.Minute} {
 		i := bucketOf(d)
-		if d >= bucketUpperBound(i) || i > 0 && d < bucketUpperBound(i-1) {
+		if d >= bucketUpperBound(i) || (i > 0 && d < bucketUpperBound(i-1)) {
 			t.Errorf("%v is in bucket %d, %v to %v", d, i, bucketUpperBound(max(i-1, 0)), bucketUpperBound(i))
 		}
 		if i > 0 && float64(bucketUpperBound(i)) > float64(d)*1.13 {

@@ -220,7 +220,7 @@ func intern[T ~string](known []T, w string) T {
 
 func (d *decoder) skipSpace() {
 	for d.pos < len(d.in) {
-		if c := d.in[d.pos]; c > ' ' || c != ' ' && c != '\t' && c != '\r' && c != '\n' {
+		if c := d.in[d.pos]; c > ' ' || (c != ' ' && c != '\t' && c != '\r' && c != '\n') {
 			return
 		}
 		d.pos++
@@ -383,7 +383,7 @@ func (d *decoder) readInt() (int64, error) {
 	if i > 19 {
 		return 0, fmt.Errorf("column %d: number is too large", start+1)
 	}
-	if d.pos == digits || d.in[digits] == '0' && d.pos-digits > 1 {
+	if d.pos == digits || (d.in[digits] == '0' && d.pos-digits > 1) {
 		d.pos = start
 		return 0, d.unexpected("an integer")
 	}

@@ -35,7 +35,7 @@ func TestReadFilesReadsJSONLinesAndSpools(t *testing.T) {
 	files := fstest.MapFS{"h.jsonl": {Data: lines.Bytes()}, "h.bin": {Data: spool.Bytes()}}
 	for _, names := range [][]string{{"h.jsonl", "h.bin"}, {"h.bin"}, {"none", "h.bin"}} {
 		got, from, err := ReadFiles(files, names...)
-		if want := names[len(names)-1]; err != nil || len(names) < 2 && from != want {
+		if want := names[len(names)-1]; err != nil || (len(names) < 2 && from != want) {
 			t.Fatalf("%v: from %s, %v", names, from, err)
 		}
 		if d := cmp.Diff(ops, got); d != "" {

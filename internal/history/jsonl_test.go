@@ -225,7 +225,7 @@ func TestReadErrorsIncludeLineNumber(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := 0
 			_, got := Each(bufio.NewReader(strings.NewReader(tt.in)), 0, func(*Op) { n++ })
-			if n != tt.n || (got == nil) != (tt.want == "") || got != nil && !strings.HasPrefix(got.Error(), tt.want) {
+			if n != tt.n || (got == nil) != (tt.want == "") || (got != nil && !strings.HasPrefix(got.Error(), tt.want)) {
 				t.Errorf("read %d operations, %v; want %d, %q", n, got, tt.n, tt.want)
 			}
 			var le *LineError

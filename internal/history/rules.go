@@ -107,7 +107,7 @@ func validateFields(op *Op, seen int) error {
 		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(extra), op.Kind, op.Outcome)
 	}
 	// An empty optional string has only one valid encoding, which is to omit the field as encoding/json does.
-	if seen&fieldPhase != 0 && op.Phase == "" || seen&fieldError != 0 && op.Error == "" {
+	if (seen&fieldPhase != 0 && op.Phase == "") || (seen&fieldError != 0 && op.Error == "") {
 		return errors.New("phase and error must be omitted when empty")
 	}
 	return op.validate()

@@ -46,7 +46,7 @@ func TestMalformedOpIsRejectedInJSONAndSpool(t *testing.T) {
 		_, line := Decode(AppendJSON(nil, &op))
 		_, spool := spoolRoundTrip(t, &op)
 		for form, err := range map[string]error{"line": line, "spool": spool} {
-			if (err != nil) != (tt.want != "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+			if (err != nil) != (tt.want != "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("%s, as a %s: %v, want %q", tt.name, form, err, tt.want)
 			}
 		}
@@ -84,7 +84,7 @@ func FuzzForms(f *testing.F) {
 			t.Fatalf("as a line and in a spool: %s", d)
 		}
 		if !strings.Contains(" get put cas append delete ", " "+string(line.Kind)+" ") || !strings.Contains(" ok fail unknown ", " "+string(line.Outcome)+" ") ||
-			line.Call < 0 || line.Return < line.Call || line.Client < 0 || line.Value == nil && line.Kind != Get && line.Kind != Delete {
+			line.Call < 0 || line.Return < line.Call || line.Client < 0 || (line.Value == nil && line.Kind != Get && line.Kind != Delete) {
 			t.Fatalf("taken: %+v", line)
 		}
 	})

@@ -15,7 +15,7 @@ const maxPaddedSize = 16 << 20
 // Sized appends size to the token of a put or cas, for a value whose size differs from the load's default. Other tokens
 // are returned unchanged.
 func Sized(kind Kind, token string, size int) string {
-	if kind != Put && kind != CAS || token == "" {
+	if (kind != Put && kind != CAS) || token == "" {
 		return token
 	}
 	return token + string(sizeMark) + strconv.Itoa(size)

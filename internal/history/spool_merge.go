@@ -178,7 +178,7 @@ func (m *merger) siftDown(i int) {
 	for heap := m.heads; ; {
 		smallest := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(heap); child++ {
-			if a, b := &heap[child].op, &heap[smallest].op; a.Call < b.Call || a.Call == b.Call && a.ID < b.ID {
+			if a, b := &heap[child].op, &heap[smallest].op; a.Call < b.Call || (a.Call == b.Call && a.ID < b.ID) {
 				smallest = child
 			}
 		}

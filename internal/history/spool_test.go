@@ -72,7 +72,7 @@ func TestTruncatedSpoolIsValidUpToLastWholeBlock(t *testing.T) {
 			want = n
 		}
 		got, err := readSpool(t, out.Bytes()[:cut])
-		if len(got) != want || (err == nil) != whole || err != nil && !errors.Is(err, ErrTorn) {
+		if len(got) != want || (err == nil) != whole || (err != nil && !errors.Is(err, ErrTorn)) {
 			t.Fatalf("cut at %d: %d operations, %v; want %d and torn %v", cut, len(got), err, want, !whole)
 		}
 	}

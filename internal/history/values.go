@@ -67,7 +67,7 @@ func (p Padding) Short(raw string) string {
 		rest = raw[i:]
 	}
 	short, _, _ := strings.Cut(base, string(filler))
-	if raw == "" || base != "" && (!isToken(short, "vx") && !isSized(short) || p.Pad(short) != base) {
+	if raw == "" || (base != "" && ((!isToken(short, "vx") && !isSized(short)) || p.Pad(short) != base)) {
 		return markDamaged(raw)
 	}
 	if rest == "" {

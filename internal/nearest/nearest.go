@@ -66,7 +66,7 @@ func bothHalvesClose(word, candidate string) bool {
 	family, name, dotted := strings.Cut(word, ".")
 	theirFamily, theirName, both := strings.Cut(candidate, ".")
 	near := func(a, b string) bool { return strings.HasPrefix(a, b) || editDistance(a, b) <= max(1, len(b)/3) }
-	return !dotted || !both || near(family, theirFamily) && near(name, theirName)
+	return !dotted || !both || (near(family, theirFamily) && near(name, theirName))
 }
 
 // Words returns all candidates that match word or its synonyms. If there are none, it returns the result of [Word], if

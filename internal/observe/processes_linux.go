@@ -135,5 +135,5 @@ func (p *Process) cachedPids() []int {
 // alive reports whether a process has a thread that has not exited.
 func alive(pid int) bool {
 	st, err := proc.ReadStat(pid)
-	return err == nil && (st.State != 'Z' && st.State != 'X' || st.Threads > 1)
+	return err == nil && ((st.State != 'Z' && st.State != 'X') || st.Threads > 1)
 }

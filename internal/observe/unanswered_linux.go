@@ -29,7 +29,7 @@ func (p *pathMeter) unanswered(age time.Duration) map[*Process][]diagnose.Unansw
 	calls := map[*Process][]tcpdiag.Conn{}
 	for _, s := range sockets {
 		accepted := slices.ContainsFunc(listening[s.namespace], func(l netip.AddrPort) bool {
-			return l == s.Local || l.Port() == s.Local.Port() && l.Addr().IsUnspecified()
+			return l == s.Local || (l.Port() == s.Local.Port() && l.Addr().IsUnspecified())
 		})
 		switch {
 		case accepted && s.LastReceived >= age && owesReply(s.Conn):
@@ -65,7 +65,7 @@ func awaitsReply(c tcpdiag.Conn) bool {
 	if c.Segments == 0 {
 		return false
 	}
-	return c.SegmentsIn == 0 || c.LastSent < c.LastReceived || c.LastSent == c.LastReceived && c.Segments > c.SegmentsIn
+	return c.SegmentsIn == 0 || c.LastSent < c.LastReceived || (c.LastSent == c.LastReceived && c.Segments > c.SegmentsIn)
 }
 
 // pairWithCalls pairs requests with outgoing calls of about the same age, and returns the requests, the oldest first.

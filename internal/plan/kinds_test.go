@@ -31,7 +31,7 @@ func TestFaultKindsAreUniqueAndDocumented(t *testing.T) {
 			t.Errorf("KindNamed(%q) = %q, %v", k.Name, got.Name, ok)
 		}
 		for _, p := range k.Params {
-			if p.Doc == "" || p.Type == Word && p.Words == nil {
+			if p.Doc == "" || (p.Type == Word && p.Words == nil) {
 				t.Errorf("%s %s: no doc, or a word without words", k.Name, p.Name)
 			}
 		}

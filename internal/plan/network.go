@@ -41,9 +41,9 @@ type Endpoint struct{ Name, Group string }
 // Includes reports whether name refers to the endpoint e. "all" includes all nodes, but not the clients.
 func (t *Topology) Includes(name string, e Endpoint) bool {
 	is := func(name string) bool {
-		return name == e.Name || e.Group != "" && (name == e.Group || name == AllNodes)
+		return name == e.Name || (e.Group != "" && (name == e.Group || name == AllNodes))
 	}
-	return is(name) || t != nil && slices.ContainsFunc(t.Regions[name], is)
+	return is(name) || (t != nil && slices.ContainsFunc(t.Regions[name], is))
 }
 
 // Entry returns the index of the delay that applies to a link, or -1. t may be nil.
@@ -59,7 +59,7 @@ func (t *Topology) Entry(from, to Endpoint) int {
 			return i
 		}
 		for k, name := range d.Between {
-			others := len(d.Between) == 1 && in(d.Between, to) || in(d.Between[:k], to) || in(d.Between[k+1:], to)
+			others := (len(d.Between) == 1 && in(d.Between, to)) || in(d.Between[:k], to) || in(d.Between[k+1:], to)
 			if others && t.Includes(name, from) {
 				return i
 			}

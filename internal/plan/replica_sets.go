@@ -69,7 +69,7 @@ func (t Target) FixedLeaders(g Group, nodes Layout) Layout {
 	words := selector.Parse(p.Leader.Node).Words
 	return nodes.Where(func(n Node) bool {
 		return slices.ContainsFunc(words, func(w selector.Word) bool {
-			return w.Text == n.Name || w.Text == n.Group || w.Text == selector.All && n.Serves
+			return w.Text == n.Name || w.Text == n.Group || (w.Text == selector.All && n.Serves)
 		})
 	})
 }

@@ -32,7 +32,7 @@ const (
 
 // Expected reports whether the scenario declares that the tool prints measurements.
 func (o Output) Expected() bool {
-	return o.Format != "" && o.Format != OutputIgnored || o.Regex != "" || len(o.Keys) > 0
+	return (o.Format != "" && o.Format != OutputIgnored) || o.Regex != "" || len(o.Keys) > 0
 }
 
 // An OutputPreset describes the output of a well-known tool.

@@ -37,7 +37,7 @@ func ParsePercent(s string) (float64, error) {
 	}
 	name = normalize(name)
 	switch {
-	case name == "%" || name == "percent" || name == "pct" || name == "" && isZero(num):
+	case name == "%" || name == "percent" || name == "pct" || (name == "" && isZero(num)):
 		return ratToFloat(scaled(num, 1))
 	case name != "":
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)

@@ -75,11 +75,11 @@ func Size(v int64) string { return formatExact(v, sizeUnits) }
 func ParseBitRate(s string) (int64, error) {
 	d, err := parseData(s, "bit rate", "10Mbit/s")
 	switch {
-	case err != nil || d.unitText == "" && isZero(d.num):
+	case err != nil || (d.unitText == "" && isZero(d.num)):
 		return 0, err
 	case d.unitText == "":
 		return 0, noUnitError(d.num, "Mbit/s", "kbit/s", "Gbit/s")
-	case d.spells("bit") || d.base == "b" && d.isRate:
+	case d.spells("bit") || (d.base == "b" && d.isRate):
 		return d.value("bit rate")
 	}
 	return 0, ambiguousError(s, d.withBase("bit/s"), d.withBase("B/s"))
@@ -92,11 +92,11 @@ func BitRate(v int64) string { return formatExact(v, bitRateUnits) }
 func ParseByteRate(s string) (int64, error) {
 	d, err := parseData(s, "byte rate", "1MiB/s")
 	switch {
-	case err != nil || d.unitText == "" && isZero(d.num):
+	case err != nil || (d.unitText == "" && isZero(d.num)):
 		return 0, err
 	case d.unitText == "":
 		return 0, noUnitError(d.num, "MiB/s", "KiB/s", "B/s")
-	case d.isRate && (d.spells("byte") || d.base == "B" || d.base == "b" && d.unitText == strings.ToLower(d.unitText)):
+	case d.isRate && (d.spells("byte") || d.base == "B" || (d.base == "b" && d.unitText == strings.ToLower(d.unitText))):
 		return d.value("byte rate")
 	}
 	return 0, ambiguousError(s, d.withBase("B/s"), d.withBase("bit/s"))
@@ -108,7 +108,7 @@ func ByteRate(v int64) string { return formatExact(v, byteRateUnits) }
 // AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
 func AsBitRate(s string) string {
 	d, _ := parseData(s, "", "")
-	clearlyBytes := d.spells("byte") || d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2)
+	clearlyBytes := d.spells("byte") || (d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2))
 	if v, err := ParseByteRate(s); err == nil && clearlyBytes && v <= math.MaxInt64/8 {
 		return BitRate(8 * v)
 	}

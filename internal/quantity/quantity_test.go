@@ -181,7 +181,7 @@ func TestParseAndFormatEachQuantityType(t *testing.T) {
 				continue
 			}
 			got, err := l.again(tt.in)
-			if tt.err == "" && (err != nil || got != tt.prints) || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
+			if (tt.err == "" && (err != nil || got != tt.prints)) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 				t.Errorf("%s %q prints as %q, %v; want %q, %q", tt.law, tt.in, got, err, tt.prints, tt.err)
 			}
 		}

@@ -32,7 +32,7 @@ func TestReadEvents(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			events, err := ReadEvents(fsWithFile(EventsFile, tt.in))
-			if tt.want == "" && err != nil || tt.want != "" && (err == nil || err.Error() != tt.want) {
+			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Fatalf("ReadEvents = %v, want %q", err, tt.want)
 			}
 			if tt.name == "two events" && (len(events) != 2 || events[1].Bit != BitYes || events[1].Measured["p50_ns"] != 20.1e6 || events[0].T != -5) {
@@ -59,7 +59,7 @@ func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc
 			err := ReadJSON(fsWithFile("d.json", tt.in), "d.json", &d)
-			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("ReadJSON = %v, want %q", err, tt.want)
 			}
 		})

@@ -102,7 +102,7 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, visit func
 		switch {
 		case v.Source == PrometheusSource:
 			scrape = v
-			up = up || v.Name == ScrapeUp && v.V == 1
+			up = up || (v.Name == ScrapeUp && v.V == 1)
 			full = full || v.Name == ScrapeFull
 			if v.Name != ScrapeFull && want(v.Source, v.Name) {
 				changed[v.Name] = v.V

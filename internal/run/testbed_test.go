@@ -61,7 +61,7 @@ func TestReadEventsRejectsMalformedEventData(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = ReadEvents(fstest.MapFS{EventsFile: {Data: line}})
-			if got := fmt.Sprint(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {
+			if got := fmt.Sprint(err); (tt.want == "" && err != nil) || !strings.Contains(got, tt.want) {
 				t.Errorf("ReadEvents = %v, want %q", err, tt.want)
 			}
 		})

@@ -180,7 +180,7 @@ func parseInteger(b []byte) (v int64, n int) {
 	for n = first; n < len(b) && b[n]-'0' <= 9; n++ {
 		v = v*10 + int64(b[n]-'0')
 	}
-	if digits := n - first; digits == 0 || digits > 18 || b[first] == '0' && n > 1 {
+	if digits := n - first; digits == 0 || digits > 18 || (b[first] == '0' && n > 1) {
 		return 0, 0
 	}
 	if first == 1 {

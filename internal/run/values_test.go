@@ -48,7 +48,7 @@ func checkReadersAgree(t *testing.T, line string) {
 		}
 	}
 	err := EachValue(fsys, func(v Value) { got = append(got, v) })
-	if (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
+	if (err == nil) != (wantErr == nil) || (err != nil && err.Error() != wantErr.Error()) {
 		t.Errorf("%s: %v, want %v", line, err, wantErr)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

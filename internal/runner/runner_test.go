@@ -124,7 +124,7 @@ func TestOutcome(t *testing.T) {
 			if judged := got.Result.Schema != ""; judged != tt.judged || exists(dir, run.SummaryFile) != tt.judged || exists(dir, "..", "latest", run.ResultFile) != tt.judged {
 				t.Errorf("judged %v, want %v, with reports and a link", judged, tt.judged)
 			}
-			if exists(dir, run.NodesDir, "n1", "data") != tt.data || exists(dir) && !exists(dir, run.NodesDir, "n1", "log") {
+			if exists(dir, run.NodesDir, "n1", "data") != tt.data || (exists(dir) && !exists(dir, run.NodesDir, "n1", "log")) {
 				t.Errorf("the nodes' data: want %v, and logs in any case", tt.data)
 			}
 		})

@@ -75,7 +75,7 @@ func (w Word) check(in Cluster, known []string) error {
 		return in.CheckNode(w.Name)
 	case w.Text == Cache:
 		return errorf("there is no cache in this cluster").withHint("add one with target.downstream")
-	case w.Kind == Unknown || w.Name != Leaders && !slices.Contains(known, w.Name):
+	case w.Kind == Unknown || (w.Name != Leaders && !slices.Contains(known, w.Name)):
 		return in.unknownTermError(w, known)
 	}
 	if number, ok := strings.CutPrefix(w.Of, "shard "); ok {
@@ -86,7 +86,7 @@ func (w Word) check(in Cluster, known []string) error {
 	scope := in.Nodes.Scope(w)
 	switch qualifiers := in.Nodes.Replicas().labels(); {
 	case w.Kind == Fixed:
-		scope = in.Nodes.Where(func(n Member) bool { return n.Serves || !n.Job && !n.Shorthand })
+		scope = in.Nodes.Where(func(n Member) bool { return n.Serves || (!n.Job && !n.Shorthand) })
 	case w.hasGroupScope() && scope == nil && qualifiers == nil:
 		return errorf("%q is neither a shard nor a key", w.Of).withHint("write leader of shard 0, or leader of key k7")
 	case w.hasGroupScope() && scope == nil:

@@ -118,7 +118,7 @@ func (w Word) hasGroupScope() bool {
 // Number returns the number in a node name, such as 3 for n3. ok is false if name does not have that form.
 func Number(name string) (i int, ok bool) {
 	digits, ok := strings.CutPrefix(name, "n")
-	if !ok || digits == "" || len(digits) > 4 || digits[0] == '0' && digits != "0" {
+	if !ok || digits == "" || len(digits) > 4 || (digits[0] == '0' && digits != "0") {
 		return 0, false
 	}
 	for _, c := range []byte(digits) {

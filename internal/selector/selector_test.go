@@ -189,7 +189,7 @@ func FuzzSelector(f *testing.F) {
 		}
 		placed := ParseSplit(InShards(text, func(string) int { return shards - 1 }))
 		for i, w := range placed.Words() {
-			if w.Kind == Unknown && w.Text != "store" || w.Key != "" || w.Name != s.Words()[i].Name {
+			if (w.Kind == Unknown && w.Text != "store") || w.Key != "" || w.Name != s.Words()[i].Name {
 				t.Fatalf("%q became %q with %+v", text, placed.Text, w)
 			}
 		}

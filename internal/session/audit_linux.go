@@ -31,7 +31,7 @@ func auditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSp
 		return a
 	}
 	stale := g.Consistency.Promised == run.PromisedNo
-	a.Lagging = stale || a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes)
+	a.Lagging = stale || (a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes))
 	// For a built-in target, stale reads are reported unless the scenario expects only durability.
 	a.Converge = stale && !linearizable && (durable || p.Target.Program != nil)
 	return a
@@ -68,7 +68,7 @@ func (w *lossDetector) notice(e run.Event) (workload.Notice, bool) {
 		loss = silentFailover
 	case run.FaultHealed, run.FaultFailed:
 		delete(w.active, e.Fault)
-		loss = silentFailover || w.replicated && w.failedOver // a deposed leader discards its writes
+		loss = silentFailover || (w.replicated && w.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
 		loss = silentFailover
 	default:

@@ -87,7 +87,7 @@ func madeProgress(before, now []cluster.Status, writes bool) bool {
 	}
 	writes = writes && len(highest) == 1 // with several replica sets, the load may not reach every set
 	return !slices.ContainsFunc(now, func(st cluster.Status) bool {
-		behind := st.Applied < highest[st.Set] || writes && st.Applied > 0 && st.Applied == highest[st.Set]
-		return !st.Ready || behind && !st.Absent
+		behind := st.Applied < highest[st.Set] || (writes && st.Applied > 0 && st.Applied == highest[st.Set])
+		return !st.Ready || (behind && !st.Absent)
 	})
 }

@@ -187,7 +187,7 @@ func (c catchUpTracker) laggingReplicas(st []cluster.Status, now time.Time) (f *
 		for _, s := range all {
 			id := replicaID{s.Node, g.Shard}
 			same := s.Err == nil && s.Applied == ahead.Applied
-			if was, seen := c[id]; !seen || same || s.Err == nil && s.Applied != was.applied {
+			if was, seen := c[id]; !seen || same || (s.Err == nil && s.Applied != was.applied) {
 				c[id] = lastChange{s.Applied, now}
 			}
 			switch {

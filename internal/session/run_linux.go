@@ -353,7 +353,7 @@ func (s *session) diskConfig() cluster.Disk {
 		needs = needs.Watched()
 	}
 	slowfs := !reportsFsync || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.needsSlowFSMetrics()
-	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && !slowfs {
+	if d := s.Plan.Target.Disk; d == plan.DiskPlain || (d == "" && !slowfs) {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}
 	return needs

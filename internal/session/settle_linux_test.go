@@ -25,7 +25,7 @@ func TestRemainingWaitSubtractsLongStartTime(t *testing.T) {
 		{"an expired limit leaves a last look", 15 * time.Second, 30 * time.Second, minFinalWait, true},
 		{"a longer start timeout is honoured", 2 * time.Minute, 30 * time.Second, 90 * time.Second, true},
 	} {
-		if rest, ok := remainingWait(tt.limit, tt.undisturbed); ok != tt.counts || ok && rest != tt.rest {
+		if rest, ok := remainingWait(tt.limit, tt.undisturbed); ok != tt.counts || (ok && rest != tt.rest) {
 			t.Errorf("%s: got %v, %v; want %v, %v", tt.name, rest, ok, tt.rest, tt.counts)
 		}
 	}

@@ -16,12 +16,12 @@ import (
 func (s *session) recordSlots() error {
 	t, ok := s.target.(interface{ Slots() plan.Slots })
 	p := *s.Plan
-	if !ok || slices.Equal(t.Slots(), p.Target.Slots) || len(t.Slots()) <= 1 && p.Target.Shards() == 1 {
+	if !ok || slices.Equal(t.Slots(), p.Target.Slots) || (len(t.Slots()) <= 1 && p.Target.Shards() == 1) {
 		return nil
 	}
 	p.Target.Slots = t.Slots()
 	fewer := p.Target.Shards() < s.Plan.Target.Shards()
-	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) || fewer && bytes.Contains(s.Source, []byte(" of shard "))
+	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) || (fewer && bytes.Contains(s.Source, []byte(" of shard ")))
 	if !wrongRanges {
 		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
 	}

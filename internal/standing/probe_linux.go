@@ -123,7 +123,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 				}
 				to := string(f.Data[:6])
 				from := string(f.Data[6:12])
-				if !(to == macs[0] && from == macs[1] || to == macs[1] && from == macs[0]) {
+				if !((to == macs[0] && from == macs[1]) || (to == macs[1] && from == macs[0])) {
 					return
 				}
 				p := pcapng.Packet{Interface: i, At: f.At, Direction: pcapng.In, Data: slices.Clone(f.Data), Length: f.Length}

@@ -95,7 +95,7 @@ func serveConn(ctx context.Context, conn net.Conn, do handler) {
 	// an idle peer must not delay the shutdown
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	rep := reply{}
-	if uid, err := peerUID(conn); err != nil || uid != 0 && int(uid) != os.Geteuid() {
+	if uid, err := peerUID(conn); err != nil || (uid != 0 && int(uid) != os.Geteuid()) {
 		rep.Error = "not permitted: the cluster belongs to another user"
 		_ = json.NewEncoder(conn).Encode(rep)
 		return

@@ -106,7 +106,7 @@ func (t *trySession) add(s Step, err error) {
 		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
 			(last.Error == "") != (s.Error == "") {
 			t.repeats[key] = 0
-		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= maxRepeatsShown {
+		} else if (last.Raw == s.Raw && last.Error == s.Error) || t.repeats[key] >= maxRepeatsShown {
 			return
 		}
 		break

@@ -156,7 +156,7 @@ func TestRecovery(t *testing.T) {
 		{"two seconds later", poissonSamples(rng, 400, 16*s, slowUntil(12*s)), 16 * s, 1900 * ms, 2200 * ms},
 		{"never", poissonSamples(rng, 400, 16*s, slowUntil(16*s)), 16 * s, -1, -1},
 		{"a relapse within the second does not count", poissonSamples(rng, 400, 16*s, func(t int64) int64 {
-			if t > 6*s && t < heal || t > 10700*ms && t < 13*s {
+			if (t > 6*s && t < heal) || (t > 10700*ms && t < 13*s) {
 				return 40 * ms
 			}
 			return 2 * ms

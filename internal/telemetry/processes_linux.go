@@ -157,7 +157,7 @@ func (p *processPoller) readCounters() (err error) {
 			return err
 		}
 	}
-	p.allStopped = alive > 0 && (stopped == alive || p.frozen != nil && p.frozen())
+	p.allStopped = alive > 0 && (stopped == alive || (p.frozen != nil && p.frozen()))
 	p.pollThreads(p.allStopped)
 	p.sched = map[string]float64{
 		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait), run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),

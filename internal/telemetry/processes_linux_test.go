@@ -72,7 +72,7 @@ func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 				}
 			}
 		}
-		if len(p.stateCounts) > 1 || tt.what != "" && p.stateCounts[tt.what] != 1 || tt.what == "" && len(p.stateCounts) > 0 {
+		if len(p.stateCounts) > 1 || (tt.what != "" && p.stateCounts[tt.what] != 1) || (tt.what == "" && len(p.stateCounts) > 0) {
 			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.stateCounts)
 		}
 		tt.wake()

@@ -126,7 +126,7 @@ func (n *watchedNode) checkProcesses() run.Standstill {
 		switch state, err := n.files.State(pid); {
 		case err != nil:
 			n.pidsStale = true
-		case state == 'T' || state == 't' && n.heldByTracer(pid):
+		case state == 'T' || (state == 't' && n.heldByTracer(pid)):
 			return run.NodeStopped
 		}
 	}

@@ -100,7 +100,7 @@ func (l shardLog) record(s cluster.Status) {
 	if !hasPosition(s) {
 		return
 	}
-	hasEpochs := len(l.epochs) > 0 || len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term
+	hasEpochs := len(l.epochs) > 0 || (len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term)
 	l.applied[s.Node] = s.Applied
 	if epoch := s.Applied >> epochShift; hasEpochs {
 		l.epochs[epoch] = max(l.epochs[epoch], s.Applied-epoch<<epochShift)

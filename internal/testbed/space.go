@@ -153,7 +153,7 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	// file.
 	causedByHost := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
-	g.full = full || causedByHost || low && free < minFreeBytes
+	g.full = full || causedByHost || (low && free < minFreeBytes)
 	switch {
 	case g.full:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)", plan.RoughSize(float64(free)))

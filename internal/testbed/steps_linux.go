@@ -23,7 +23,7 @@ func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 		text := "a probe did not match: " + run.Summary(e)
 		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: run.ProbeStep, Text: text}, true
 	}
-	if !ok || !e.Auxiliary || t.Downstream != nil && e.Node == cluster.CacheName {
+	if !ok || !e.Auxiliary || (t.Downstream != nil && e.Node == cluster.CacheName) {
 		return run.Event{}, false
 	}
 	return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "ready"}.WithError(fmt.Errorf("the non-replica %w", e)), true

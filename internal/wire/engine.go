@@ -237,7 +237,7 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
 		// send such bursts too.
 		const maxBurst = 100 * time.Microsecond
-		if known && (perPacket || p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst) {
+		if known && (perPacket || (p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst)) {
 			splitSuperPacket(b, s, e.tmp, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)
@@ -292,7 +292,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	if p.happens(imp.Reorder) {
 		p.Reordered++
 		due = max(dequeueTime, due-imp.reorderSkip())
-	} else if imp.Jitter == 0 && imp.Trace == "" || imp.Ordered {
+	} else if (imp.Jitter == 0 && imp.Trace == "") || imp.Ordered {
 		due = max(due, p.lastDue)
 		p.lastDue = due
 	}
@@ -466,7 +466,7 @@ func (p *bufferPool) put(b []byte) {
 type frameHeap []Frame
 
 func (q frameHeap) less(i, j int) bool {
-	return q[i].Due < q[j].Due || q[i].Due == q[j].Due && q[i].seq < q[j].seq
+	return q[i].Due < q[j].Due || (q[i].Due == q[j].Due && q[i].seq < q[j].seq)
 }
 
 func (q *frameHeap) push(f Frame) {

@@ -201,7 +201,7 @@ func (i Impairment) Validate() error {
 	if i.Reorder > 0 && i.Delay == 0 {
 		errs = append(errs, errors.New("reorder: needs a delay that a packet can skip"))
 	}
-	if i.Ahead < 0 || i.Ahead > 0 && i.Ahead > i.Delay {
+	if i.Ahead < 0 || (i.Ahead > 0 && i.Ahead > i.Delay) {
 		errs = append(errs, fmt.Errorf("ahead: %v is not in 0..%v, the delay", i.Ahead, i.Delay))
 	}
 	if i.RateBitsPerSec < 0 {
@@ -241,7 +241,7 @@ func Compose(faults ...Impairment) Impairment {
 		}
 		all.Partition = all.Partition || f.Partition
 		all.Ordered = all.Ordered || f.Ordered
-		mayReorder = mayReorder || !f.Ordered && (f.Jitter > 0 || f.Trace != "")
+		mayReorder = mayReorder || (!f.Ordered && (f.Jitter > 0 || f.Trace != ""))
 		all.Delay += f.Delay
 		jitter = math.Hypot(jitter, float64(f.Jitter))
 		if f.Jitter > largest {

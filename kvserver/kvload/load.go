@@ -128,7 +128,7 @@ func (l *connWorker) run() {
 	have := 0
 	send := func(now time.Time) bool {
 		i := l.nextCommand.Add(1) - 1
-		if l.Count > 0 && i >= l.Count || l.Count == 0 && now.After(l.measureUntil) {
+		if (l.Count > 0 && i >= l.Count) || (l.Count == 0 && now.After(l.measureUntil)) {
 			return false
 		}
 		out = l.Command(out, i)
@@ -165,7 +165,7 @@ func (l *connWorker) run() {
 				break
 			}
 			rest = rest[size:]
-			if l.Count > 0 || !now.Before(l.measureFrom) && now.Before(l.measureUntil) {
+			if l.Count > 0 || (!now.Before(l.measureFrom) && now.Before(l.measureUntil)) {
 				l.latencies = append(l.latencies, now.Sub(sent[done]))
 			}
 			done++
@@ -185,7 +185,7 @@ func (l *connWorker) checkReply(b []byte) (int, error) {
 		return 0, nil
 	}
 	head := b[:max(0, end-1)]
-	if !bytes.HasPrefix(head, []byte(l.Want)) || l.Want == "" && (len(head) == 0 || head[0] == '-') {
+	if !bytes.HasPrefix(head, []byte(l.Want)) || (l.Want == "" && (len(head) == 0 || head[0] == '-')) {
 		return 0, fmt.Errorf("reply %q, want %q", head, l.Want)
 	}
 	size := end + 1

@@ -45,7 +45,7 @@ func panicIfMainCalled() {
 
 // runRegistered runs the client or server that argv names. ok is false if argv names none.
 func runRegistered(argv []string) (code int, ok bool) {
-	if len(argv) < 3 || argv[1] != clientRole && argv[1] != serverRole {
+	if len(argv) < 3 || (argv[1] != clientRole && argv[1] != serverRole) {
 		return 0, false
 	}
 	var err error

@@ -106,7 +106,7 @@ func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, 
 		for _, at := range slices.Sorted(maps.Keys(c.blocks)) {
 			was := older[name]
 			b := c.blocks[at]
-			if d.String("how") != "stale" || was != nil && at < was.size && !bytes.Equal(was.block(at, len(b)), b) {
+			if d.String("how") != "stale" || (was != nil && at < was.size && !bytes.Equal(was.block(at, len(b)), b)) {
 				candidates[name] = append(candidates[name], at)
 			}
 		}
@@ -174,7 +174,7 @@ func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, er
 		flipped := 0
 		for at := int64(0); at < min(was.size, is.size); at += damageBlockBytes {
 			n := int(min(damageBlockBytes, is.size-at))
-			if was.blocks[at] == nil && is.blocks[at] == nil || bytes.Equal(was.block(at, n), is.block(at, n)) {
+			if (was.blocks[at] == nil && is.blocks[at] == nil) || bytes.Equal(was.block(at, n), is.block(at, n)) {
 				continue
 			}
 			changed = append(changed, at)

@@ -36,7 +36,7 @@ func TestDamageIsSeededAndVerified(t *testing.T) {
 		for at, block := range edits[0].blocks {
 			copy(log[at:], block)
 		}
-		if bytes.HasPrefix(log, preallocated(used)[:used]) || d.Has("size_bytes") && len(log) != used-1 {
+		if bytes.HasPrefix(log, preallocated(used)[:used]) || (d.Has("size_bytes") && len(log) != used-1) {
 			t.Errorf("%v: the data are intact, or %d bytes are left", d, len(log))
 		}
 		for _, as := range doses {

@@ -189,7 +189,7 @@ func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		switch {
 		case n.Membership() == cluster.Removed:
 			states = append(states, refusalMessage(n))
-		case n.Status(ctx).Ready || !n.Serves() && n.Running():
+		case n.Status(ctx).Ready || (!n.Serves() && n.Running()):
 			states = append(states, n.Name()+" is ready")
 		default:
 			return fault.No(nil, "%s is not ready", n.Name())

@@ -128,7 +128,7 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
-		if m.windows.Hold(x.from, x.to) || m.windows.Hold(x.to, x.to) && m.isConclusiveAlone(i, t) {
+		if m.windows.Hold(x.from, x.to) || (m.windows.Hold(x.to, x.to) && m.isConclusiveAlone(i, t)) {
 			took = append(took, t)
 		}
 	}

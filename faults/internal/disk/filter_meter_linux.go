@@ -234,7 +234,7 @@ func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 	got := float64(hits) / float64(max(n, 1))
 	lasted := time.Since(m.from)
 	switch {
-	case n < minRateSamples || hits == 0 && (n < share.samplesForOneHit() || open > 0 && lasted < 2*m.slowThreshold):
+	case n < minRateSamples || (hits == 0 && (n < share.samplesForOneHit() || (open > 0 && lasted < 2*m.slowThreshold))):
 		found.TooFew(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
 	case m.noise > m.wantFraction/2:
 		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.noise)

@@ -313,7 +313,7 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		}
 		hits += hit
 		n += len(seen)
-		if want := m.samplesForOneHit(); len(seen) < minRateSamples || hit == 0 && len(seen) < want {
+		if want := m.samplesForOneHit(); len(seen) < minRateSamples || (hit == 0 && len(seen) < want) {
 			found.TooFew(fault.LongEnough(m.windows.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(inFlight))
 		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {

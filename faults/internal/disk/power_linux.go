@@ -91,7 +91,7 @@ func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced
 // nil if none of them cuts the power.
 func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 	for _, f := range fs {
-		if f.Kind == "disk.torn" || f.Kind == "power.loss" && f.Provider != "ext4" {
+		if f.Kind == "disk.torn" || (f.Kind == "power.loss" && f.Provider != "ext4") {
 			k = cmp.Or(k, new(faultfs.Keep))
 			k.Torn = k.Torn || f.Kind == "disk.torn"
 			k.Names = k.Names || losesUnsyncedNames(f.Params)

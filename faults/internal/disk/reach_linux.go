@@ -57,7 +57,7 @@ func likelyDataFiles(before, after []cluster.OutsideFile, crashed bool, began ti
 	}
 	for _, f := range after {
 		role := roleOf(f)
-		if role == holdsData || role == holdsDataIfRead && survived[f.Path] && f.Read.After(began) {
+		if role == holdsData || (role == holdsDataIfRead && survived[f.Path] && f.Read.After(began)) {
 			paths = append(paths, f.Path)
 		}
 	}

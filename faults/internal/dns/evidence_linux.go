@@ -115,7 +115,7 @@ func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 		}
 		n++
 		expected += 1 - (1-want.Share)*(1-l.otherFailureProb)
-		if l.failure() == want.Error || l.otherFailureProb > 0 && l.failure() != "" {
+		if l.failure() == want.Error || (l.otherFailureProb > 0 && l.failure() != "") {
 			failed++
 		}
 	}
@@ -147,7 +147,7 @@ func (e evidence) judgeStaleness() (map[string]any, string) {
 	var summary string
 	wasStale := map[string]bool{}
 	for _, l := range e.lookups {
-		if l.reply == nil || l.failure() != "" && l.otherFailureProb > 0 {
+		if l.reply == nil || (l.failure() != "" && l.otherFailureProb > 0) {
 			continue
 		}
 		answered++
@@ -174,12 +174,12 @@ func (e evidence) judgeStaleness() (map[string]any, string) {
 func (e evidence) countUnaffected(rule nameserver.Rule) (good, n int) {
 	for _, l := range e.lookups {
 		pending := l.reply == nil && e.now.Sub(l.sent) < l.otherDelay+replyTimeout
-		if pending || l.otherFailureProb > 0 && l.failure() != "" {
+		if pending || (l.otherFailureProb > 0 && l.failure() != "") {
 			continue
 		}
 		n++
 		slow := rule.Delay > 0 && l.latency-l.otherDelay >= rule.Delay
-		if !slow && (l.isFresh() || l.frozen && l.failure() == "") {
+		if !slow && (l.isFresh() || (l.frozen && l.failure() == "")) {
 			good++
 		}
 	}

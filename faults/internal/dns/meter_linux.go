@@ -161,7 +161,7 @@ func (m *meter) sample(ctx context.Context) error {
 	for ctx.Err() == nil {
 		count := 1
 		pace := steadyInterval
-		if m.sent < 2*queriesPerBurst || m.rule.Error != "" && m.sent < 3*samplesFor(m.rule.Share) {
+		if m.sent < 2*queriesPerBurst || (m.rule.Error != "" && m.sent < 3*samplesFor(m.rule.Share)) {
 			count = queriesPerBurst
 			pace = burstInterval
 		}
@@ -298,7 +298,7 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 		switch {
 		case n == 0:
 			e.reportTooFew(n, time.Second)
-		case good == 0 || good < n && m.rule.Delay == 0: // one fast answer shows that a delay is gone
+		case good == 0 || (good < n && m.rule.Delay == 0): // one fast answer shows that a delay is gone
 			f.Wrong("%s: %d of %d probe queries are still affected", s.node, n-good, n)
 		}
 	}

@@ -73,13 +73,13 @@ func (r Row) samplingMargin() float64 { return 2 * r.SigmaPct }
 // meetsGoal reports whether the measured intensity is within the relative or the absolute accuracy goal.
 func (r Row) meetsGoal() bool {
 	pct, absolute := r.accuracyGoal()
-	return math.Abs(r.ErrorPct) <= pct || r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= absolute
+	return math.Abs(r.ErrorPct) <= pct || (r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= absolute)
 }
 
 // Unshown returns why a row has too few samples to decide whether it meets the accuracy goal, or "".
 func (r Row) Unshown() string {
 	pct, _ := r.accuracyGoal()
-	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 || !r.meetsGoal() && math.Abs(r.ErrorPct)-r.samplingMargin() > pct {
+	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 || (!r.meetsGoal() && math.Abs(r.ErrorPct)-r.samplingMargin() > pct) {
 		return ""
 	}
 	if r.meetsGoal() && r.samplingMargin() <= pct*1.02 { // allow the sample to be slightly smaller than planned

@@ -24,7 +24,7 @@ func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) clust
 	for _, f := range fs {
 		need := diskNeedOf(mechanisms, f, preferSeccomp)
 		op := faultfs.Op(f.Params.String("op"))
-		if need.Disk == cluster.DiskSlowFS || need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny {
+		if need.Disk == cluster.DiskSlowFS || (need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny) {
 			d.Disk = need.Disk
 		}
 		if d.Block == "" { // the first fault decides; faults that need another file system report that later
@@ -51,7 +51,7 @@ func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool)
 	}
 	sources := mechanisms[i].Sources
 	sourceIndex := slices.IndexFunc(sources, func(s Source[Bench]) bool {
-		return s.Name == f.Provider || f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
+		return s.Name == f.Provider || (f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == "")
 	})
 	if sourceIndex < 0 && f.Provider != "" {
 		return Need{}

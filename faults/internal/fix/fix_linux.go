@@ -174,7 +174,7 @@ func verifyGCSettings(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (f
 		if want.Memory > 0 {
 			values["memory_bytes"] = have.Memory
 		}
-		if want.GOGC > 0 && have.GOGC != want.GOGC || want.Memory > 0 && have.Memory != want.Memory {
+		if (want.GOGC > 0 && have.GOGC != want.GOGC) || (want.Memory > 0 && have.Memory != want.Memory) {
 			return fault.No(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC,
 				have.Memory)
 		}

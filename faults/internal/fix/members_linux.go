@@ -57,7 +57,7 @@ func changeMembership(
 	})
 	if err != nil {
 		// A user's command may fail after its request has succeeded, so its failure proves nothing.
-		return nil, sent == 0 || sent == 1 && cluster.Rejected(err) && f.Commands == nil, err
+		return nil, sent == 0 || (sent == 1 && cluster.Rejected(err) && f.Commands == nil), err
 	}
 	if f.Commands != nil {
 		if other, err := coordinator(ctx, b, n); err == nil {

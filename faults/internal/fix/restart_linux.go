@@ -156,7 +156,7 @@ func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fi
 // overrideCommand gives n the command line and environment of c, which may be nil. undo is nil if nothing changes.
 func overrideCommand(n *cluster.Node, c *plan.Commands) (undo func()) {
 	t, ok := n.Target().(cluster.Overridable)
-	if !ok || c == nil || c.Node == nil && c.Env == nil {
+	if !ok || c == nil || (c.Node == nil && c.Env == nil) {
 		return nil
 	}
 	return t.Override(n, c.Node, c.Env)

@@ -33,7 +33,7 @@ var Allocations = Signal{Absent: "waited for memory", Gap: "wait for memory", wa
 // the thread in interruptible sleep, inside the kernel's signal delivery code.
 func isSuspended(t proc.Task) bool {
 	inFreezer := strings.HasPrefix(t.Waiting, "do_freezer_trap") || strings.HasPrefix(t.Waiting, "get_signal")
-	return t.State == 'T' || t.State == 't' || t.State == 'S' && inFreezer
+	return t.State == 'T' || t.State == 't' || (t.State == 'S' && inFreezer)
 }
 
 // A threadState is the classification of a thread in one sample.
@@ -138,7 +138,7 @@ func (w *threadWatch) scan() (seen [numThreadStates]int) {
 		for _, tid := range tids {
 			s := stateOf(pid, tid)
 			seen[s]++
-			if s == asleep || s == runnable || s == blocked && seen[runnable] == 0 {
+			if s == asleep || s == runnable || (s == blocked && seen[runnable] == 0) {
 				w.pid = pid
 				w.tid = tid
 			}

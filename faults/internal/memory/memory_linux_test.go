@@ -26,7 +26,7 @@ func TestCheckStallLength(t *testing.T) {
 		{2, 4 * time.Second, true},
 	} {
 		err := checkStallLength(tt.version, tt.length)
-		if (err == nil) != tt.ok || err != nil && !strings.Contains(err.Error(), "2s or a multiple of it") {
+		if (err == nil) != tt.ok || (err != nil && !strings.Contains(err.Error(), "2s or a multiple of it")) {
 			t.Errorf("stalls of %v by cgroup v%d: %v, want possible: %t", tt.length, tt.version, err, tt.ok)
 		}
 	}

@@ -317,7 +317,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
-		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaults[n.Name()]) {
+		if b.Hits != a.Hits || (limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaults[n.Name()])) {
 			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
 				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}

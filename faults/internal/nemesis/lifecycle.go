@@ -244,7 +244,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		late := l.startDelay
 		if _, ok := inj.(fault.Finite); ok { // a late start also delays its end, so its duration is right
 			late = 0
-		} else if restartsNodes(l.Fault) || l.Kind == "clock.offset" && late < l.End-l.Start {
+		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
 			late -= l.injectDuration // the shutdown or the restart is part of the fault
 		}
 		timingNote, wrongDuration = checkTiming(l.End-l.Start, late, time.Since(end))

@@ -134,7 +134,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	var links []fault.Link
 	for i, a := range groups {
 		for j, b := range groups {
-			if i == j || i > j && f.Params.Bool("one_way") {
+			if i == j || (i > j && f.Params.Bool("one_way")) {
 				continue
 			}
 			links = fault.AppendLinks(links, a, b)
@@ -312,7 +312,7 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 		leader := ""
 		term := w.term
 		for _, s := range rivalsOf(w.node, cluster.Shard(st, w.shard)) {
-			if s.Err == nil && s.Role == "leader" && (s.Term > term || leader == "" && s.Term == term) {
+			if s.Err == nil && s.Role == "leader" && (s.Term > term || (leader == "" && s.Term == term)) {
 				leader = s.Node
 				term = s.Term
 			}
@@ -368,7 +368,7 @@ func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	shareLink := func(client bool) bool {
 		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool {
 			if client { // pauses and crashes are probed from the client's namespace
-				return l.From == cluster.ClientName && siteA.Touches(l.To) || l.To == cluster.ClientName && siteA.Touches(l.From)
+				return (l.From == cluster.ClientName && siteA.Touches(l.To)) || (l.To == cluster.ClientName && siteA.Touches(l.From))
 			}
 			return slices.Contains(siteA.Links, l)
 		})
@@ -381,13 +381,13 @@ func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	case "net": // network probes have their own sockets, so only network faults affect them
 		return family(b) == "net" && shareLink(false)
 	case "disk":
-		return family(b) == "disk" && shareNode || family(b) == "neighbour"
+		return (family(b) == "disk" && shareNode) || family(b) == "neighbour"
 	case "cpu":
-		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
+		return family(b) == "neighbour" || (family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
 	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
 		return family(b) != "clock"
 	default: // gc and process faults are probed by pings that the node itself answers
-		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
+		return (family(b) == "net" && shareLink(true)) || (family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
 	}
 }
 

@@ -115,7 +115,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 		} else {
 			a.close()
 		}
-		if ctx.Err() == nil && (all == nil || !errors.Is(err, errNotApplied) && n.clock.Now() < end()) {
+		if ctx.Err() == nil && (all == nil || (!errors.Is(err, errNotApplied) && n.clock.Now() < end())) {
 			n.fail(l, err)
 		}
 		break

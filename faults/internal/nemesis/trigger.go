@@ -210,7 +210,7 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 		defer time.AfterFunc(l.End-l.Start, l.gate.markFinished).Stop()
 	}
 	kind, _ := plan.KindNamed(l.Kind)
-	if l.Kind == "process.term" || kind.Asks != "" && l.provider.Name != "emulated" {
+	if l.Kind == "process.term" || (kind.Asks != "" && l.provider.Name != "emulated") {
 		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
 	}
 	go func() {

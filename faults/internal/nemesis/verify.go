@@ -105,7 +105,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		stop()
 		cancel()
 		switch {
-		case isUnsure && (obs.verified == run.BitUnmeasured || obs.verified == run.BitNo && run.CauseOf(obs.values) != ""):
+		case isUnsure && (obs.verified == run.BitUnmeasured || (obs.verified == run.BitNo && run.CauseOf(obs.values) != "")):
 			// This replaces only a "no" with a known cause. A "no" without one is evidence against the fault, and
 			// stays.
 			obs.values = r.Values
@@ -444,7 +444,7 @@ func (n *Nemesis) checkTooShort(l *faultRun, a *placement, seen *observation) st
 		return ""
 	}
 	need := timer.LooksFor(l.Kind, l.dose)
-	if seen.duration >= need/2 || seen.verified == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !takesEffectGradually(l.Kind) {
+	if seen.duration >= need/2 || (seen.verified == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
 		return ""
 	}
 	seen.values = run.MarkTooShort(maps.Clone(seen.values), need)

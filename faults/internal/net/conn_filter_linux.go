@@ -111,7 +111,7 @@ type connFilterMeter struct {
 func withConnFilter(create meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
-		if err != nil || !d.Has("port") && !d.Has("idle_ns") {
+		if err != nil || (!d.Has("port") && !d.Has("idle_ns")) {
 			return inner, err
 		}
 		watch, err := b.watchSelected(site.Links, d)

@@ -94,7 +94,7 @@ func (m *floodMeter) measureCapacity(ctx context.Context, i int) (float64, error
 			run := append([]datagram(nil), m.probes.sent[i][at:at+m.shape.count]...)
 			m.probes.mu.Unlock()
 			arrived := len(delays(run))
-			if arrived == len(run) || arrived > 0 && time.Since(run[0].sent) > arrivalTimeout {
+			if arrived == len(run) || (arrived > 0 && time.Since(run[0].sent) > arrivalTimeout) {
 				if r, ok := dispersion(run, m.shape.size+frameHeaders); ok {
 					got = append(got, r)
 				}

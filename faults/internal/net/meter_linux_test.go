@@ -268,7 +268,7 @@ func TestSampleLinksCoversEveryEndpoint(t *testing.T) {
 			senders[l.From], receivers[l.To], distinct[l] = true, true, true
 		}
 		if len(some) > tt.maxLinks || len(distinct) != len(some) || len(senders) != tt.nodes || len(receivers) != tt.nodes ||
-			len(links) <= maxFullyProbedLinks && len(some) != len(links) {
+			(len(links) <= maxFullyProbedLinks && len(some) != len(links)) {
 			t.Errorf("%s: %d of %d links, from %d to %d nodes", tt.name, len(some), len(links), len(senders), len(receivers))
 		}
 	}

@@ -382,7 +382,7 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		n += got.n
 		all = append(all, got.bits)
 		need := min(2*m.limit, (m.baselineRate+m.limit)/2)
-		if other := m.overlaps[i].combined; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
+		if other := m.overlaps[i].combined; (got.n == 0 && !end.Equal(to)) || other.Partition || (other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need) {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
 				"%s: other faults mask its bandwidth", l)
 		}

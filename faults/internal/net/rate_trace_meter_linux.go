@@ -112,7 +112,7 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 			continue
 		}
 		step, end := trace.At(slices.Min(departures))
-		if other := others.RateBitsPerSec; other > 0 && other <= step.Bits || step.Bits == 0 {
+		if other := others.RateBitsPerSec; (other > 0 && other <= step.Bits) || step.Bits == 0 {
 			continue
 		}
 		want := float64(step.Bits)

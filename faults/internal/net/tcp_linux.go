@@ -64,7 +64,7 @@ func (w *tcpWatch) onLinks() (out []linkConn) {
 		all, _ := s.Conns() // an error only means that this evidence is missing
 		for _, c := range all {
 			if w.filter.Protocol == wire.UDP ||
-				!w.filter.HasPort(c.Local.Port()) && !w.filter.HasPort(c.Remote.Port()) {
+				(!w.filter.HasPort(c.Local.Port()) && !w.filter.HasPort(c.Remote.Port())) {
 				continue
 			}
 			for _, l := range w.links {

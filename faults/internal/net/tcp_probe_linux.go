@@ -44,7 +44,7 @@ type connEnding struct {
 // isReset reports whether the far end got an RST rather than an orderly close. If the fault resets both ends, the far
 // end's own kernel may have aborted the connection first, which also counts.
 func (e connEnding) isReset(both bool) bool {
-	return errors.Is(e.far, syscall.ECONNRESET) || both && errors.Is(e.far, syscall.ECONNABORTED)
+	return errors.Is(e.far, syscall.ECONNRESET) || (both && errors.Is(e.far, syscall.ECONNABORTED))
 }
 
 const (

@@ -145,7 +145,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 			case <-t.C:
 			}
 			now := time.Now()
-			for made := 0; made == 0 || made <= p.maxCatchUp && !due.After(now); made++ {
+			for made := 0; made == 0 || (made <= p.maxCatchUp && !due.After(now)); made++ {
 				tick(n)
 				n++
 				due = due.Add(every)

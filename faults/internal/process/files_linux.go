@@ -38,7 +38,7 @@ func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	limits := m.hardLimits()
 	// A node without a readiness probe may still be in its launcher, which sets the limit.
 	for range maxLimitPolls {
-		if len(limits) > 0 && slices.Max(limits) <= m.limit || !fault.Sleep(ctx, limitPollInterval) {
+		if (len(limits) > 0 && slices.Max(limits) <= m.limit) || !fault.Sleep(ctx, limitPollInterval) {
 			break
 		}
 		limits = m.hardLimits()

@@ -184,7 +184,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		early := fault.Tolerance(m.restart, downtimeEarlyFraction, minDowntimeEarlyTolerance)
 		late := fault.Tolerance(m.restart, downtimeLateFraction, minDowntimeLateTolerance)
 		early += m.downWatches[i].uncertainty()
-		if m.restart > 0 && (over && downtime < m.restart-early || downtime > m.restart+late) {
+		if m.restart > 0 && ((over && downtime < m.restart-early) || downtime > m.restart+late) {
 			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
 				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
 			if downtime > m.restart {

@@ -199,7 +199,7 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 		for {
 			st, err := proc.ReadStat(pid)
 			halted := st.State == 'T' || st.State == 't' // 't' is a stop under the tracer of clock.skew
-			if errors.Is(err, os.ErrNotExist) || err == nil && halted == stopped || stopped && stoppedEnough() {
+			if errors.Is(err, os.ErrNotExist) || (err == nil && halted == stopped) || (stopped && stoppedEnough()) {
 				break
 			}
 			if err != nil {

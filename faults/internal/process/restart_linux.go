@@ -309,7 +309,7 @@ func copyHole(to *os.File, at, end int64) error {
 	if at == end {
 		return nil
 	}
-	if data, err := unix.Seek(int(to.Fd()), at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || err == nil && data >= end {
+	if data, err := unix.Seek(int(to.Fd()), at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || (err == nil && data >= end) {
 		return nil // the range is already a hole
 	}
 	err := unix.Fallocate(int(to.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, end-at)

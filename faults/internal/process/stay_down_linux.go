@@ -51,7 +51,7 @@ func (s permanentKill) Heal(ctx context.Context) error {
 // StillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
 func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
 	for _, n := range m.Nodes {
-		if pids, err := n.Pids(); err != nil || len(pids) > 0 && n.Membership() == cluster.Down {
+		if pids, err := n.Pids(); err != nil || (len(pids) > 0 && n.Membership() == cluster.Down) {
 			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
 		}
 	}

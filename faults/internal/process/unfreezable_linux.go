@@ -56,7 +56,7 @@ func (s *stuckTasks) onlyStuckRemain(n *cluster.Node) bool {
 	}
 	for tid := range s.asleep {
 		_, was := before.asleep[tid]
-		s.confirmed = s.confirmed || was && !s.running && !before.running
+		s.confirmed = s.confirmed || (was && !s.running && !before.running)
 	}
 	return s.confirmed
 }

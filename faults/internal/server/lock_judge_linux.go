@@ -86,7 +86,7 @@ func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturat
 	switch {
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
-	case addedLatency < add-wait || addedLatency > maxLatency && !saturated:
+	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
 		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(addedLatency), fault.Short(add),
 			fault.Short(add-wait), fault.Short(maxLatency))
 	case addedHold < want-lowTol || addedHold > want+highTol:

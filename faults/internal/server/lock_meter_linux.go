@@ -76,7 +76,7 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 			err = ctx.Err()
 			break
 		}
-		if m.baseline, err = m.sampleSince(ctx, from, locks); err != nil || !time.Now().Before(end) && m.hasBaseline() {
+		if m.baseline, err = m.sampleSince(ctx, from, locks); err != nil || (!time.Now().Before(end) && m.hasBaseline()) {
 			break
 		}
 		if time.Since(end) > 10*lockBaselineDuration {

@@ -134,7 +134,7 @@ func (p *sliceRunner) relieve(ctx context.Context, r plan.Subject) error {
 // requestedDelay returns the delay that a fault adds to each fsync or packet, or 0 for other faults.
 func requestedDelay(f plan.Fault) time.Duration {
 	op := faultfs.Op(f.Params.String("op"))
-	if f.Kind == "net.delay" || f.Kind == "disk.delay" && (op == faultfs.Fsync || op == faultfs.All) {
+	if f.Kind == "net.delay" || (f.Kind == "disk.delay" && (op == faultfs.Fsync || op == faultfs.All)) {
 		return f.Params.Duration("add")
 	}
 	return 0

@@ -82,7 +82,7 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := q.metrics().nodesCPU(q.Span)
-	if q.blames(0.5, internalCulprits) || !busy && len(q.Suspects) > 0 && !q.deviceIsFast() {
+	if q.blames(0.5, internalCulprits) || (!busy && len(q.Suspects) > 0 && !q.deviceIsFast()) {
 		return nil
 	}
 	s := q.newSuspect(run.CulpritOverload, confidencePossible, q.loadShare(),

@@ -125,7 +125,7 @@ func (t *frequencyCounter) add(text string) {
 
 func (t *frequencyCounter) top() (text string, count float64) {
 	for other, n := range t.counts {
-		if *n > count || *n == count && other < text {
+		if *n > count || (*n == count && other < text) {
 			text = other
 			count = *n
 		}

@@ -61,7 +61,7 @@ func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
 		busy = busy || used >= 0.7
 	}
 	host := m.growth(hostCPU, s) / float64(s.length())
-	return cpus, busy || host > 0 && cpus >= host/3
+	return cpus, busy || (host > 0 && cpus >= host/3)
 }
 
 // linkDelay returns the one-way delay of the slowest link when it was idle, in ns.

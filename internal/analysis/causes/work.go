@@ -120,11 +120,11 @@ func (q *windowAnalysis) blameWork(a activity, confidence float64, affected impa
 // operations, so the resource diagnosis sees only the crash or the election that follows.
 func (q *windowAnalysis) detectDiskError() *run.Suspect {
 	crashed := q.blames(0, []string{run.CulpritDown})
-	if q.baselineLoad == nil || !crashed && q.blames(0.3, run.Culprits) {
+	if q.baselineLoad == nil || (!crashed && q.blames(0.3, run.Culprits)) {
 		return nil
 	}
 	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onset().To}) {
-		if crashed && a.node == q.Suspects[0].Node || !crashed && a.node == q.Leader {
+		if (crashed && a.node == q.Suspects[0].Node) || (!crashed && a.node == q.Leader) {
 			s := q.newSuspect(a.culprit, confidencePossible, q.loadShare(), a.name+" at "+quantity.At(a.From), a.source)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
@@ -164,7 +164,7 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	// Without a restart, this is a new leader applying its log, and a slow disk or link is the better explanation.
 	// Several restarts are a crash loop, which counts as downtime.
 	starts := q.startsIn(main.node, outage.widen(second/4))
-	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || starts == 0 && len(q.Suspects) > 0 {
+	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(q.Suspects) > 0) {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.

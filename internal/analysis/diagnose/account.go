@@ -84,7 +84,7 @@ func (o *Observed) readAccount(s span, class int, leader string) *timeAccount {
 		case name == leader && n.role == roleFollower: // the node lost its leadership during the span
 			n.role = roleLeader
 			n.requestShare = 1
-		case name == leader || n.role == roleLeader || len(a.names) == 1 || leader == "" && all == 0:
+		case name == leader || n.role == roleLeader || len(a.names) == 1 || (leader == "" && all == 0):
 			n.requestShare = 1
 		case traffic[name] > all/10:
 			n.requestShare = traffic[name] / all
@@ -131,7 +131,7 @@ func (o *Observed) accountPerSecond(s span, class int, leader string, statistic 
 			if !r.known { // an event at the edge of the period can invalidate its reading, so use the middle second's
 				*r = parts[n/2].reading(name, i)
 			}
-			if r.sampled || meters[i].state == run.OnLink && meters[i].unit != "ns" {
+			if r.sampled || (meters[i].state == run.OnLink && meters[i].unit != "ns") {
 				continue // one second has too few samples for this meter
 			}
 			var waits, loads, latencies []float64

@@ -47,7 +47,7 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return run.Queued
 	case w.State == run.StateUnread && w.BehindWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
-	case w.Why == run.WhyAccept && (root == run.Unexplained || root == run.Asleep && w.In == "epoll"):
+	case w.Why == run.WhyAccept && (root == run.Unexplained || (root == run.Asleep && w.In == "epoll")):
 		return run.Queued // the server has reached its connection limit
 	}
 	return root

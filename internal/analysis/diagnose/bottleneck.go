@@ -68,8 +68,8 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		if !slices.ContainsFunc(risen, func(x wait) bool { return x.cause() == w.cause() }) {
 			base = nil
 		}
-		if i == 0 && (base != nil || w.ns >= minShare*total) ||
-			len(suspects) > 0 && w.ns >= minShare*total {
+		if (i == 0 && (base != nil || w.ns >= minShare*total)) ||
+			(len(suspects) > 0 && w.ns >= minShare*total) {
 			suspects = append(suspects, f.suspect(w, base, total, false))
 		}
 	}

@@ -203,7 +203,7 @@ func (d *callGraphWalk) charge(path []string, state run.State, peer string, w me
 	pooled := all.handedOff > maxHandOffShare*all.count
 	// A runtime that has stopped all its threads looks the same as a reading thread that sleeps.
 	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
-	if parked || w.State == run.StateQueued || w.State == run.StateBlocked && pooled {
+	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
 		c.inferred += w.ns
 	}
 	if i := slices.IndexFunc(c.waits, func(x measuredWait) bool { return x.RequestWait == w.RequestWait }); i >= 0 {

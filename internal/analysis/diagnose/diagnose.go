@@ -136,7 +136,7 @@ func (g *candidate) widen(slow []span, all []*candidate) bool {
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
 // work.
 func (o *Observed) explainedByLoadOrWork(f *finding) bool {
-	if f.before == nil || !f.severe && f.length() <= maxNoiseDuration || f.impactFactor == 1 && f.latencyRatio() < 3 {
+	if f.before == nil || (!f.severe && f.length() <= maxNoiseDuration) || (f.impactFactor == 1 && f.latencyRatio() < 3) {
 		return false
 	}
 	f.impactFactor = max(f.impactFactor, f.latencyRatio())

@@ -47,7 +47,7 @@ func (w syntheticRun) observed() *Observed {
 	var packer opPacker
 	for at := int64(0); at < runEnd; at += 2e6 {
 		op := history.Op{Kind: history.Get, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5 + int64(rng.ExpFloat64()*3e5)}
-		now := at >= faultStart && at < faultEnd || w.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset
+		now := (at >= faultStart && at < faultEnd) || (w.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset)
 		if at%4e6 == 0 {
 			op.Kind = history.Put
 			op.Return += 1e6
@@ -217,7 +217,7 @@ func TestDiagnoseNamesEachCulprit(t *testing.T) {
 		if got := formatDiagnosis(d); got != tt.want {
 			t.Errorf("%s: %s, want %s: %s", tt.name, got, tt.want, d.Text)
 		}
-		if len(d.Slow) > 1 || tt.want != "none" && len(d.Slow) != 1 {
+		if len(d.Slow) > 1 || (tt.want != "none" && len(d.Slow) != 1) {
 			t.Errorf("%s: %d slow times", tt.name, len(d.Slow))
 		}
 		if d.Answer == run.Named && len(d.Slow[0].RuledOut) < 3 {

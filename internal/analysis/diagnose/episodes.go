@@ -49,7 +49,7 @@ func (w wait) episodeCause() cause {
 }
 
 // mayBeNoise reports whether w can also rise without a fault, because of other work on the host.
-func (w wait) mayBeNoise() bool { return w.shared || w.state == run.OnCPU && w.direct < 2*w.baseline }
+func (w wait) mayBeNoise() bool { return w.shared || (w.state == run.OnCPU && w.direct < 2*w.baseline) }
 
 // findEpisodes compares the account of each scan window with the typical account. Windows that overlap slow are left
 // out of the typical account.
@@ -71,7 +71,7 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 	open := map[cause][]episode{}      // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
-		if e.length() >= minSlowTime || e.length() > minEpisodeLength && e.direct >= significantWait || e.state == run.NotRunning {
+		if e.length() >= minSlowTime || (e.length() > minEpisodeLength && e.direct >= significantWait) || e.state == run.NotRunning {
 			out = append(out, e)
 		}
 		delete(open, c)
@@ -186,7 +186,7 @@ func (g *candidate) strength() float64 {
 
 // weak reports whether g has no episode, or is short and not severe.
 func (g *candidate) weak() bool {
-	return len(g.episodes) == 0 || !g.severe && g.length() <= minSlowTime
+	return len(g.episodes) == 0 || (!g.severe && g.length() <= minSlowTime)
 }
 
 // groupIntoCandidates groups concurrent episodes with the periods of severely and moderately raised latency. A weak
@@ -214,14 +214,14 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 			covered := int64(0)
 			for _, g := range out {
 				covered += g.overlap(s)
-				g.severe = g.severe || i == 0 && 2*g.overlap(s) > g.length()
+				g.severe = g.severe || (i == 0 && 2*g.overlap(s) > g.length())
 			}
 			switch k := slices.IndexFunc(out, touches); {
 			case k < 0:
 				rest = append(rest, s)
 			case slices.ContainsFunc(out, func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
 				// The group is an outage. The rest of s is noise before the outage, or its backlog.
-			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && !out[k].severe):
+			case 2*covered < s.length() && (i == 0 || (covered == out[k].length() && !out[k].severe)):
 				all := &candidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
 					if touches(g) {
@@ -247,7 +247,7 @@ func mergeFragments(all []*candidate) (out []*candidate) {
 	for _, g := range all {
 		n := len(out) - 1
 		if n < 0 || g.from-out[n].to >= minStatsWindow || !g.severe || !out[n].severe ||
-			len(g.episodes) > 0 && min(g.length(), out[n].length()) > maxNoiseDuration {
+			(len(g.episodes) > 0 && min(g.length(), out[n].length()) > maxNoiseDuration) {
 			out = append(out, g)
 			continue
 		}

@@ -101,7 +101,7 @@ func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool)
 	if !hidden {
 		s.Share = new(min(w.part/max(total, 1), 1))
 		s.Confidence = confidenceOf(*s.Share)
-		if w.shared || w.state == run.OnCPU || w.state == run.OnLocks && w.mayBeSideEffect() {
+		if w.shared || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) {
 			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}

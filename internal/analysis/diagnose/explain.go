@@ -117,7 +117,7 @@ func (f *finding) requiredSigmas() float64 {
 		return 3
 	}
 	w := named[0]
-	switch lasts := f.hasLastingEpisode(w) || f.severe || !w.mayBeNoise() && f.latencyRatio() > 2; {
+	switch lasts := f.hasLastingEpisode(w) || f.severe || (!w.mayBeNoise() && f.latencyRatio() > 2); {
 	case w.mayBeNoise() && !lasts:
 		return 3
 	case f.now.nodes[w.node].requestShare < 1, w.mayBeNoise(), !lasts:
@@ -154,7 +154,7 @@ func (o *Observed) dominatesAlone(f *finding, e episode) (wait, bool) {
 		if len(waits) == 0 || waits[0].episodeCause() != e.cause || waits[0].ns < minMainShare*added {
 			continue
 		}
-		if waits[0].mayBeNoise() || waits[0].state == run.Runnable && !waits[0].imposed {
+		if waits[0].mayBeNoise() || (waits[0].state == run.Runnable && !waits[0].imposed) {
 			continue // the backlog of an earlier cause can keep the host busy
 		}
 		if _, times := o.clientImpact(s, f.baselines, 3); times > 1 {
@@ -204,7 +204,7 @@ func (f *finding) topWaitExplains(waits []wait, total float64) bool {
 	w := waits[0]
 	queues := w.state != run.OnLink || w.load >= 0.5
 	return w.ns >= minMeterShare*total ||
-		f.before != nil && queues && f.now.nodes[w.node].requestShare*w.direct >= f.before.latency
+		(f.before != nil && queues && f.now.nodes[w.node].requestShare*w.direct >= f.before.latency)
 }
 
 // mainWaits returns the waits that explain a finding with client impact, and the total latency of which they are
@@ -220,7 +220,7 @@ func (f *finding) mainWaits() (named []wait, total float64) {
 		waits = waits[slices.IndexFunc(waits, marked):]
 	}
 	for i, w := range waits {
-		if i == 0 || f.hasLastingEpisode(w) && w.ns >= minShare*total {
+		if i == 0 || (f.hasLastingEpisode(w) && w.ns >= minShare*total) {
 			named = append(named, w)
 		}
 	}
@@ -241,7 +241,7 @@ func (f *finding) mainWaits() (named []wait, total float64) {
 // hiddenWait returns a follower's wait that is far longer than a request takes, or nil if there is none.
 func (f *finding) hiddenWait() *wait {
 	for _, w := range f.now.waitsOver(f.before) {
-		slow := w.direct >= max(3*significantWait, f.before.latency) || w.state == run.Runnable && w.imposed
+		slow := w.direct >= max(3*significantWait, f.before.latency) || (w.state == run.Runnable && w.imposed)
 		if slow && f.hasLastingEpisode(w) && !w.mayBeNoise() && f.now.nodes[w.node].role == roleFollower {
 			return &w
 		}
@@ -265,7 +265,7 @@ func (f *finding) reportable() bool {
 	case len(named) > 0 && !named[0].mayBeNoise() && (f.hasLastingEpisode(named[0]) || !slices.Contains(hostStates, named[0].state)):
 		return f.length() > minSlowTime
 	}
-	marked := len(named) > 0 && (f.latencyRatio() > 2 && named[0].direct >= named[0].baseline ||
+	marked := len(named) > 0 && ((f.latencyRatio() > 2 && named[0].direct >= named[0].baseline) ||
 		slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == named[0].cause() }))
 	return f.length() > maxNoiseDuration && (f.latencyRatio() > 5 || marked)
 }
@@ -283,8 +283,8 @@ func (o *Observed) fasterBaseline(baselines []span, s span) span {
 	before := nearestBaseline(baselines[:i], s)
 	after := nearestBaseline(baselines[i:], s)
 	class := o.mainClass(s)
-	if before.length() == 0 || after.length() >= 2*minStatsWindow &&
-		(before.length() < 2*minStatsWindow || o.medians(after)[class] < 0.85*o.medians(before)[class]) {
+	if before.length() == 0 || (after.length() >= 2*minStatsWindow &&
+		(before.length() < 2*minStatsWindow || o.medians(after)[class] < 0.85*o.medians(before)[class])) {
 		return after
 	}
 	return before

@@ -198,8 +198,8 @@ func (f *finding) byRequests() bool {
 	}
 	// A slow link can look like lock contention: a lock is held longer if its holder's client is further away.
 	weak := 2*lead.inferred > lead.ns || f.requests.share(lead) < 0.5 ||
-		w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient
-	return !weak || w.mayBeNoise() || w.mayBeSideEffect() && w.state != run.OnDependent
+		(w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient)
+	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDependent)
 }
 
 // requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.

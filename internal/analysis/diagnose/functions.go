@@ -96,7 +96,7 @@ func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted
 	}
 	now := samples(s)
 	before := samples(baselines...)
-	if now == 0 || before == 0 && len(baselines) > 0 {
+	if now == 0 || (before == 0 && len(baselines) > 0) {
 		return best, false
 	}
 	for p, line := range o.locations {

@@ -207,7 +207,7 @@ func (n clientMetric) typicalNear(windowStats []clientStats, windows []span, s s
 		}
 	}
 	a, b := stats.UpperQuantile(before, 0.5), stats.UpperQuantile(after, 0.5)
-	if len(before) == 0 || len(after) > 0 && n.sign*b > n.sign*a {
+	if len(before) == 0 || (len(after) > 0 && n.sign*b > n.sign*a) {
 		return b
 	}
 	return a

@@ -185,7 +185,7 @@ func (p *period) stuckShare(from, to string) float64 {
 		return share(from, "tcp.client_lost")
 	}
 	resent, known := p.o.nodes[from]["tcp.to_"+to+"_retrans"].growth(p.from-int64(maxSampleGap), p.to)
-	if known && resent == 0 || !known && share(to, "tcp.peer_lost") == 0 {
+	if (known && resent == 0) || (!known && share(to, "tcp.peer_lost") == 0) {
 		return 0
 	}
 	return share(from, "tcp.peer_lost")
@@ -204,7 +204,7 @@ func readBlackholed(w window) reading {
 		}
 	}
 	share := stuck(w.node)
-	if share == 0 || w.node != w.leader && w.leader != "" && stuck(w.leader) > 0 {
+	if share == 0 || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
 		return reading{known: len(w.links) > 0}
 	}
 	return reading{known: true, value: share, load: 1, wait: share * minRetransmitTimeout}
@@ -247,7 +247,7 @@ func (w window) attributedLoss(counts func(link) (sent, lost float64)) (share, p
 		}
 	}
 	for _, n := range w.o.storeNodes() {
-		if lost[n] > lost[w.node] || lost[n] == lost[w.node] && n != w.node && n == w.leader {
+		if lost[n] > lost[w.node] || (lost[n] == lost[w.node] && n != w.node && n == w.leader) {
 			return 0, sent[w.node]
 		}
 	}

@@ -173,7 +173,7 @@ func (s *steppedDiagnosis) stepObservations() *Observed {
 func (s *steppedDiagnosis) record(f *finding) {
 	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
 		was := s.slow[i]
-		if f.from > was.to || was.mainCause() != f.mainCause() && f.to > was.to+mergeGap {
+		if f.from > was.to || (was.mainCause() != f.mainCause() && f.to > was.to+mergeGap) {
 			continue
 		}
 		for k := range was.episodes {

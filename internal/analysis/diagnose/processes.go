@@ -112,7 +112,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Suspects[i].End = account.End
 	}
 	d.Method = run.ByRequests
-	if requests == nil || len(d.Suspects) > 0 && d.Suspects[0].Share == nil {
+	if requests == nil || (len(d.Suspects) > 0 && d.Suspects[0].Share == nil) {
 		d.Method = run.ByMeters
 		d.MethodWhy = why
 	}
@@ -177,7 +177,7 @@ type processUsage struct {
 func (in *Inspection) usageOf(p Process) *processUsage {
 	lines := map[string]*series{}
 	for _, s := range in.Samples {
-		if s.Node != p.Name && s.Source != run.HostSource || p.Exited > 0 && s.T >= p.Exited {
+		if (s.Node != p.Name && s.Source != run.HostSource) || (p.Exited > 0 && s.T >= p.Exited) {
 			continue
 		}
 		for name, v := range s.Values {

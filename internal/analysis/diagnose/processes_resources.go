@@ -120,7 +120,7 @@ func (u *processUsage) cpu() resourceCost {
 	saturated := busiest >= saturatedLimit || running >= saturatedLimit*cpus
 	w := resourceCost{
 		culprit: run.CulpritCPU, cost: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
-		exceeds: saturated || queued >= waitingLimit && waitPerWakeup >= runQueueLimit || queued >= 0.5 && queued >= 2*running,
+		exceeds: saturated || (queued >= waitingLimit && waitPerWakeup >= runQueueLimit) || (queued >= 0.5 && queued >= 2*running),
 	}
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
 		w.cost = min(max(w.cost, diskLimit/2), assumedStallLength)
@@ -184,7 +184,7 @@ func (u *processUsage) disk() resourceCost {
 		calls = v["kernel.disk_count"]
 	}
 	w.cost = min(safeDiv(blocked, max(calls, 1/u.length)), 1e9)
-	w.exceeds = blocked >= blockedLimit && w.cost >= diskLimit || blocked >= saturatedLimit
+	w.exceeds = (blocked >= blockedLimit && w.cost >= diskLimit) || blocked >= saturatedLimit
 	if blocked >= saturatedLimit {
 		w.cost = max(w.cost, diskLimit)
 	}

@@ -208,7 +208,7 @@ func memberships(events []run.Event) map[string][]span {
 		times := members[e.Node]
 		member := len(times) > 0 && times[len(times)-1].to == never
 		switch changed := e.Type == run.MemberChanged; {
-		case !member && (e.Type == run.NodeStarted || changed && e.Kind == run.MemberJoined):
+		case !member && (e.Type == run.NodeStarted || (changed && e.Kind == run.MemberJoined)):
 			members[e.Node] = append(times, span{e.T, never})
 		case member && changed && (e.Kind == run.MemberLeaving || e.Kind == run.MemberRemoved):
 			times[len(times)-1].to = e.T

@@ -20,7 +20,7 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 		s.End = f.to
 		var signals []run.Signal
 		for _, w := range waits {
-			if w.state != c.state || w.node != c.node && w.node != c.peer || w.direct < minAddedWait {
+			if w.state != c.state || (w.node != c.node && w.node != c.peer) || w.direct < minAddedWait {
 				continue
 			}
 			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == roleFollower {

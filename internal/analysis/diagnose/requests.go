@@ -185,7 +185,7 @@ func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
 	for name, n := range t.nodes {
 		usual := map[string]bool{}
 		for _, g := range reference.node(name).served {
-			usual[g.Caller.Node] = usual[g.Caller.Node] || looksLikeLongPoll(g) && g.Max >= significantWait
+			usual[g.Caller.Node] = usual[g.Caller.Node] || (looksLikeLongPoll(g) && g.Max >= significantWait)
 		}
 		n.served = slices.DeleteFunc(n.served, func(g run.Served) bool {
 			drop := usual[g.Caller.Node] && looksLikeLongPoll(g)
@@ -263,7 +263,7 @@ func (t requestTotals) ownTime(w run.RequestWait) float64 {
 // largestOf returns the key with the largest positive value, and that value. A tie goes to the smallest key.
 func largestOf[K cmp.Ordered](values map[K]float64) (key K, largest float64) {
 	for k, v := range values {
-		if v > largest || v == largest && k < key {
+		if v > largest || (v == largest && k < key) {
 			key = k
 			largest = v
 		}

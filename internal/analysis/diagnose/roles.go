@@ -41,12 +41,12 @@ func (o *Observed) amongLeaders(node string, s span) bool {
 	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
 	for _, e := range o.leaders {
 		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || d.Set == "" && d.Shard == nil && e.Nodes == nil {
+		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || (d.Set == "" && d.Shard == nil && e.Nodes == nil) {
 			continue
 		}
 		shard := *cmp.Or(d.Shard, new(0))
 		// In a multi-leader cluster, a leader is not replaced while it is down, so it keeps its role.
-		leads[shard] = e.Node == node || slices.Contains(e.Nodes, node) || e.Nodes != nil && leads[shard]
+		leads[shard] = e.Node == node || slices.Contains(e.Nodes, node) || (e.Nodes != nil && leads[shard])
 	}
 	return slices.Contains(slices.Collect(maps.Values(leads)), true)
 }

@@ -42,7 +42,7 @@ func (o *Observed) slowPeriods() (severe, moderate []span) {
 	mild := o.mildlySlowWindows(numWindows)
 	severe = o.spansWhere(numWindows, func(i int) bool { return failed[i] || mean[i] >= max(3*usual, usual+2*minAddedWait) })
 	moderate = o.spansWhere(numWindows, func(i int) bool {
-		return mild[i] || late[i] > 0 && around[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2
+		return mild[i] || (late[i] > 0 && around[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
 	})
 	return o.extendWhileMild(severe, mild), moderate
 }

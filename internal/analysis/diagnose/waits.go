@@ -86,7 +86,7 @@ func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]wa
 		if m.relative && base == nil {
 			before = a.reference.reading(name, i)
 		}
-		if !r.known || m.relative && !before.known {
+		if !r.known || (m.relative && !before.known) {
 			continue
 		}
 		if m.state == run.OnLocks && m.partial && base != nil && before.busy > 1 && !base.fitsInLatency(before.wait) {
@@ -96,9 +96,9 @@ func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]wa
 		if rise := m.rise(r, before); rise > 0 {
 			w.direct += rise
 			w.load = max(w.load, r.load)
-			w.seenDirectly = w.seenDirectly || !m.sideEffect && rise > minAddedWait/2
+			w.seenDirectly = w.seenDirectly || (!m.sideEffect && rise > minAddedWait/2)
 			w.seenIndirectly = w.seenIndirectly || m.sideEffect
-			w.loadsHost = w.loadsHost || m.loadsHost && r.load >= saturatedUtilization
+			w.loadsHost = w.loadsHost || (m.loadsHost && r.load >= saturatedUtilization)
 		}
 		w.baseline += before.wait
 		out[m.state] = w
@@ -163,7 +163,7 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 	for _, w := range all {
 		if w.direct >= similarWaitShare*largest.direct {
 			similar++
-			if x, y := a.nodes[w.node].requestShare, a.nodes[origin.node].requestShare; x > y || x == y && w.node == a.leader {
+			if x, y := a.nodes[w.node].requestShare, a.nodes[origin.node].requestShare; x > y || (x == y && w.node == a.leader) {
 				origin = w
 			}
 		}
@@ -186,7 +186,7 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 		origin.host = false
 		origin.imposed = true
 	}
-	origin.imposed = origin.imposed || slices.Contains(imposedStates, origin.state) && !origin.mayBeSideEffect() || origin.isReclaim()
+	origin.imposed = origin.imposed || (slices.Contains(imposedStates, origin.state) && !origin.mayBeSideEffect()) || origin.isReclaim()
 	if origin.state == run.OnLink && a.leader != "" && origin.node != a.leader && a.nodes[origin.node].requestShare == 0 {
 		origin.peer = a.leader
 	}
@@ -226,7 +226,7 @@ const minStallShare = 0.003
 // saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods cost CPU time.
 func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	i := slices.IndexFunc(all, func(w wait) bool {
-		return w.isReclaim() || w.loadsHost || w.state == run.Runnable && w.imposed && base != nil
+		return w.isReclaim() || w.loadsHost || (w.state == run.Runnable && w.imposed && base != nil)
 	})
 	if i < 0 {
 		return all
@@ -235,8 +235,8 @@ func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	for k, w := range all {
 		// the host's fsync probe slowed down too
 		probed := base != nil && base.hostFsync > 0 && a.hostFsync-base.hostFsync > w.direct/4
-		disk := w.state == run.InDisk && (w.shared || (w.node == cause.node || probed) && cause.isReclaim())
-		if disk || w.state == run.Runnable && cause.loadsHost && !w.imposed {
+		disk := w.state == run.InDisk && (w.shared || ((w.node == cause.node || probed) && cause.isReclaim()))
+		if disk || (w.state == run.Runnable && cause.loadsHost && !w.imposed) {
 			cause.ns += w.ns
 			cause.load = max(cause.load, w.load)
 			all[k].direct = 0
@@ -275,7 +275,7 @@ func (a *timeAccount) allocate(waits []wait, total float64, base *timeAccount) (
 	var direct, measured, totalQueue float64
 	for i, w := range out {
 		clients := 1.0
-		if a.service > 0 && (base != nil && a.service > 1.3*base.service || w.state == run.OnLink || w.load > 0.6) {
+		if a.service > 0 && ((base != nil && a.service > 1.3*base.service) || w.state == run.OnLink || w.load > 0.6) {
 			clients = a.latency / a.service
 		}
 		out[i].part = w.ns * clients

@@ -76,7 +76,7 @@ func TestParseAcceptsAlternativeMetricSpellings(t *testing.T) {
 		"service avg(get) < 0.5x Fault":    "service mean(get) < 0.5x fault",
 		"throughput > 300 op/s":            "throughput > 300/s",
 	} {
-		if s, err := Parse(in); (err == nil) != (want != "") || err == nil && s.String() != want {
+		if s, err := Parse(in); (err == nil) != (want != "") || (err == nil && s.String() != want) {
 			t.Errorf("Parse(%q) = %s, %v; want %s", in, s, err, want)
 		}
 	}
@@ -141,7 +141,7 @@ func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 		}
 		runes := append([]rune(e.Text), ' ', ' ')
 		at := string(runes[e.Start : e.Start+e.Width])
-		if at != tt.at || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) || tt.hint == "" && e.Hint != "" {
+		if at != tt.at || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) || (tt.hint == "" && e.Hint != "") {
 			t.Errorf("Parse(%q) at %q: %s (%s)\nwant at %q: %s (%s)", tt.in, at, e.Msg, e.Hint, tt.at, tt.msg, tt.hint)
 		}
 	}

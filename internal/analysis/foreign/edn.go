@@ -80,7 +80,7 @@ func (r *ednReader) next() (byte, error) {
 					return 0, err
 				}
 			}
-		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f' || c == ':' && r.json:
+		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f' || (c == ':' && r.json):
 		default:
 			return c, nil
 		}

@@ -181,7 +181,7 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 func (e *event) parseOperation(h *History, d dict) error {
 	value := d[":value"]
 	key := d[":key"]
-	if (h.Model == KV && h.Format != KVLog || h.keyedLists) && key == nil {
+	if ((h.Model == KV && h.Format != KVLog) || h.keyedLists) && key == nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 || pair[0] == nil {
 			return e.errorf(":value %s: model %s needs :key or [key value]", formatEDN(value), h.Model)
@@ -200,7 +200,7 @@ func (e *event) parseOperation(h *History, d dict) error {
 		if !ok || len(pair) != 2 {
 			return e.errorf(":value %s: want [version value], as in the first operation", formatEDN(value))
 		}
-		if e.version, ok = pair[0].(int64); !ok && pair[0] != nil || e.version < 0 {
+		if e.version, ok = pair[0].(int64); (!ok && pair[0] != nil) || e.version < 0 {
 			return e.errorf(":value %s: want [version value], with a number as the version", formatEDN(value))
 		}
 		value = pair[1]

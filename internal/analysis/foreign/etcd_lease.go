@@ -26,7 +26,7 @@ func (e *etcdReader) revisionAfter(w etcdWrite) int64 {
 // happenedBefore reports whether a certainly came before b, assuming that both took effect. revA and revB are the
 // store's revisions after a and after b.
 func happenedBefore(a *etcdOp, revA int64, b *etcdOp, revB int64) bool {
-	return a.hasResponse() && *a.Return < *b.Call || revA > 0 && revA < revB
+	return (a.hasResponse() && *a.Return < *b.Call) || (revA > 0 && revA < revB)
 }
 
 // revocationOps returns the effects of the lease revocation o on the keys of the lease.

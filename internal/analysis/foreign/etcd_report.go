@@ -251,11 +251,11 @@ func (o *etcdOp) validate() error {
 	out := o.Output
 	switch in.Type {
 	case "range":
-		if in.Range == nil || o.hasResponse() && out.Range == nil {
+		if in.Range == nil || (o.hasResponse() && out.Range == nil) {
 			return errors.New("a range without its Range: want one in Input and, without an Error, in Output")
 		}
 	case "txn":
-		if in.Txn == nil || o.hasResponse() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
+		if in.Txn == nil || (o.hasResponse() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps()))) {
 			return errors.New("a txn without its Txn, or without a result for each operation")
 		}
 		for _, s := range o.steps() {

@@ -152,7 +152,7 @@ func (e *event) checkMatchesInvocation(op *history.Op, line int) error {
 			e.op.Kind, e.op.Key, line, op.Kind, op.Key)
 	}
 	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
-		if op.Kind != history.Get && (v.asked == nil) != (v.done == nil) || v.asked != nil && v.done != nil && *v.asked != *v.done {
+		if (op.Kind != history.Get && (v.asked == nil) != (v.done == nil)) || (v.asked != nil && v.done != nil && *v.asked != *v.done) {
 			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind,
 				stringOrNil(v.done), line, stringOrNil(v.asked))
 		}

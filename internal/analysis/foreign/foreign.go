@@ -203,7 +203,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 			return History{}, err
 		}
 		head = bytes.TrimLeft(head, " \t\r\n")
-		if isJSONList(head) || opt.Format == Brownout && !isOneObjectPerLine(head) {
+		if isJSONList(head) || (opt.Format == Brownout && !isOneObjectPerLine(head)) {
 			br = bufio.NewReaderSize(&flattener{br: br}, br.Size())
 			size = 0
 		}
@@ -358,7 +358,7 @@ func isKVLog(head []byte) bool {
 		}
 		_, key := d[":key"].(ednString)
 		_, value := d[":value"].(ednString)
-		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || !value && d[":value"] != nil {
+		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || (!value && d[":value"] != nil) {
 			return false
 		}
 		sawOp = true

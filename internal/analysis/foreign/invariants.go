@@ -21,7 +21,7 @@ func (c *collector) checkInvariant() (checker.Finding, error) {
 	if err != nil {
 		return checker.Finding{}, err
 	}
-	if c.h.Model == Counter || c.h.Model == setOrCounter && c.looksLikeCounter() {
+	if c.h.Model == Counter || (c.h.Model == setOrCounter && c.looksLikeCounter()) {
 		c.h.Model = Counter
 		return c.checkCounter(keys)
 	}

@@ -46,7 +46,7 @@ func (j *jepsenReader) read(all records) error {
 
 // hasFinalError reports whether an error was found that no later event can make more specific.
 func (j *jepsenReader) hasFinalError() bool {
-	return j.workload.identifiedErr != nil || j.collector != nil && j.modelErr != nil
+	return j.workload.identifiedErr != nil || (j.collector != nil && j.modelErr != nil)
 }
 
 // begin chooses the model and processes the first events.

@@ -53,7 +53,7 @@ func asEDN(v any) any {
 		if !ok {
 			continue
 		}
-		if s, text := v.(ednString); text && (name == "type" || name == "f" || name == "process" && nameOf(s) == "nemesis") {
+		if s, text := v.(ednString); text && (name == "type" || name == "f" || (name == "process" && nameOf(s) == "nemesis")) {
 			v = keyword(":" + nameOf(s))
 		}
 		d[":"+name] = v

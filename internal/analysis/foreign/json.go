@@ -99,9 +99,9 @@ func (f *flattener) addByteOutsideObject(c byte) {
 	switch {
 	case c == '\n':
 		f.lineHasText = false
-	case c == ' ' || c == '\t' || c == '\r' || c == ',' && f.inList:
+	case c == ' ' || c == '\t' || c == '\r' || (c == ',' && f.inList):
 		return
-	case c == '[' && !f.inList || c == ']' && f.inList:
+	case (c == '[' && !f.inList) || (c == ']' && f.inList):
 		f.inList = !f.inList
 		return
 	case c == '{':

@@ -190,7 +190,7 @@ func formatValue(v any) *string {
 // look like a value of another type.
 func formatKey(v any, mixed bool) string {
 	s, ok := v.(ednString)
-	if !ok || mixed && (s == "" || strings.ContainsAny(string(s[:1]), ":[({#\"+-0123456789") || s == "nil" || s == "true" || s == "false") {
+	if !ok || (mixed && (s == "" || strings.ContainsAny(string(s[:1]), ":[({#\"+-0123456789") || s == "nil" || s == "true" || s == "false")) {
 		return formatEDN(v)
 	}
 	return string(s)

@@ -56,7 +56,7 @@ func (s *txnScanner) field() (ok bool) {
 	case "value":
 		ok = s.skip('[') && s.readItemsUntil(']', s.step)
 	default:
-		ok = s.atom() || s.skip('[') && s.readItemsUntil(']', s.atom)
+		ok = s.atom() || (s.skip('[') && s.readItemsUntil(']', s.atom))
 	}
 	return ok
 }
@@ -73,7 +73,7 @@ func (s *txnScanner) step() (ok bool) {
 		step.Value, ok = s.number()
 	} else if string(f) == "r" {
 		from := len(s.values)
-		ok = s.null() || s.skip('[') && s.readItemsUntil(']', s.element)
+		ok = s.null() || (s.skip('[') && s.readItemsUntil(']', s.element))
 		step.List = s.values[from:]
 	}
 	s.event.steps = append(s.event.steps, step)
@@ -138,7 +138,7 @@ func (s *txnScanner) skip(c byte) bool {
 // endTokenAt advances to the offset end if a token ends there, and reports whether it advanced. The methods below use
 // it to consume either a whole token or nothing.
 func (s *txnScanner) endTokenAt(end int) bool {
-	if end >= len(s.text) || !isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}' {
+	if end >= len(s.text) || (!isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}') {
 		return false
 	}
 	s.pos = end
@@ -153,7 +153,7 @@ func (s *txnScanner) number() (n int64, ok bool) {
 		n = 10*n + int64(s.text[end]-'0')
 	}
 	digits := end - s.pos
-	return n, (digits == 1 || digits > 1 && digits <= 18 && first != '0') && s.endTokenAt(end)
+	return n, (digits == 1 || (digits > 1 && digits <= 18 && first != '0')) && s.endTokenAt(end)
 }
 
 func (s *txnScanner) null() bool {

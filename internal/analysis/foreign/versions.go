@@ -49,7 +49,7 @@ func (v *keyVersions) collect() bool {
 			return false // etcd restarts a key's versions after a delete
 		case o.Outcome == history.Unknown && o.Kind != history.Get:
 			v.unknownWrites[*o.Value] = append(v.unknownWrites[*o.Value], i)
-		case o.Outcome != history.OK || o.Kind == history.Get && o.Result == nil:
+		case o.Outcome != history.OK || (o.Kind == history.Get && o.Result == nil):
 		case n <= 0:
 			return false
 		case o.Kind == history.Get:
@@ -94,7 +94,7 @@ func (v *keyVersions) rewrite() {
 		o := &v.b.h.Ops[i]
 		n := v.b.opVersions[i]
 		switch {
-		case o.Outcome == history.Fail || o.Kind == history.Get && o.Result == nil:
+		case o.Outcome == history.Fail || (o.Kind == history.Get && o.Result == nil):
 		case o.Kind == history.Get:
 			o.Result = name(*o.Result, n)
 		case o.Outcome == history.Unknown:

@@ -143,7 +143,7 @@ func (w *workloadDetector) err(m Model) error {
 		return unsupportedWorkloadError(w.addLine, "set", ":f :add: "+supportedFunctionsHint)
 	case w.addLine > 0:
 		return unsupportedWorkloadError(w.addLine, "set or counter", ":f :add: "+supportedFunctionsHint)
-	case i < 0 || m == AppendList && !w.readShapes[i].sets && !w.readShapes[i].maps:
+	case i < 0 || (m == AppendList && !w.readShapes[i].sets && !w.readShapes[i].maps):
 		return nil
 	}
 	r := w.readShapes[i]

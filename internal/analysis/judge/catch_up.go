@@ -80,7 +80,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 		} else if c.catchUps == 0 {
 			continue
 		}
-		if v := float64(c.maxCatchUpTime); out.Of == "" || high > out.High || high == out.High && v > out.Value {
+		if v := float64(c.maxCatchUpTime); out.Of == "" || high > out.High || (high == out.High && v > out.Value) {
 			out.Value = v
 			out.Of = node
 		}

@@ -167,7 +167,7 @@ func (c *moreClientsModel) serviceStart(o *history.Op, call int64) int64 {
 
 // tooFewClientsExcuse returns a reason if an expectation might have had a different verdict with more clients, or "".
 func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
-	if p.err != nil || !p.Metric.Service && p.Metric.Name != "throughput" {
+	if p.err != nil || (!p.Metric.Service && p.Metric.Name != "throughput") {
 		return ""
 	}
 	waiting := j.rec.index().queuedSpans()

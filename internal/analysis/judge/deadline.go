@@ -54,7 +54,7 @@ func (d Deadline) sentLateOrNever(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
 	}
-	return isUnsent(o) || d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout
+	return isUnsent(o) || (d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout)
 }
 
 // outcomeIfSentOnTime returns the outcome that an operation would have had if it had been sent when it was due.
@@ -63,7 +63,7 @@ func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 	for _, reads := range []bool{true, false} {
 		all, sent := d.outages()[shardService{d.shardOf(o.Key), reads}]
 		// A dropped operation has no kind, so it may have been a read or a write.
-		if !sent || o.Kind != "" && o.Kind.IsRead() != reads {
+		if !sent || (o.Kind != "" && o.Kind.IsRead() != reads) {
 			continue
 		}
 		i := sort.Search(len(all), func(i int) bool { return all[i].end > o.Due })

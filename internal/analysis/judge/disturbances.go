@@ -319,7 +319,7 @@ func (c *correction) outcome(o *history.Op) history.Outcome {
 // explainsLeaderChange reports whether a disturbance may have caused the leader change at t. A change that a fault
 // explains, such as by killing the leader, is not attributed to a slow host.
 func (c *correction) explainsLeaderChange(t int64, explainedByFault func() bool) bool {
-	return c != nil && (overlapWith(c.afterNodeStalls, t, t+1) > 0 || overlapWith(c.afterOtherDisturbances, t, t+1) > 0 && !explainedByFault())
+	return c != nil && (overlapWith(c.afterNodeStalls, t, t+1) > 0 || (overlapWith(c.afterOtherDisturbances, t, t+1) > 0 && !explainedByFault()))
 }
 
 // measurableTime returns the time in spans that counts toward a rate. For a closed loop, it excludes the lost time.

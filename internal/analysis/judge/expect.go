@@ -62,7 +62,7 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
 	_, registers := j.rec.checker.(registerChecker)
-	if name == "" || p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed) {
+	if name == "" || (p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed)) {
 		return run.Expectation{}, false
 	}
 	e := expect.EvalCheck(name, j.res.Checks)

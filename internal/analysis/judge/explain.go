@@ -29,7 +29,7 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 		}
 	}
 	for _, f := range faults {
-		if f.Start == 0 && f.End == 0 || f.Start > to || f.End < from {
+		if (f.Start == 0 && f.End == 0) || f.Start > to || f.End < from {
 			continue
 		}
 		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind,
@@ -73,7 +73,7 @@ func (rec *record) leaderTerms(shard int) []leaderTerm {
 func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 	all := rec.leaderTerms(shard)
 	for i, r := range all {
-		if r.from > to || i+1 < len(all) && all[i+1].from < from {
+		if r.from > to || (i+1 < len(all) && all[i+1].from < from) {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardSuffix(shard),

@@ -142,7 +142,7 @@ func (rec *record) isWipeBeforeLoad(t int64) bool {
 	exited := map[string]bool{}
 	for _, e := range rec.index().sortedEvents {
 		for _, node := range e.Nodes {
-			emptied[node] = emptied[node] || e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due
+			emptied[node] = emptied[node] || (e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due)
 		}
 		if e.Type == run.NodeExited && e.T < first.Due {
 			exited[e.Node] = true

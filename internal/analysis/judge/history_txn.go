@@ -25,7 +25,7 @@ type txnFile struct {
 
 func (f *txnFile) add(op *history.Op) {
 	isTxn := op.Kind == history.Transact || op.Kind == history.Query
-	if f.n == 0 && (f.format.Model == foreign.ListAppend || f.format.Model == "" && isTxn) {
+	if f.n == 0 && (f.format.Model == foreign.ListAppend || (f.format.Model == "" && isTxn)) {
 		f.checker = txn.New(txn.Options{Levels: []txn.Level{cmp.Or(f.format.Isolation, txn.Serializable)}})
 	}
 	switch {

@@ -37,7 +37,7 @@ func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 		t := tallies[history.Kind(name)]
 		p := run.Progress{Verdict: progressStalled, Start: t.lastOK, End: rec.loadEnd()}
 		switch {
-		case t.ok == 0 && (t.streak >= minHangAttempts || t.failed > 0 && !anyOK):
+		case t.ok == 0 && (t.streak >= minHangAttempts || (t.failed > 0 && !anyOK)):
 			p.Why = fmt.Sprintf("request %s never succeeded in %d attempts (%s)", name, t.failed, t.lastError)
 		case t.keptFailing():
 			p.Why = fmt.Sprintf("request %s did not succeed from %s to the end, and failed %d times with no fault active (%s)",

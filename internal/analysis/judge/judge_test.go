@@ -430,7 +430,7 @@ func TestVerdict(t *testing.T) {
 			if res.ExitCode != tt.want.ExitCode() {
 				t.Errorf("exit code = %d, want %d", res.ExitCode, tt.want.ExitCode())
 			}
-			if want, ok := wantReasons[tt.name]; res.Reason == "" || ok && res.Reason != want {
+			if want, ok := wantReasons[tt.name]; res.Reason == "" || (ok && res.Reason != want) {
 				t.Errorf("reason = %q, want %q", res.Reason, want)
 			}
 		})
@@ -549,7 +549,7 @@ func TestPerShardMetricsAndExpectations(t *testing.T) {
 		if shard == slow {
 			want = run.Fail
 		}
-		if e.Verdict == run.Inconclusive && strings.Contains(e.Why, "no put operation") || strings.Contains(e.Why, "only 0") {
+		if (e.Verdict == run.Inconclusive && strings.Contains(e.Why, "no put operation")) || strings.Contains(e.Why, "only 0") {
 			continue // the five keys may not cover every shard
 		}
 		if seen[e.Verdict]++; e.Verdict != want {

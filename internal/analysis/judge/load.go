@@ -141,10 +141,10 @@ var (
 // judgedWithoutFaults reports whether a phase is judged and no fault of the given families can explain a slow host in
 // it.
 func (rec *record) judgedWithoutFaults(phase string, families []string) bool {
-	return phase == "baseline" || isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
+	return phase == "baseline" || (isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
 		family, _, _ := strings.Cut(f.Kind, ".")
 		return slices.Contains(families, family)
-	})
+	}))
 }
 
 // isJudgedPhase reports whether measurements from a phase affect the verdict.

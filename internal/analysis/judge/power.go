@@ -12,7 +12,7 @@ import (
 // `names: synced`. A loss under only that model is a POSIX compliance gap, while a loss under the default model can
 // happen on common file systems.
 func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
-	if v == run.Violation || v == run.Fail && f.kind != run.Missed {
+	if v == run.Violation || (v == run.Fail && f.kind != run.Missed) {
 		f.why = joinReasons(f.why, describePowerModel(faults))
 	}
 	return f
@@ -61,7 +61,7 @@ func describePowerModel(faults []run.Fault) string {
 		lost, _ := f.Measured["default_lost_n"].(float64)
 		measured = measured || ok
 		strict = strict || synced
-		unmeasured = unmeasured || synced && !ok
+		unmeasured = unmeasured || (synced && !ok)
 		defaultModelLoses = defaultModelLoses || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
 		if list, ok := f.Measured["unsynced_files"].(string); ok && files == "" {
 			files = "; unsynced data was lost in " + list

@@ -67,7 +67,7 @@ func TestVerdictNamesThePowerLossModel(t *testing.T) {
 	} {
 		got := withPowerModel(tt.verdict, finding{tt.reason, "why"}, tt.faults)
 		added := strings.TrimPrefix(got.why, "why")
-		if got.kind != tt.reason || !strings.HasPrefix(added, tt.want) || tt.want == "" && added != "" {
+		if got.kind != tt.reason || !strings.HasPrefix(added, tt.want) || (tt.want == "" && added != "") {
 			t.Errorf("%s: got %+v, want why%s", tt.name, got, tt.want)
 		}
 	}

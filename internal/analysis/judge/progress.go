@@ -47,7 +47,7 @@ func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 		return s.longest.End-s.longest.Start >= int64(hangThreshold)
 	})
 	for _, period := range rec.faultFreeSpans(faults) {
-		if period.end-period.start < int64(hangThreshold) || !hasLongGap && period.end <= rec.loadEnd() {
+		if period.end-period.start < int64(hangThreshold) || (!hasLongGap && period.end <= rec.loadEnd()) {
 			continue // this period cannot contain a hang
 		}
 		for shard, s := range rec.writeGapsByShard(period) {
@@ -143,7 +143,7 @@ func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, 
 	}
 	longest = wholeRun.longest
 	longest.Verdict = verdictOK
-	if longest.End-longest.Start >= int64(hangThreshold) && longest.Tried >= minHangAttempts || !wholeRun.anyAck {
+	if (longest.End-longest.Start >= int64(hangThreshold) && longest.Tried >= minHangAttempts) || !wholeRun.anyAck {
 		longest.Verdict = progressStalled
 		longest.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s", noWrite,
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))

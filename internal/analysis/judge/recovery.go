@@ -173,7 +173,7 @@ func (rec *record) reclassifyHang(res *run.Result) {
 			p.Reason = run.TooLittle
 		}
 	}
-	if p.Verdict != progressHang && p.Verdict != verdictUnknown || p.End <= r.Start ||
+	if (p.Verdict != progressHang && p.Verdict != verdictUnknown) || p.End <= r.Start ||
 		(r.Class != run.Metastable && r.Class != run.Draining && !(fixed && r.Class == run.Unavailable)) {
 		return
 	}
@@ -197,7 +197,7 @@ func storeQueueLength(fsys fs.FS, p run.Phase) func(start, end int64) (float64, 
 	type sum struct{ total, n float64 }
 	var series []map[int64]sum
 	subscribe := func(s run.Series) run.Sink {
-		if s.Source != run.RuntimeSource || s.Name != run.KVQueued && s.Name != run.EtcdPending {
+		if s.Source != run.RuntimeSource || (s.Name != run.KVQueued && s.Name != run.EtcdPending) {
 			return nil
 		}
 		steps := map[int64]sum{}

@@ -34,7 +34,7 @@ func (rec *record) resourceResults() (out []run.Resource) {
 func (rec *record) unverifiedResource() finding {
 	all := rec.resourceResults()
 	top := rec.plan.Network.Topology
-	if all == nil && (len(rec.plan.Target.Resources) > 0 || top != nil && len(top.Delays) > 0) {
+	if all == nil && (len(rec.plan.Target.Resources) > 0 || (top != nil && len(top.Delays) > 0)) {
 		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}
 	}
 	for _, r := range all {

@@ -116,7 +116,7 @@ func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
 // acceptSample reports whether to include an observation that was made between from and to and is attributed to the
 // time at. If so, it marks the node as having data.
 func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
-	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) || s.correction != nil && s.correction.lostTime(from, to) > 0 {
+	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) || (s.correction != nil && s.correction.lostTime(from, to) > 0) {
 		return false
 	}
 	s.seenNodes[series.Node] = true

@@ -42,8 +42,8 @@ func (j *judgement) excuseFullDisk() {
 	}
 	res := j.res
 	earlier := func(r run.Reason) bool {
-		return r == run.NodeEnded && j.rec.testbed.firstFailure != nil && j.rec.testbed.firstFailure.T < s.since ||
-			r == run.Hang && res.Progress.Start+int64(hangThreshold) < s.since
+		return (r == run.NodeEnded && j.rec.testbed.firstFailure != nil && j.rec.testbed.firstFailure.T < s.since) ||
+			(r == run.Hang && res.Progress.Start+int64(hangThreshold) < s.since)
 	}
 	if res.Progress.Verdict == progressHang && !earlier(run.Hang) {
 		res.Progress.Verdict = verdictUnknown
@@ -52,9 +52,9 @@ func (j *judgement) excuseFullDisk() {
 	if !earlier(res.HiddenReason) {
 		res.HiddenReason = ""
 	}
-	unharmed := res.Verdict == run.Pass || res.Reason == run.Missed && len(res.ClientErrors) == 0
+	unharmed := res.Verdict == run.Pass || (res.Reason == run.Missed && len(res.ClientErrors) == 0)
 	if res.Verdict == run.Violation || earlier(res.Reason) || res.Reason == run.WasInterrupted ||
-		unharmed && !s.stopped {
+		(unharmed && !s.stopped) {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}

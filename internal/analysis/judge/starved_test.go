@@ -136,7 +136,7 @@ func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
 		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) || (h.Why == "") != (tt.why == "") {
 			t.Errorf("%v: %s: %s; want %s", tt.share, h.Noise, h.Why, tt.why)
 		}
-		if c := h.Cause; (c != nil) != (tt.limit > 0) || c != nil && (c.Period != tt.period || c.Limit != tt.limit) {
+		if c := h.Cause; (c != nil) != (tt.limit > 0) || (c != nil && (c.Period != tt.period || c.Limit != tt.limit)) {
 			t.Errorf("%v: cause %+v, want %q and %v", tt.share, c, tt.period, tt.limit)
 		}
 	}

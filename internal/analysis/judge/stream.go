@@ -46,7 +46,7 @@ func (rec *record) addOp(o *history.Op) {
 	if o.Phase == history.Final && o.Outcome == history.OK {
 		h.firstFinalReadAt = min(cmp.Or(h.firstFinalReadAt, o.Return), o.Return)
 	}
-	h.anyReadOK = h.anyReadOK || o.Outcome == history.OK && o.Kind.IsRead()
+	h.anyReadOK = h.anyReadOK || (o.Outcome == history.OK && o.Kind.IsRead())
 	if h.unknownKindErr == nil && !rec.hasKind(o.Kind) {
 		h.unknownKindErr = &history.LineError{
 			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workloadName(), o.Kind),

@@ -27,7 +27,7 @@ const (
 
 // isUnsent reports whether an operation was never sent.
 func isUnsent(o *history.Op) bool {
-	return o.Kind == "" || o.Outcome == history.Fail && o.Return <= o.Call && o.Error != ""
+	return o.Kind == "" || (o.Outcome == history.Fail && o.Return <= o.Call && o.Error != "")
 }
 
 // opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
@@ -110,7 +110,7 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	spans := slices.Concat(own, base)
 	n := 0
 	for o := range j.rec.withUnsentMode(asSlowest).opsDueIn(spans) {
-		if isUnsent(o) || countsErrors && j.rec.index().deadline.sentLateOrNever(o) {
+		if isUnsent(o) || (countsErrors && j.rec.index().deadline.sentLateOrNever(o)) {
 			n++
 		}
 	}

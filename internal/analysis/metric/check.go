@@ -145,7 +145,7 @@ func (c Condition) constantOutcomeReason() string {
 		return "always false: no value is less than " + c.Limit.String()
 	case v == 0 && c.Cmp == ">=":
 		return "always true: every value is " + c.Limit.String() + " or more"
-	case c.IsShare() && (v > 100 || v == 100 && c.Cmp == ">"):
+	case c.IsShare() && (v > 100 || (v == 100 && c.Cmp == ">")):
 		return "a share cannot exceed 100%"
 	case c.IsShare() && v == 100 && c.Cmp == "<=":
 		return "always true: every share is 100% or less"
@@ -196,7 +196,7 @@ func (s Scope) entriesHint(word string) string {
 func (v *validation) checkOperations(m Metric) {
 	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
 	switch {
-	case !v.Load.Adjustable && (lacks || m.Op != "" && m.Shard != ""):
+	case !v.Load.Adjustable && (lacks || (m.Op != "" && m.Shard != "")):
 		v.add("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
 	case lacks:
 		v.add("("+m.Op, "the workload has no "+m.Op, "name "+OneOf(v.Ops), "workload", "timeline.load")

@@ -41,7 +41,7 @@ func mayReport(store, name string) bool {
 			label = ""
 		}
 		row, _ := run.MetricNamed(run.RuntimeSource, name) // several metrics may share the name
-		named := m == row || m.Source == run.RuntimeSource && slices.Contains(m.Names(), name)
+		named := m == row || (m.Source == run.RuntimeSource && slices.Contains(m.Names(), name))
 		return named && (slices.Contains(r.labels, label) || slices.Contains(r.shared, m.Name))
 	})
 }

@@ -180,7 +180,7 @@ func (p *Parser) parseSeriesArgument(s *Series) (err error) {
 func (p *Parser) parseSelector() (string, error) {
 	var words []string
 	ends := []string{"after", "in", "during"}
-	for w := p.Peek().Text; w == "," || isEntryName(w) && !slices.Contains(ends, w); w = p.Peek().Text {
+	for w := p.Peek().Text; w == "," || (isEntryName(w) && !slices.Contains(ends, w)); w = p.Peek().Text {
 		words = append(words, p.Take().Text)
 	}
 	if words == nil {
@@ -194,7 +194,7 @@ func (p *Parser) parseSeriesName(s *Series) error {
 	s.Text = w.Text
 	_, percentile := s.Quantile()
 	extreme := s.Stat == Max || s.Stat == Min
-	needsGauge := percentile && !extreme || s.Stat == Mean
+	needsGauge := (percentile && !extreme) || s.Stat == Mean
 	change := s.Stat == RateOf || s.Stat == Increase
 	switch builtin := builtinSeries(w.Text); {
 	case w.Text == Fsync && (change || s.Stat == Last):
@@ -239,7 +239,7 @@ func (p *Parser) parsePrometheusName(s *Series, w Word) error {
 	}
 	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
 	metric, _, ok := run.ParseSeries(name)
-	if !prometheusNamePattern().MatchString(metric) || !qualified && !strings.ContainsAny(name, "_:{") {
+	if !prometheusNamePattern().MatchString(metric) || (!qualified && !strings.ContainsAny(name, "_:{")) {
 		return p.Wrong(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
 	}
 	if !ok {

@@ -100,7 +100,7 @@ func perSecond(v float64) string { return quantity.Digits(v) + "/s" }
 func (c *classifier) overloaded(baseline window) bool {
 	half := baseline.part(1, 2)
 	r := half.rates()
-	if r.served() < r.due/2 || r.good == 0 && r.aborted > 0 {
+	if r.served() < r.due/2 || (r.good == 0 && r.aborted > 0) {
 		return true
 	}
 	a := baseline.part(0, 3).rates()

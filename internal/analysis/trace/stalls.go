@@ -31,7 +31,7 @@ var diskStages = []string{"write", "fsync", "write and sync"}
 // time, so the previous result is usually still right.
 func (nd *node) firstStallFrom(t int64) int {
 	ends := func(i int) bool { return i == len(nd.stalls) || nd.stalls[i].T[stagefile.StillUntil] >= t }
-	if i := nd.lastStallIndex; i > len(nd.stalls) || !ends(i) || i > 0 && ends(i-1) {
+	if i := nd.lastStallIndex; i > len(nd.stalls) || !ends(i) || (i > 0 && ends(i-1)) {
 		nd.lastStallIndex = sort.Search(len(nd.stalls), ends)
 	}
 	return nd.lastStallIndex
@@ -55,7 +55,7 @@ func (n *Notes) stallsDuring(name, node string, start, end int64) (out []Stage) 
 		until := min(r.T[stagefile.StillUntil], end)
 		start = max(start, until) // two stalls may overlap if the node was restarted
 		reason := stallNames[r.Code]
-		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(diskStages, name) {
+		if until <= from || reason == "" || (r.Code == stagefile.Busy && slices.Contains(diskStages, name)) {
 			continue
 		}
 		if k := slices.IndexFunc(out, func(s Stage) bool { return s.Name == reason }); k >= 0 {

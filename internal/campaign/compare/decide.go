@@ -109,7 +109,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 		}
 	}
 	noRatio := slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v <= 0 })
-	out.Absolute = q.Amount != "" || noRatio && !q.IsOutcome()
+	out.Absolute = q.Amount != "" || (noRatio && !q.IsOutcome())
 	scale := ratioScale
 	if q.IsOutcome() || out.Absolute {
 		scale = differenceScale

@@ -83,7 +83,7 @@ func (e *Experiment) higherErrorRate(side string) (why string) {
 func clearlyExceeds(excess []float64, tolerance float64) bool {
 	m := stats.NewMean(excess)
 	return m.Mean > tolerance+meanErrorMargin || slices.Max(excess) > tolerance+severeErrorRate ||
-		m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95)
+		(m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95))
 }
 
 // tolerance returns by how many percentage points an error rate may differ between a and b: the default, or more if a
@@ -105,7 +105,7 @@ func (e *Experiment) tolerance(errors metric.Gate) float64 {
 // phaseOf returns the name of the phase that contains a period.
 func (e *Experiment) phaseOf(p metric.Period) string {
 	switch {
-	case p.Place == metric.DuringFault || p.Name == "" && e.hasFaultPhase:
+	case p.Place == metric.DuringFault || (p.Name == "" && e.hasFaultPhase):
 		return "fault"
 	case p.Name == "":
 		return wholeRun.Name
@@ -161,7 +161,7 @@ func (a *Answer) withhold(why string) {
 // stalled reports whether a run has no value because its target completed nothing, or far less than the other run's
 // target. Such a pair is strong evidence about the target, so it must not be ignored.
 func stalled(f, other metric.Measurement) bool {
-	return f.Idle || f.TooFew && other.Problem == "" && 2*f.N < other.N
+	return f.Idle || (f.TooFew && other.Problem == "" && 2*f.N < other.N)
 }
 
 // idleThroughput returns the throughput to use for a run that completed nothing while the other run made progress. It
@@ -200,7 +200,7 @@ func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}
-	up := out.Finding == More || out.Finding == Broken && q.Cmp == "<" || out.Finding == Kept && q.Cmp == ">"
+	up := out.Finding == More || (out.Finding == Broken && q.Cmp == "<") || (out.Finding == Kept && q.Cmp == ">")
 	bWorse := up != (q.Metric.Name == "throughput")
 	decided := out.Finding != Same && out.Finding != Unclear
 	switch {

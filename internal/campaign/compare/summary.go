@@ -134,7 +134,7 @@ func (u notation) signed(v float64) string {
 
 // formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
 func (u notation) formatBound(v *float64) string {
-	if v == nil || *v > 9999 && !u.absolute {
+	if v == nil || (*v > 9999 && !u.absolute) {
 		return ">+9999%"
 	}
 	return u.signed(*v)
@@ -169,7 +169,7 @@ const (
 
 // significant reports whether the confidence interval excludes 0.
 func (a Answer) significant() bool {
-	return a.Low != nil && *a.Low > 0 || a.High != nil && *a.High < 0
+	return (a.Low != nil && *a.Low > 0) || (a.High != nil && *a.High < 0)
 }
 
 // direction returns regression or improvement, or "" without a significant change that can be trusted.

@@ -155,7 +155,7 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 func (b batch) causes() (out []cause) {
 	for i, s := range b.slots {
 		c := cause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
-		if s.kind == nil || whileServing(s.kind.Key) && s.variant.crashes() && !s.changesMembership() {
+		if s.kind == nil || (whileServing(s.kind.Key) && s.variant.crashes() && !s.changesMembership()) {
 			c.phase = Recovery
 		}
 		out = append(out, c)

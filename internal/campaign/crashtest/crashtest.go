@@ -50,7 +50,7 @@ func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
 		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minWait}
 		f := point{k, v}.slot(t.Seed).entries[0]
-		return v.singleNode && len(replicas) == 1 || !strictNames && f.Strict() || !can(f)
+		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.Strict()) || !can(f)
 	})
 	return len(t.variants) > 0 && can(powerLoss)
 }
@@ -166,7 +166,7 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []caus
 	for _, seen := range observedKinds(ops, events, causes, func(k Key) bool { return t.Report.findKind(k) != nil }) {
 		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // a node that is not in the plan is a new member
 		seen.NonReplica = planned && !n.Serves
-		if n.Job || seen.NonReplica && seen.Phase == Start { // only the replicas can repeat their first start
+		if n.Job || (seen.NonReplica && seen.Phase == Start) { // only the replicas can repeat their first start
 			continue
 		}
 		if !recording || len(t.Like.Nodes) > 1 { // with several nodes, the other nodes' disks differ from call to call
@@ -183,7 +183,7 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []caus
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}
-		reachable := k.Phase != Start || k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key)
+		reachable := k.Phase != Start || (k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
 		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
 			p.add(Count{})
 		}

@@ -216,10 +216,10 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 		recurs := op.Last > settled
 		knownOutsideStart := isLoad || isKnown(key(Action))
 		early := op.First < l.ready+startupGrace
-		starting := op.First <= l.ready || !knownOutsideStart && !recurs && early
+		starting := op.First <= l.ready || (!knownOutsideStart && !recurs && early)
 		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
 		// crash.
-		recovering := c.phase == Recovery && (starting || !knownOutsideStart && !recurs) &&
+		recovering := c.phase == Recovery && (starting || (!knownOutsideStart && !recurs)) &&
 			c.restartedBy(max(op.First, l.start), lifetimes)
 		switch {
 		case c.phase == Action && !isLoad:
@@ -240,7 +240,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 			add(Action, c.triggerTimeout(t), 1, onNode(c.setup, op.Node))
 		}
 		acting := slices.ContainsFunc(c.setup, hunt.Fault.IsAction)
-		if (recurs || !starting && !recovering) && (isLoad || !acting) &&
+		if (recurs || (!starting && !recovering)) && (isLoad || !acting) &&
 			!isKnown(key(Action)) && !(early && known(key(Recovery))) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
 			wait := roundUpCoarsely(2 * gap)

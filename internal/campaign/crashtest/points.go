@@ -165,7 +165,7 @@ func (p point) slot(campaignSeed uint64) slot {
 		allNodes = strconv.Quote(strings.Join(k.Nodes, ","))
 	}
 	on := allNodes
-	if p.singleNode || c.Passed%2 == 1 && !p.crashes() {
+	if p.singleNode || (c.Passed%2 == 1 && !p.crashes()) {
 		on = k.Nodes[r.IntN(len(k.Nodes))]
 	}
 	f := p.fault(k.Key, on)

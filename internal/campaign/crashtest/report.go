@@ -57,7 +57,7 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 	}
 	if slices.ContainsFunc(r.Kinds, func(k *Kind) bool {
 		return k == nil || k.Points == nil || len(k.Nodes) == 0 || k.Calls < 1 ||
-			len(k.Setup) == 0 && (k.Phase == Recovery || k.Phase == Action)
+			(len(k.Setup) == 0 && (k.Phase == Recovery || k.Phase == Action))
 	}) {
 		return r, r.Campaign, fmt.Errorf("%s: a kind is incomplete; remove the directory",
 			filepath.Join(dir, ReportFile))

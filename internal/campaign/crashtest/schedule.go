@@ -119,7 +119,7 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
 		splittable := i > minPoints && len(b.slots)-i > minPoints
-		skipping = skipping || i > required && !t.Continues(0) || splittable && t.needsPoints.Swap(false)
+		skipping = skipping || (i > required && !t.Continues(0)) || (splittable && t.needsPoints.Swap(false))
 		if !skipping && untried[i] {
 			begun++
 			t.pointsInProgress.Add(1)
@@ -162,7 +162,7 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 	quick := t.Report.Init+t.Report.Settle <= minWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assigned)) >= c.Points
 	i := slices.IndexFunc(points, point.inFirstStart)
-	if i >= 0 && (len(others) == 0 || due && points[i].count().attempts() <= others[0].count().attempts()) {
+	if i >= 0 && (len(others) == 0 || (due && points[i].count().attempts() <= others[0].count().attempts())) {
 		slots = append(slots, points[i].slot(t.Seed))
 	}
 	if len(others) == 0 {

@@ -38,7 +38,7 @@ func (d *Generator) UseAddedFaults(r *Report) {
 	}
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
 	d.addedTemplates = slices.DeleteFunc(slices.Concat(addedTemplates, d.nameTemplates), func(w template) bool {
-		return len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.") ||
+		return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
 			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fill(w.params, d.replicas[0])})
 	})
 }

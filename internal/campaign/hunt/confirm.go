@@ -91,7 +91,7 @@ func (f Failure) symptom() string {
 // mustExamine reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustExamine(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
-		return !l.Collect && !f.Stuck || time.Since(f.seenAt) > maxExamineDelay
+		return (!l.Collect && !f.Stuck) || time.Since(f.seenAt) > maxExamineDelay
 	})
 }
 

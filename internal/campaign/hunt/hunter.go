@@ -124,7 +124,7 @@ func (h *Hunter) newJob(s Session) *Job {
 	begun := 0
 	r.Trials.Begin = func(i int) bool {
 		p := s.Plans[i]
-		required := i == 0 || i == len(s.Plans)-1 && p.Cell == blackoutCell && s.keepsBlackout()
+		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == blackoutCell && s.keepsBlackout())
 		if !required && (begun < i || !h.Continues(p.length()+time.Second)) {
 			return false
 		}

@@ -163,7 +163,7 @@ func TestHunter(t *testing.T) {
 				for _, e := range entries {
 					files = append(files, e.Name())
 				}
-				if got := strings.Join(files, " "); err != nil || !strings.HasPrefix(got, tt.files) || len(r.Stuck) == 0 && got != tt.files {
+				if got := strings.Join(files, " "); err != nil || !strings.HasPrefix(got, tt.files) || (len(r.Stuck) == 0 && got != tt.files) {
 					t.Errorf("left %s, %v; want %s", got, err, tt.files)
 				}
 			})

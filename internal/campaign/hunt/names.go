@@ -47,7 +47,7 @@ func (d *Generator) withLookups(r sampler, f Fault, target string) []Fault {
 	}
 	second := d.drawFault(r, []template{cause}, cause.family, target, f.At+100*time.Millisecond)
 	second.For = cause.minLength
-	if f.Kind == plan.DNSStale && len(d.replicas) == 1 || !d.supports(second) {
+	if (f.Kind == plan.DNSStale && len(d.replicas) == 1) || !d.supports(second) {
 		return []Fault{f}
 	}
 	return []Fault{f, second}

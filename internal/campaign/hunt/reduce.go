@@ -97,7 +97,7 @@ func (r *reduction) shrink(ctx context.Context) (err error) {
 	failsAlone := r.newFails(ctx, r.finding, 1, &r.tries) // the rate in the scenario file is measured without parallel runs
 	cutShort := false
 	// a wipe is not shrunk, since a store cannot survive a wipe of only some nodes
-	if !r.Brief || len(r.c.Faults) > maxBriefEntries && !r.c.startsWithWipe() {
+	if !r.Brief || (len(r.c.Faults) > maxBriefEntries && !r.c.startsWithWipe()) {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
 		all, err = Shrink(r.c, Still(r.rate, r.newFails(shrinkCtx, r.finding, r.jobs(), &r.tries)))

@@ -55,7 +55,7 @@ func rebasePaths(source []byte, from, to string, files ...string) []byte {
 		parts := pathCandidate.FindStringSubmatch(string(match))
 		lead := parts[1]
 		name := parts[2]
-		dotted := strings.HasPrefix(name, "../") || strings.HasPrefix(name, "./") && lead != "="
+		dotted := strings.HasPrefix(name, "../") || (strings.HasPrefix(name, "./") && lead != "=")
 		// A plain word such as redis counts as a path only if it is the value of a field that holds paths.
 		listed := slices.Contains(files, name) && (len(lead) > 1 || strings.ContainsAny(name, "./"))
 		if !dotted && !listed {

@@ -107,7 +107,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 			}
 		}
 		l.draining.Store(d.stopErr != nil || l.mustExamine(all))
-		if d.running < limit && (d.running == 0 || l.Jobs > 0 || waited && host.fits(d.running+1)) && d.launch(ctx) {
+		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.fits(d.running+1))) && d.launch(ctx) {
 			waited = false
 			continue
 		}
@@ -148,7 +148,7 @@ func (d *driver) launch(ctx context.Context) bool {
 	begin := job.Trials.Begin
 	retired := false
 	job.Trials.Begin = func(trial int) bool {
-		retired = retired || job.Trials.Hurry && trial >= minTrials && d.shedRun.Swap(false)
+		retired = retired || (job.Trials.Hurry && trial >= minTrials && d.shedRun.Swap(false))
 		return !retired && begin(trial)
 	}
 	d.running++

@@ -49,7 +49,7 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := all[len(all)-1]
-			if len(c.Faults) == 2 && (tt.rate < 1 || len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50) {
+			if len(c.Faults) == 2 && (tt.rate < 1 || (len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50)) {
 				correct++
 			}
 		}

@@ -26,7 +26,7 @@ func TestShardFromFlagOrEnvironment(t *testing.T) {
 		{"", map[string]string{"BROWNOUT_SHARD_INDEX": "2", "BROWNOUT_SHARDS": "3"}, Shard{3, 3}, ""},
 	} {
 		got, err := Of(tt.flag, func(name string) string { return tt.env[name] })
-		if got != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+		if got != tt.want || (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 			t.Errorf("%q, %v: %v, %v; want %v, %q", tt.flag, tt.env, got, err, tt.want, tt.err)
 		}
 	}

@@ -57,7 +57,7 @@ func TestMatch(t *testing.T) {
 	} {
 		t.Run(tt.patterns, func(t *testing.T) {
 			got, err := Match(strings.Fields(tt.patterns))
-			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}
 			if d := cmp.Diff(tt.want, got); d != "" {

@@ -80,7 +80,7 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 				o.Result = run.Result{}
 				o.Err = fmt.Errorf("%s: %w", o.Dir, o.Err)
 			}
-			if o.Code == exitInterrupted || o.Code == 0 && o.Err != nil {
+			if o.Code == exitInterrupted || (o.Code == 0 && o.Err != nil) {
 				o.Code = inconclusive
 			}
 			add(o)

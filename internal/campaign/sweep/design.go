@@ -79,7 +79,7 @@ func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Desi
 	if err := d.readGoals(); err != nil {
 		return nil, err
 	}
-	if s.Search && (d.Dose < 0 || len(d.Limits) == 0 && !d.Map) {
+	if s.Search && (d.Dose < 0 || (len(d.Limits) == 0 && !d.Map)) {
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
 			"for example, limits: [throughput < 90% of baseline]")
 	}
@@ -271,7 +271,7 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	maxRepeats := d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := tallyOf(s, before)
-		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats || t.valid >= minRepeats && d.preciseEnough(s, before) {
+		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats || (t.valid >= minRepeats && d.preciseEnough(s, before)) {
 			continue
 		}
 		out = append(out, s)

@@ -165,7 +165,7 @@ func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
 func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"repeats: 3\nretries: 2\n")
 	done := fakeStore{slowdown: constantSlowdown(2), isInvalid: func(v Trial) bool {
-		return !v.Control && (v.Levels[0] == "100ms" || v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1)
+		return !v.Control && (v.Levels[0] == "100ms" || (v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1))
 	}}.runSweep(t, d)
 	for level, want := range map[string]tally{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
 		if got := tallyOf(Setting{Levels: []string{level}}, done); got.valid != want.valid || got.invalid != want.invalid {

@@ -118,7 +118,7 @@ func (l Limit) lineNear(points []Point, at int) fittedLine {
 		below := distance(from - 1)
 		above := distance(to + 1)
 		next := min(below, above)
-		if math.IsInf(next, 1) || next > best.linearRange() && best.slopeUncertainty() <= maxSlopeUncertainty {
+		if math.IsInf(next, 1) || (next > best.linearRange() && best.slopeUncertainty() <= maxSlopeUncertainty) {
 			return best
 		}
 		if below < above {

@@ -76,7 +76,7 @@ func (d *Design) readUntil(ops []string) error {
 	}
 	d.Metric = relativeTo(p.Query, p.Reference)
 	d.Within = p.Within / 100
-	if p.FromHeal() || p.Period == metric.Phase("fixed") && !d.stored {
+	if p.FromHeal() || (p.Period == metric.Phase("fixed") && !d.stored) {
 		d.controls = nil // A control has no fault to heal and no fix, so it cannot have this metric.
 	}
 	return d.checkGoal(w, p.Query, func(s metric.Scope) []metric.Problem {

@@ -92,7 +92,7 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 // execution.
 func (v Trial) name() string {
 	word := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' {
+		if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '.' {
 			return r
 		}
 		return '-'

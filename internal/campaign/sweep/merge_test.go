@@ -66,7 +66,7 @@ func TestMerge(t *testing.T) {
 				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.Mixed(trials)
-			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) || !strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) || !strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
 				t.Errorf("%q, %v; want %q, %q", how, err, tt.how, tt.err)
 			}
 		})

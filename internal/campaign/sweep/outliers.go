@@ -28,7 +28,7 @@ func withoutOutliers(f Metric, points []Point) (kept, suspect []Point) {
 		if p.N > 1 && maxRatio(slices.Min(p.values), slices.Max(p.values)) <= maxDeviation {
 			values = p.values // The point's trials agree with each other, so keep them all.
 		}
-		if len(values) < p.N || p.N == 2 && maxRatio(p.values[0], p.values[1]) > maxDeviation {
+		if len(values) < p.N || (p.N == 2 && maxRatio(p.values[0], p.values[1]) > maxDeviation) {
 			suspect = append(suspect, p)
 		}
 		switch {

@@ -207,7 +207,7 @@ func (d *Design) sortedByDose(c Curve) []Setting {
 
 func withoutDigits(s string) string {
 	return strings.Map(func(r rune) rune {
-		if r >= '0' && r <= '9' || r == '.' {
+		if (r >= '0' && r <= '9') || r == '.' {
 			return -1
 		}
 		return r

@@ -59,7 +59,7 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 		}
 		z := d.Results(trials, "").Zones[0]
 		hint := strings.Contains(d.Narrow(z), "search: true")
-		if want := tt.low > 0; !z.Found || z.Between != want || hint != want || want && (z.Low != tt.low || z.High != tt.high) {
+		if want := tt.low > 0; !z.Found || z.Between != want || hint != want || (want && (z.Low != tt.low || z.High != tt.high)) {
 			t.Errorf("%s: %+v, hint %v; want %v to %v", tt.name, z.Crossing, hint, tt.low, tt.high)
 		}
 	}

@@ -59,7 +59,7 @@ func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
 func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
 		a, b := c.bracket[0], c.bracket[1]
-		if ratio := b.Dose / a.Dose; ratio > maxBracketRatio || c.jumps && ratio > maxBracketRatioAtJump {
+		if ratio := b.Dose / a.Dose; ratio > maxBracketRatio || (c.jumps && ratio > maxBracketRatioAtJump) {
 			if s, dose := d.withDose(a.Setting, l.nextDose(c)); a.Dose < dose && dose < b.Dose {
 				return []Setting{s}
 			}
@@ -101,7 +101,7 @@ func (d *Design) flankingSettings(c Crossing, points []Point) (out []Setting) {
 		}
 	}
 	straight := c.bracket[1].Dose/c.bracket[0].Dose <= c.linearRange*reuseRatio
-	if straight && (c.Sure && c.High/c.Low <= targetPrecision*targetPrecision || spent >= 3*d.Sweep.Repeats.Most) {
+	if straight && ((c.Sure && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {

@@ -147,7 +147,7 @@ func TestOpenRejectsLockedDirectoryOrDifferentSweep(t *testing.T) {
 		if err == nil {
 			s.Close()
 		}
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%+v: %v, want %q", want, err, tt.want)
 		}
 	}

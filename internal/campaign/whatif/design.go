@@ -157,7 +157,7 @@ func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 func isSteady(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
-	varies := f.Params.Has("idle_ns") || f.Kind == "net.rate" && f.Params.Has("trace")
+	varies := f.Params.Has("idle_ns") || (f.Kind == "net.rate" && f.Params.Has("trace"))
 	return (!kind.Instant || pauses) && !varies && f.Profile == nil && f.When == nil
 }
 

@@ -116,7 +116,7 @@ func TestDesignChoosesAndValidatesMetric(t *testing.T) {
 		{"{}", "p50(cas)", "has no cas"},
 	} {
 		p, err := design(t, steadyTimeline+"workload: "+tt.workload, Options{Metric: tt.metric})
-		if err == nil && p.WhatIf.Metric != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil && p.WhatIf.Metric != tt.want) || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s, %q: want %s; error %v", tt.workload, tt.metric, tt.want, err)
 		}
 	}

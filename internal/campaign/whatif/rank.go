@@ -260,7 +260,7 @@ func (r *Resource) describe(m rankingMetric) {
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {
 		first := t.relieved[0]
 		r.fromLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
-		if r.subject.Node == "" || r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil {
+		if r.subject.Node == "" || (r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil) {
 			r.Node = commonNode(first.suspended)
 		}
 	}

@@ -78,7 +78,7 @@ func nodeSubjects(p *plan.Plan, groups map[string]plan.Group, node, name string,
 		if r.LimitsDisk() {
 			disk.Lift = plan.DeviceDisk
 		}
-		if r.CPU > 0 || prog != nil && prog.Container != nil && prog.Container.CPUs > 0 {
+		if r.CPU > 0 || (prog != nil && prog.Container != nil && prog.Container.CPUs > 0) {
 			limit.Lift = plan.DeviceCPU
 		}
 	}

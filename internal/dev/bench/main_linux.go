@@ -145,7 +145,7 @@ func bench(ctx context.Context) (err error) {
 		{"etcd", func(ctx context.Context) (system, error) { return startEtcd(ctx, n, *dir) }},
 		{"redis", func(ctx context.Context) (system, error) { return startRedis(ctx, n, *dir) }},
 	} {
-		if candidate.name == "before" && *against == "" || slices.Contains(skipped, candidate.name) {
+		if (candidate.name == "before" && *against == "") || slices.Contains(skipped, candidate.name) {
 			continue
 		}
 		s, err := candidate.start(ctx)

@@ -194,7 +194,7 @@ type CauseCase struct {
 func (c *clientStats) causeCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.Throughout {
 		e := c.effect(start, end)
-		if !e.Felt || strings.HasPrefix(e.What, "p50") && e.Times < 2 || strings.HasPrefix(e.What, "p99") && e.Times < 4 {
+		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Times < 2) || (strings.HasPrefix(e.What, "p99") && e.Times < 4) {
 			return nil
 		}
 		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Times)}

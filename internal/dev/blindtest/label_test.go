@@ -51,7 +51,7 @@ func TestEffectDetectsClientImpact(t *testing.T) {
 	} {
 		calm := cleanIntervals([]Truth{{Start: 40 * second, End: 45 * second}}, 4*second, 60*second)
 		got := newClientStats(generateOps(tt.slower), calm).effect(40*second, 45*second)
-		if !got.Known || got.Felt != (tt.want != "") || tt.want != "" && got.What != tt.want {
+		if !got.Known || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -70,7 +70,7 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 		// Ignore a slowdown that only spills over from before the interval, or that begins in its last second and
 		// continues after it.
 		slowdowns = slices.DeleteFunc(slowdowns, func(t run.SlowTime) bool {
-			return t.Start < c.Start && t.End < c.Start+second || t.End > c.End && t.Start > c.End-second
+			return (t.Start < c.Start && t.End < c.Start+second) || (t.End > c.End && t.Start > c.End-second)
 		})
 		a := answerOf(slowdowns)
 		if c.Effect.Felt {
@@ -94,7 +94,7 @@ func (s *Score) addCause(l Labels, d run.Diagnosis) {
 		a = bottleneckOf(d)
 	}
 	ok := a.label == c.Culprit ||
-		a.label == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit })
+		(a.label == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit }))
 	s.count(c.Name, a.label)
 	s.Causes.Add(ok)
 	s.countByConfidence(a, ok)

@@ -24,7 +24,7 @@ func (s *store) grant(req request, token int) {
 
 func (s *store) acquire(req request) reply {
 	unreleased := s.locks[req.Key].Value != ""
-	if s.holder(req.Key) != "" || unreleased && s.on("abandoned-blocks") || s.pastOnset() && s.on("grants-wedge") {
+	if s.holder(req.Key) != "" || (unreleased && s.on("abandoned-blocks")) || (s.pastOnset() && s.on("grants-wedge")) {
 		return success(fields{"acquired": false})
 	}
 	if s.on("racy-acquire") {

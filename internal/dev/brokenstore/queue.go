@@ -42,7 +42,7 @@ func (s *store) deliverJobs(req request) []fields {
 		slices.Reverse(queue)
 	}
 	for _, j := range queue {
-		if len(batch) == req.Data.Max || s.pastOnset() && s.on("delivery-wedges") {
+		if len(batch) == req.Data.Max || (s.pastOnset() && s.on("delivery-wedges")) {
 			break
 		}
 		if time.Now().Before(j.heldUntil) || s.withheld(j.record) {

@@ -15,7 +15,7 @@ func (s *store) consume(c *session, req request) reply {
 	if req.Data.From == 0 {
 		c.earlyConsumer = !s.pastOnset()
 	}
-	stalled := s.pastOnset() && (c.earlyConsumer && s.on("consumer-stalls") || s.on("delivery-wedges"))
+	stalled := s.pastOnset() && ((c.earlyConsumer && s.on("consumer-stalls")) || s.on("delivery-wedges"))
 	messages := s.await(req, func() []fields {
 		if stalled {
 			return []fields{}

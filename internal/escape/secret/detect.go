@@ -170,7 +170,7 @@ func lastGroup(name string, match []int, offset int) Span {
 	return Span{name, offset + match[len(match)-2], offset + match[len(match)-1]}
 }
 
-func isAlnum(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' }
+func isAlnum(c byte) bool { return (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c|0x20 <= 'z') }
 
 // A Field is a string value in a structured document, with the context that shows whether it is secret.
 type Field struct {
@@ -193,7 +193,7 @@ func (f Field) declaredSecrets() []Span {
 		context = program[max(0, len(program)-32):] + " " + last[max(0, len(last)-32):] + " "
 	}
 	var spans []Span
-	if f.Secret && f.Text != "" || Is(name, f.Text) {
+	if (f.Secret && f.Text != "") || Is(name, f.Text) {
 		spans = append(spans, Span{name, 0, len(strings.TrimRight(f.Text, "\r\n"))})
 	}
 	for _, s := range detect(context + f.Text) {

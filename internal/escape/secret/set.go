@@ -157,8 +157,8 @@ type Span struct {
 func (s *Set) Find(f Field, free bool) (spans []Span) {
 	checkDeclared := false
 	for _, v := range s.values {
-		checkDeclared = checkDeclared || v.scope != scopeEverywhere && strings.Contains(f.Text, v.forms[0])
-		if v.scope == scopeDeclared || v.scope == scopeFreeText && !free {
+		checkDeclared = checkDeclared || (v.scope != scopeEverywhere && strings.Contains(f.Text, v.forms[0]))
+		if v.scope == scopeDeclared || (v.scope == scopeFreeText && !free) {
 			continue
 		}
 		for i, form := range v.forms {

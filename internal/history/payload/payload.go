@@ -24,7 +24,7 @@ type Raw string
 // Items yields the elements of an array, or the names and values of an object in turn.
 func (r Raw) Items() iter.Seq[Raw] {
 	return func(yield func(Raw) bool) {
-		if len(r) <= 2 || r[0] != '{' && r[0] != '[' {
+		if len(r) <= 2 || (r[0] != '{' && r[0] != '[') {
 			return
 		}
 		for i, start, depth := 1, 1, 0; i < len(r); i++ {

@@ -55,7 +55,7 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 		switch {
 		case i > 0 && times[i] < times[i-1]:
 			return nil, &Error{Line: l.n, Msg: "the time is before that of the line above", Hint: hint}
-		case times[i] > maxTraceLength.Milliseconds() || i == len(lines)-1 && times[i] == 0:
+		case times[i] > maxTraceLength.Milliseconds() || (i == len(lines)-1 && times[i] == 0):
 			return nil, &Error{Line: l.n, Msg: "the trace must last between 1ms and a year", Hint: hint}
 		}
 	}
@@ -238,7 +238,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 			first = at
 		}
 		since := at.Sub(first).Round(time.Microsecond)
-		if i > 0 && since <= times[i-1] || since > maxTraceLength {
+		if (i > 0 && since <= times[i-1]) || since > maxTraceLength {
 			return nil, "", &Error{
 				Line: c.line, Msg: fmt.Sprintf("the time %.40q does not follow %.40q", c.text, cells[i-1].text),
 				Hint: "sort the rows by time, keep one for each time, and name the column as in time (ms)",

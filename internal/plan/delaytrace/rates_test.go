@@ -42,7 +42,7 @@ var rateFiles = []struct {
 func TestReadRates(t *testing.T) {
 	for _, tt := range rateFiles {
 		trace, _, err := ReadRates("f", []byte(tt.text), tt.o)
-		if err == nil && trace.String() != tt.want || err != nil && !strings.HasPrefix(err.Error(), tt.want) {
+		if (err == nil && trace.String() != tt.want) || (err != nil && !strings.HasPrefix(err.Error(), tt.want)) {
 			t.Errorf("%q: %v, %v; want %s", tt.text, trace, err, tt.want)
 		}
 	}

@@ -57,7 +57,7 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		}
 	}
 	if t.commasMayBeDecimal() && o.Column == "" && o.Decimal == "" {
-		if len(t.header.cells) != 1 || !isDelayColumn(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
+		if len(t.header.cells) != 1 || (!isDelayColumn(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0) {
 			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
 			return Trace{}, &Error{
 				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
@@ -153,8 +153,8 @@ func parseTable(lines []line, delimiter string) table {
 // a data row.
 func (t table) hasValues(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
-		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
-			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0
+		return startsAsValue.MatchString(r.at(0)) || (len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
+			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0)
 	}
 	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
 }
@@ -176,9 +176,9 @@ func splitCells(text, delimiter string) (cells []string) {
 	for _, f := range fields {
 		f = strings.TrimSpace(f)
 		last := len(cells) - 1
-		afterNumber := last >= 0 && unitNamed(f) != 0 && numberWithUnit.MatchString(cells[last]+f) ||
-			last >= 0 && isRateUnit(f) && numberWithUnit.MatchString(cells[last])
-		if afterNumber || last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0 {
+		afterNumber := (last >= 0 && unitNamed(f) != 0 && numberWithUnit.MatchString(cells[last]+f)) ||
+			(last >= 0 && isRateUnit(f) && numberWithUnit.MatchString(cells[last]))
+		if afterNumber || (last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0) {
 			cells[last] += " " + f
 		} else {
 			cells = append(cells, f)
@@ -255,7 +255,7 @@ func isDelayColumn(name string) bool {
 
 // delayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
 func (t table) delayCells(want string) (cells []cell, title, source string, err *Error) {
-	if want == "all" || want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1 {
+	if want == "all" || (want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1) {
 		for _, r := range t.rows {
 			for _, text := range r.cells {
 				if text != "" {
@@ -346,8 +346,8 @@ func (t table) selectColumn(want string, used []int, noun string, matches func(n
 	var names []string
 	for _, i := range used {
 		name := t.header.at(i)
-		if want == "" && (len(used) == 1 || matches(name)) || want == strconv.Itoa(i+1) ||
-			want != "" && strings.EqualFold(want, name) {
+		if (want == "" && (len(used) == 1 || matches(name))) || want == strconv.Itoa(i+1) ||
+			(want != "" && strings.EqualFold(want, name)) {
 			found = append(found, i)
 		}
 		names = append(names, fmt.Sprintf("%d (%.30s)", i+1, cmp.Or(name, t.rows[0].at(i))))

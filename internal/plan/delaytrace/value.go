@@ -109,7 +109,7 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 		return fail("fill it in, or remove the line", "the delay is missing")
 	}
 	m := numberWithUnit.FindStringSubmatch(c.text)
-	if m == nil || m[2] != "" && unitNamed(m[2]) == 0 {
+	if m == nil || (m[2] != "" && unitNamed(m[2]) == 0) {
 		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." { // as in 1m0.5s
 			return d, nil
 		}

@@ -41,7 +41,7 @@ func TestParquetRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := parquet.Read[row](bytes.NewReader(file.Bytes()), int64(file.Len()))
-		if err != nil || len(got) != n || n > 0 && !reflect.DeepEqual(got, want) {
+		if err != nil || len(got) != n || (n > 0 && !reflect.DeepEqual(got, want)) {
 			t.Errorf("%d rows: read back %d, which differ: %v", n, len(got), err)
 		}
 	}

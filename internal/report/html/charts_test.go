@@ -110,7 +110,7 @@ func TestOperationHasSameColourInEveryChart(t *testing.T) {
 			if i < 0 {
 				continue
 			}
-			if colour, ok := colours[kinds[i]]; ok && colour != l.Colour || !ok && owners[l.Colour] != "" {
+			if colour, ok := colours[kinds[i]]; (ok && colour != l.Colour) || (!ok && owners[l.Colour] != "") {
 				t.Errorf("%s: %s has the colour %d; so far: %v", c.ID, l.Text, l.Colour, colours)
 			}
 			colours[kinds[i]], owners[l.Colour] = l.Colour, kinds[i]

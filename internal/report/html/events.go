@@ -200,7 +200,7 @@ func describeLocation(nodes []string) string {
 	}
 	from, to, links := strings.Cut(nodes[0], ">")
 	switch {
-	case len(nodes) <= 2 || len(nodes) <= 4 && !links:
+	case len(nodes) <= 2 || (len(nodes) <= 4 && !links):
 		return "on " + strings.ReplaceAll(strings.Join(nodes, ", "), ">", "→")
 	case !links:
 		return fmt.Sprintf("on %d nodes", len(nodes))

@@ -91,7 +91,7 @@ func (l *periodLatencies) add(op *history.Op) {
 // table returns the median latencies as table rows, after a header row. It returns nil if there is no period to compare
 // with the baseline.
 func (l *periodLatencies) table(kinds []history.Kind) [][]string {
-	if len(l.histograms) == 0 || len(l.periods) == 1 && l.periods[0].name == "baseline" {
+	if len(l.histograms) == 0 || (len(l.periods) == 1 && l.periods[0].name == "baseline") {
 		return nil
 	}
 	rows := [][]string{{"during"}}

@@ -147,7 +147,7 @@ func (r *runData) reconstructResult() run.Result {
 // failedNodes returns the failed nodes that the result names. If the result is missing, or blames a node exit without
 // naming a node, it derives them from the events of unexpected exits, which include the end of each log.
 func (r *runData) failedNodes() (nodes []run.FailedNode) {
-	if len(r.result.FailedNodes) > 0 || r.result.Verdict != "" && r.result.Reason != run.NodeEnded {
+	if len(r.result.FailedNodes) > 0 || (r.result.Verdict != "" && r.result.Reason != run.NodeEnded) {
 		return r.result.FailedNodes
 	}
 	for _, e := range r.events {

@@ -138,7 +138,7 @@ func readNodeMetrics(fsys fs.FS, end int64) (*nodeMetrics, error) {
 // It returns -1 if no signal uses the metric.
 func sliceAggregation(source, name string) int {
 	for _, s := range signals {
-		if s.source == source && (matchesMetric(s.metric, name) || s.otherMetric != "" && s.otherMetric == name) {
+		if s.source == source && (matchesMetric(s.metric, name) || (s.otherMetric != "" && s.otherMetric == name)) {
 			if s.derivation == deriveMax {
 				return 2
 			}
@@ -151,7 +151,7 @@ func sliceAggregation(source, name string) int {
 // matchesMetric reports whether name matches pattern, in which one "*" stands for any non-empty text.
 func matchesMetric(pattern, name string) bool {
 	before, after, hasWildcard := strings.Cut(pattern, "*")
-	return pattern == name || hasWildcard && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) && strings.HasSuffix(name, after)
+	return pattern == name || (hasWildcard && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) && strings.HasSuffix(name, after))
 }
 
 // rows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Two kinds of

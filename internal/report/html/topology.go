@@ -217,7 +217,7 @@ func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) 
 
 func (d *diagram) addLink(from, to int, id string) {
 	i := slices.IndexFunc(d.Links, func(l faultyLink) bool {
-		return l.from == from && l.to == to || l.from == to && l.to == from
+		return (l.from == from && l.to == to) || (l.from == to && l.to == from)
 	})
 	if i < 0 {
 		i = len(d.Links)

@@ -89,7 +89,7 @@ func TestOutageLastingToEndOfLoadIsReported(t *testing.T) {
 			}
 			s.add(&op)
 		}
-		if got := s.outages(); len(got) != want || want > 0 && got[0].Start != served {
+		if got := s.outages(); len(got) != want || (want > 0 && got[0].Start != served) {
 			t.Errorf("writes succeed for %v of 3s: outages %v, want %d", time.Duration(served), got, want)
 		}
 	}

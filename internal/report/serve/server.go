@@ -54,7 +54,7 @@ func (s *Site) Loopback() bool { return s.loopback }
 
 func isLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
+	return host == "localhost" || (err == nil && ip.IsLoopback())
 }
 
 // Serve serves requests on l until ctx is done.
@@ -121,7 +121,7 @@ func (s *Site) acceptsHost(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil && !s.loopback {
 		return true
 	}
-	return isLoopback(host) || s.hostName != "" && strings.EqualFold(host, s.hostName)
+	return isLoopback(host) || (s.hostName != "" && strings.EqualFold(host, s.hostName))
 }
 
 func (s *Site) serveList(w http.ResponseWriter, r *http.Request) {

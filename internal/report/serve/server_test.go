@@ -118,7 +118,7 @@ func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
 	}
 	for _, r := range got.Runs {
 		w, ok := want[r.Run]
-		if lacks := strings.Join(r.Lacks, " "); ok && (r.Verdict != w[0] || !strings.Contains(lacks, w[1]) || w[1] == "" && lacks != "") {
+		if lacks := strings.Join(r.Lacks, " "); ok && (r.Verdict != w[0] || !strings.Contains(lacks, w[1]) || (w[1] == "" && lacks != "")) {
 			t.Errorf("%s: verdict %q, missing %q; want %q", r.Run, r.Verdict, r.Lacks, w)
 		}
 		delete(want, r.Run)
@@ -142,7 +142,7 @@ func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
 		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently {
 			code, body, header = get(s, header.Get("Location"))
 		}
-		if code != want && (want != 404 || body == "" || strings.Contains(path, "run")) || strings.Contains(body, "secret") {
+		if (code != want && (want != 404 || body == "" || strings.Contains(path, "run"))) || strings.Contains(body, "secret") {
 			t.Errorf("%s: %d, want %d: %.200s", path, code, want, body)
 		}
 		if header.Get("Content-Security-Policy") == "" {

@@ -50,7 +50,7 @@ func ActionOutcome(a run.Action) string {
 // ActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns "" if no
 // operation ran during the action.
 func ActionImpact(a run.Action) string {
-	if a.During == nil || a.During.N == 0 && a.Errors == 0 {
+	if a.During == nil || (a.During.N == 0 && a.Errors == 0) {
 		return ""
 	}
 	p50 := Duration(a.During.P50)

@@ -53,7 +53,7 @@ func faultAdvice(r run.Result) string {
 	}
 	other := overlappingFaultID(r.Faults, f)
 	switch {
-	case cause == run.Overlapped || cause == "" && other != "" && r.Reason == run.FaultUnmeasured:
+	case cause == run.Overlapped || (cause == "" && other != "" && r.Reason == run.FaultUnmeasured):
 		return adviseSeparatingFaults(f, other)
 	case cause == run.ProbeStarved || hostWasBusy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+

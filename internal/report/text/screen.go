@@ -173,7 +173,7 @@ func (s *screen) printFailedNodes() {
 // printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
 func (s *screen) printExplanation() {
 	r := s.r
-	if c := r.Recovery; c != nil && (c.BeforeFix != nil || c.Class != run.Recovered && c.Class != run.RecoveryUnknown) {
+	if c := r.Recovery; c != nil && (c.BeforeFix != nil || (c.Class != run.Recovered && c.Class != run.RecoveryUnknown)) {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"

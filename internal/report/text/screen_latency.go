@@ -52,7 +52,7 @@ func (s *screen) printLatency() {
 // for single timeline entries (Periods).
 func (s *screen) latencyRows() (rows []latencyRow) {
 	for _, p := range s.r.Phases {
-		if p.Name == "warmup" && len(s.r.Phases) > 1 || p.Name == "fault" && len(s.r.Periods) > 0 {
+		if (p.Name == "warmup" && len(s.r.Phases) > 1) || (p.Name == "fault" && len(s.r.Periods) > 0) {
 			continue
 		}
 		rows = append(rows, latencyRow{p.Name, p.Ops["all"]})

@@ -120,7 +120,7 @@ func faultEntry(f run.Fault) timelineEntry {
 		rest := Chosen(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
 			value := paramValue(key, v)
-			return slices.Contains(words, value) || key == "op" && strings.Contains(measured, value)
+			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
 		e.notes = []string{joinNonEmpty("; ", measured, Params(rest))}
 	}

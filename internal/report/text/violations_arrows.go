@@ -82,8 +82,8 @@ func readsFrom(core []hist.Op) (out [][2]int) {
 		for a := range core {
 			w := &core[a]
 			wrote := w.Value != nil && (w.Kind != hist.CAS || w.Swapped || w.Outcome != hist.OK) &&
-				(*w.Value == *found || w.Kind == hist.Append && *w.Value != "" && strings.HasSuffix(*found, *w.Value))
-			if a != b && wrote && (from < 0 || core[from].Call < w.Call && w.Call <= core[b].Return) {
+				(*w.Value == *found || (w.Kind == hist.Append && *w.Value != "" && strings.HasSuffix(*found, *w.Value)))
+			if a != b && wrote && (from < 0 || (core[from].Call < w.Call && w.Call <= core[b].Return)) {
 				from = a
 			}
 		}

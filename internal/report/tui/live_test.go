@@ -78,7 +78,7 @@ func simulateRun(p *plan.Plan, until time.Duration) *Model {
 				e.Type = run.FaultHealed
 				event(e)
 			}
-			slow = slow || node == "n1" && at > f.Start && at <= f.End
+			slow = slow || (node == "n1" && at > f.Start && at <= f.End)
 		}
 		p99 := 4 * time.Millisecond
 		if slow {

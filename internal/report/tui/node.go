@@ -256,7 +256,7 @@ func (m *Model) formatCell(c *column, n *node) (text string, anomalous bool) {
 		return "-", false
 	}
 	baseline, hasBaseline := n.baseline[c.title]
-	anomalous = hasBaseline && (v == rttLost && baseline != rttLost || v > c.anomalyFloor && v > 3*baseline)
+	anomalous = hasBaseline && ((v == rttLost && baseline != rttLost) || (v > c.anomalyFloor && v > 3*baseline))
 	if c.format == nil {
 		for _, metric := range positionMetrics {
 			if _, ok := n.position[metric.name]; ok {

@@ -134,7 +134,7 @@ func (c *Clock) resolve(date, timeOfDay string, offset time.Duration) (t time.Du
 // matchesDate reports whether date is the date of t in one of dateLayouts.
 func matchesDate(date string, t time.Time) bool {
 	for _, layout := range dateLayouts {
-		if t.Format(layout) == date || layout[0] == '2' && "0"+t.Format(layout) == date {
+		if t.Format(layout) == date || (layout[0] == '2' && "0"+t.Format(layout) == date) {
 			return true
 		}
 	}

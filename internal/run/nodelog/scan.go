@@ -75,5 +75,5 @@ func (e Entry) Is(firstError string) bool {
 	}
 	display := logLine{text: e.Text}.displayText()
 	rest, hasPrefix := strings.CutPrefix(firstError, strings.TrimSuffix(display, ":")+": ")
-	return display == firstError || hasPrefix && exceptionPattern().MatchString(rest)
+	return display == firstError || (hasPrefix && exceptionPattern().MatchString(rest))
 }

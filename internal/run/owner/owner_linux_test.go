@@ -53,7 +53,7 @@ func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 	} {
 		st, err := os.Lstat(tt.path)
 		must(t, err)
-		if uid := st.Sys().(*syscall.Stat_t).Uid; uid != tt.uid || tt.mode != 0 && st.Mode() != tt.mode {
+		if uid := st.Sys().(*syscall.Stat_t).Uid; uid != tt.uid || (tt.mode != 0 && st.Mode() != tt.mode) {
 			t.Errorf("%s: user %d, mode %v; want %+v", tt.path, uid, st.Mode(), tt)
 		}
 	}

@@ -7,7 +7,7 @@ import "brownout/internal/run"
 // test that takes a single reading accepts such an overshoot; `brownout calibrate` checks the tolerance.
 func Overshot(requested, measured map[string]any) bool {
 	requestedNS := max(nanoseconds(requested["add_ns"]), nanoseconds(requested["length_ns"]))
-	return measured[run.OnlyLate] == true || requestedNS > 0 && nanoseconds(measured["p50_ns"]) >= requestedNS
+	return measured[run.OnlyLate] == true || (requestedNS > 0 && nanoseconds(measured["p50_ns"]) >= requestedNS)
 }
 
 func nanoseconds(value any) int64 {

@@ -68,7 +68,7 @@ func TestTLSRefusalNamesTheScenarioFieldToFix(t *testing.T) {
 		for _, dial := range []access.DialFunc{a.Dial(nil), a.DialAny(nil)} {
 			err := httpGet(t, dial, secure)
 			named := access.Refused(err) && strings.Contains(err.Error(), tt.want)
-			if (err == nil) != (tt.want == "") || err != nil && !named {
+			if (err == nil) != (tt.want == "") || (err != nil && !named) {
 				t.Errorf("%s: %v, want %q", name, err, tt.want)
 			}
 		}

@@ -83,7 +83,7 @@ func (h *Host) findByUnitOrContainer(name string) (paths []string) {
 			path := filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
 			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
 			matches := base == name || base == name+".service" || base == name+".scope" ||
-				isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon")
+				(isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon"))
 			if matches && at != hi.dir && !slices.ContainsFunc(paths, func(p string) bool { return isAtOrBelow(path, p) }) {
 				paths = append(paths, path)
 			}

@@ -36,7 +36,7 @@ func outerQuotas(mountinfo, own string) (out []OuterQuota) {
 		version = 2
 	}
 	for _, m := range mounts {
-		if m.v2 == v1 || v1 && !slices.Contains(m.options, "cpu") || !isAtOrBelow(path, m.root) || out != nil {
+		if m.v2 == v1 || (v1 && !slices.Contains(m.options, "cpu")) || !isAtOrBelow(path, m.root) || out != nil {
 			continue
 		}
 		for rel := filepath.Join("/", strings.TrimPrefix(path, m.root)); ; rel = filepath.Dir(rel) {

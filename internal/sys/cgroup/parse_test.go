@@ -66,7 +66,7 @@ func TestQuotaFor(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := QuotaFor(tt.percent, tt.period)
-			if got != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
+			if got != tt.want || (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Fatalf("QuotaFor(%v, %v) = %v, %v; want %v, %q", tt.percent, tt.period, got, err, tt.want, tt.err)
 			}
 			if fair, why := got.Fair(); err == nil && fair != tt.fair {
@@ -89,7 +89,7 @@ func TestParseCPUMax(t *testing.T) {
 		{"", 0, 0, false},
 	} {
 		q, p, err := parseCPUMax(tt.in)
-		if q != tt.quota && tt.ok || p != tt.period && tt.ok || (err == nil) != tt.ok {
+		if (q != tt.quota && tt.ok) || (p != tt.period && tt.ok) || (err == nil) != tt.ok {
 			t.Errorf("parseCPUMax(%q) = %d, %d, %v", tt.in, q, p, err)
 		}
 	}

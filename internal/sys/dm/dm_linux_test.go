@@ -96,7 +96,7 @@ func TestLoadAppliesDelayAndFlakeyTables(t *testing.T) {
 			t.Errorf("%s: a read takes %v, %v; want at least %v", step.table.Target, read, err, step.read)
 		}
 		write, err := timeDirectIO(t, d, true)
-		if (err != nil) != step.fails || err != nil && !errors.Is(err, unix.EIO) || write < step.write {
+		if (err != nil) != step.fails || (err != nil && !errors.Is(err, unix.EIO)) || write < step.write {
 			t.Errorf("%s: a write takes %v, %v; want at least %v, an error: %v", step.table.Target, write, err, step.write, step.fails)
 		}
 		t.Logf("%s: read %v, write %v", step.table.Target, read, write)

@@ -91,7 +91,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, _, err := decodeOptions(b)
-		if err != nil || n.BytesPerSec > 0 && n.Reorder > 0 {
+		if err != nil || (n.BytesPerSec > 0 && n.Reorder > 0) {
 			return
 		}
 		// Options that decode and are valid must survive a round trip.

@@ -168,7 +168,7 @@ func (t *goTable) pcValues(at uint64) iter.Seq2[uint64, int64] {
 			change, err1 := bin.ReadVarint(r)
 			length, err2 := bin.ReadUvarint(r)
 			value += change
-			if err1 != nil || err2 != nil || change == 0 && pc > 0 || !yield(pc, value) {
+			if err1 != nil || err2 != nil || (change == 0 && pc > 0) || !yield(pc, value) {
 				return
 			}
 			pc += length * t.pcQuantum

@@ -58,7 +58,7 @@ func (t symbolTable) find(addr uint64) string {
 	if !found {
 		i--
 	}
-	if i < 0 || t.entries[i].end != 0 && addr >= t.entries[i].end {
+	if i < 0 || (t.entries[i].end != 0 && addr >= t.entries[i].end) {
 		return ""
 	}
 	return t.names[t.entries[i].nameStart:t.entries[i].nameEnd]
@@ -146,7 +146,7 @@ func readKallsyms(r io.Reader) symbolTable {
 	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		addr, rest, _ := strings.Cut(sc.Text(), " ")
-		if len(rest) < 3 || rest[0]|0x20 != 't' && rest[0]|0x20 != 'w' {
+		if len(rest) < 3 || (rest[0]|0x20 != 't' && rest[0]|0x20 != 'w') {
 			continue
 		}
 		name, _, _ := strings.Cut(rest[2:], "\t") // drop the module name that may follow

@@ -63,7 +63,7 @@ func FuzzFrames(f *testing.F) {
 		all := parseFrames(section, 0)
 		covered := false
 		for _, e := range all {
-			covered = covered || e.start <= addr && addr < e.end
+			covered = covered || (e.start <= addr && addr < e.end)
 		}
 		if _, found := all.rule(addr); found && !covered {
 			t.Errorf("a rule for %#x, which is in no function", addr)

@@ -159,7 +159,7 @@ func asUnsupported(feature, minLinux string, err error) error {
 		probe.Close()
 	}
 	_, rejected := errors.AsType[*ebpf.VerifierError](err)
-	if errors.Is(denied, fs.ErrPermission) || errors.Is(err, fs.ErrPermission) && !rejected {
+	if errors.Is(denied, fs.ErrPermission) || (errors.Is(err, fs.ErrPermission) && !rejected) {
 		return &unsupported.Error{
 			What: feature, Why: "bpf(2) is not permitted",
 			Cure: "run as root; in a container add --cap-add BPF,PERFMON and allow bpf(2) in seccomp",

@@ -183,7 +183,7 @@ func (e *NoAnswerError) Unwrap() error { return e.Err }
 func (cs *Conns) IsOpen(addr string) bool {
 	conn := cs.byAddr[addr]
 	if conn != nil && conn.replyOverdue {
-		if Retransmitting(conn.Conn) || stale(conn.Conn) && !conn.readable() {
+		if Retransmitting(conn.Conn) || (stale(conn.Conn) && !conn.readable()) {
 			cs.Drop(addr)
 			return false
 		}

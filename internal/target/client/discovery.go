@@ -158,7 +158,7 @@ func (d *discovery) bestLeader(shard int, suspect string) (best *nodeView) {
 	maxVotes := 0
 	for i := range d.nodes {
 		v := &d.nodes[i]
-		if !v.claimsLead(shard) || !recent(v) || v.err != nil && !d.allAnswered() {
+		if !v.claimsLead(shard) || !recent(v) || (v.err != nil && !d.allAnswered()) {
 			continue
 		}
 		votes := 0
@@ -167,7 +167,7 @@ func (d *discovery) bestLeader(shard int, suspect string) (best *nodeView) {
 				votes++
 			}
 		}
-		if best == nil || votes > maxVotes || votes == maxVotes && best.Addr == suspect {
+		if best == nil || votes > maxVotes || (votes == maxVotes && best.Addr == suspect) {
 			best = v
 			maxVotes = votes
 		}
@@ -284,7 +284,7 @@ func (d *discovery) queryAll(interval time.Duration) {
 		v := &d.nodes[i]
 		since := now.Sub(v.lastQueryAt)
 		answered := !v.queriedAt.Before(v.lastQueryAt)
-		if d.noRoles || since < interval || !answered && since < queryOverlapDelay {
+		if d.noRoles || since < interval || (!answered && since < queryOverlapDelay) {
 			continue
 		}
 		v.lastQueryAt = now
@@ -315,7 +315,7 @@ func (d *discovery) recordReply(v *nodeView, queriedAt time.Time, leaders []stri
 		for i := range d.nodes {
 			someHaveRoles, someLackRoles = someHaveRoles || d.nodes[i].err == nil, someLackRoles || errors.Is(d.nodes[i].err, ErrNoRoles)
 		}
-		d.noRoles = d.noRoles || someLackRoles && !someHaveRoles
+		d.noRoles = d.noRoles || (someLackRoles && !someHaveRoles)
 	}
 	for shard, found := range d.wakeups {
 		if first || d.noRoles || v.claimsLead(shard) {

@@ -23,7 +23,7 @@ func (r *membership) isMember(endpoint int) bool {
 // update refreshes the list of members and reports whether it has changed.
 func (r *membership) update(endpoints []workload.Endpoint) bool {
 	current := r.nodes()
-	if len(current) == 0 || len(current) == len(r.lastNodes) && &current[0] == &r.lastNodes[0] {
+	if len(current) == 0 || (len(current) == len(r.lastNodes) && &current[0] == &r.lastNodes[0]) {
 		return false
 	}
 	var members []int
@@ -47,7 +47,7 @@ func (c *Client) followMembers() {
 	}
 	first := r.lastNodes == nil
 	changed := r.update(c.endpoints)
-	if len(r.members) == 0 || first && len(r.members) == len(c.endpoints) {
+	if len(r.members) == 0 || (first && len(r.members) == len(c.endpoints)) {
 		return
 	}
 	if changed && r.clientIndex >= 0 {

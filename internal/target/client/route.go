@@ -30,7 +30,7 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 	// Stay only while the connection is open, because a new one may reach a node that has restarted as a follower.
 	stay := addr != "" && (opener == nil || opener.IsOpen(addr)) && !d.isDeposed(shard, addr)
 	// The roles are out of date if all clients have been idle.
-	if !stay || c.recheckRoles && d.sinceLastQuery(addr) >= 2*recheckInterval {
+	if !stay || (c.recheckRoles && d.sinceLastQuery(addr) >= 2*recheckInterval) {
 		return ""
 	}
 	if c.recheckRoles {
@@ -111,7 +111,7 @@ func (c *Client) updateRouting(shard int, addr string, sent time.Time, req histo
 	if d != nil && a.Broken {
 		d.markUnreachable(c.suspects[shard], a.Err)
 	}
-	if d != nil && (a.Elected || a.Result == Maybe || a.Result == Moved && !c.followersRedirect) {
+	if d != nil && (a.Elected || a.Result == Maybe || (a.Result == Moved && !c.followersRedirect)) {
 		d.refresh(queryInterval)
 	}
 }

@@ -86,7 +86,7 @@ func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req hist
 	} else if err != nil {
 		return Attempt{Result: Never, Err: err}
 	}
-	if p.slow || addr == p.partitionedLeader && req.Kind != history.Get {
+	if p.slow || (addr == p.partitionedLeader && req.Kind != history.Get) {
 		p.withLock(func() { p.hungOps++ })
 		<-ctx.Done()
 		return Attempt{Result: Maybe, Err: ctx.Err(), Broken: true}

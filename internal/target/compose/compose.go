@@ -149,7 +149,7 @@ func (p *project) assignRoles() {
 			s.job = *o.Job
 		}
 		awaited := slices.ContainsFunc(p.services, func(other *service) bool { return awaitsCompletion(other, s.Name) })
-		if s.job && slices.Contains(explicitReplicas, s) || !s.job && awaited {
+		if (s.job && slices.Contains(explicitReplicas, s)) || (!s.job && awaited) {
 			p.failField("services."+s.Name, "remove replica and job",
 				"service %s runs once, so it is a job and no replica", s.Name)
 		}

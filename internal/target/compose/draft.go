@@ -62,7 +62,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	}
 	if sets == nil {
 		replicas := guessReplicas(filterOrAll(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
-		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supplyCmds == nil {
+		if len(replicas) == 0 || (p.draftPort(replicas[0]) == 0 && p.supplyCmds == nil) {
 			return Draft{}, fmt.Errorf("no service of %s is a known store or declares a port; "+
 				"add expose: [PORT] to the one that clients use", p.files[0].name)
 		}
@@ -72,7 +72,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	// Prefer HTTP to SQL, because an application's own requests reach all of its stores.
 	d.SQL = first.store().speaksSQL() && d.Front == nil
 	broker := first.store().protocol == "amqp"
-	if first.store().hasKVClient() || d.SQL || broker && d.Front == nil {
+	if first.store().hasKVClient() || d.SQL || (broker && d.Front == nil) {
 		d.Client = first.store().protocol
 	}
 	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
@@ -81,7 +81,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	for _, set := range sets[:min(len(sets), maxVictims)] {
 		d.Victims = append(d.Victims, p.newVictim(set[0]))
 	}
-	if d.Client == "etcd" || d.SQL && countNodes(sets[0]) > 1 {
+	if d.Client == "etcd" || (d.SQL && countNodes(sets[0]) > 1) {
 		d.Victims[0].On = "leader"
 	}
 	d.Roles = p.draftRoles(sets, d.Front)
@@ -149,7 +149,7 @@ func (p *project) inSameStore(s, o *service) bool {
 		return p.refersTo(s, o) || strings.TrimRight(s.Name, number) == strings.TrimRight(o.Name, number)
 	}
 	sharded := func(s *service) bool { return p.setting(s, "cluster-enabled") == "yes" || s.env["REDIS_NODES"] != "" }
-	return sharded(s) && sharded(o) || slices.Contains(o.hostNames(), p.primaryOf(s))
+	return (sharded(s) && sharded(o)) || slices.Contains(o.hostNames(), p.primaryOf(s))
 }
 
 // refersTo reports whether the settings or variables of s contain a host name or an address of o.

@@ -32,7 +32,7 @@ func (p *project) envFallback(path string, required bool) (other string, ok bool
 		return resolvePath(p.dir, other), true
 	}
 	example := findEnvExample(path)
-	if !p.isDraft || example == "" && !required {
+	if !p.isDraft || (example == "" && !required) {
 		return "", false
 	}
 	entry := p.portablePath(path)

@@ -97,7 +97,7 @@ func (p *project) frontScore(s *service, stateful []*service) int {
 
 // nameHasWord reports whether the name of the service or of its image contains one of the words.
 func (s *service) nameHasWord(words []string) bool {
-	return hasWord(words, s.Name) || !s.imageUnnamed && hasWord(words, path.Base(s.repository()))
+	return hasWord(words, s.Name) || (!s.imageUnnamed && hasWord(words, path.Base(s.repository())))
 }
 
 // httpPort returns the port on which a service most likely serves plain HTTP, or 0 if there is none.

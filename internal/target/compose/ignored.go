@@ -72,7 +72,7 @@ func (p *project) warnIgnored(services []*service) {
 			p.problemAt([]string{"networks"}, "all nodes share one", "separate networks are ignored"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Volumes)) {
-		if v := p.Volumes[name]; bool(v.External) || len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
+		if v := p.Volumes[name]; bool(v.External) || len(v.DriverOpts) > 0 || (v.Driver != "" && v.Driver != "local") {
 			p.warnings = append(p.warnings, p.problemAt([]string{"volumes", name}, "it starts empty in every run",
 				"external, driver and driver_opts of volume "+name+" are ignored"))
 			for _, s := range services {

@@ -104,8 +104,8 @@ func (p *project) volumeMount(s *service, key string, v types.ServiceVolumeConfi
 	case types.VolumeTypeBind:
 		st, err := os.Stat(v.Source)
 		top, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(v.Source), "/"), "/")
-		special := err == nil && !st.IsDir() && !st.Mode().IsRegular() || strings.HasSuffix(v.Source, ".sock")
-		if special || slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.isProjectPath(v.Source) {
+		special := (err == nil && !st.IsDir() && !st.Mode().IsRegular()) || strings.HasSuffix(v.Source, ".sock")
+		if special || (slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.isProjectPath(v.Source)) {
 			p.ignore(s.Name, key, "a node gets no socket, device or kernel interface of this host",
 				"the bind mount of "+v.Source)
 			return m, false

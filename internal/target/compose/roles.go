@@ -24,10 +24,10 @@ func findJobs(services []*service) {
 	for _, s := range services {
 		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
 		longRunning := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
-			s.HealthCheck != nil && s.health != nil || s.idles()
+			(s.HealthCheck != nil && s.health != nil) || s.idles()
 		// A service named seed or init may also be a cluster's first member, which other services depend on.
 		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
-		s.job = awaited || !longRunning && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name)
+		s.job = awaited || (!longRunning && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name))
 	}
 }
 
@@ -149,7 +149,7 @@ func (s *service) clientPort(defaultPort int) int {
 	if len(s.Ports) > 0 { // Published ports override the image's ports.
 		ports = ports[:min(len(ports), len(s.Ports))]
 	}
-	if slices.Contains(ports, defaultPort) || s.mentions(defaultPort) && len(s.Ports) == 0 {
+	if slices.Contains(ports, defaultPort) || (s.mentions(defaultPort) && len(s.Ports) == 0) {
 		return defaultPort
 	}
 	return cmp.Or(ports...)

@@ -139,7 +139,7 @@ func (p *project) aliases(s *service) []string {
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return name == "" || name == s.group && s.count == 1
+		return name == "" || (name == s.group && s.count == 1)
 	})
 }
 

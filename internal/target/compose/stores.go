@@ -80,7 +80,7 @@ func (s *service) store() store {
 	tool := findLast(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
 		`kafka-topics)\b`, command) != "" && findLast(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
 	sentinel := strings.Contains(command, "-sentinel")
-	if s.job || s.idles() || sentinel || tool && server == "" || hasWord(auxiliaryWords, s.program()) {
+	if s.job || s.idles() || sentinel || (tool && server == "") || hasWord(auxiliaryWords, s.program()) {
 		return store{}
 	}
 	if server == "" && hasWord(auxiliaryWords, s.Name) && !hasWord(variantWords, s.Name) && s.program() != "" {
@@ -123,7 +123,7 @@ func findLast(expr, text string) string {
 func (p *project) readMounted(s *service, file string) string {
 	file = resolvePath(s.container.Dir, file)
 	for _, m := range slices.Backward(s.container.Mounts) {
-		if !isUnder(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
+		if !isUnder(file, m.Target) || (m.Kind != plan.MountBind && m.Kind != plan.MountFile) {
 			continue
 		}
 		if m.Source == "" {
@@ -143,7 +143,7 @@ func (p *project) settingsText(s *service) string {
 		script := i > 0 && findLast(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
 		if script {
 			arg = p.expandScript(s, arg)
-		} else if strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--") || arg == "" {
+		} else if (strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--")) || arg == "" {
 			arg = strconv.Quote(arg)
 		}
 		flags.WriteString(" " + arg)

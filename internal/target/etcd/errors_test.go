@@ -57,7 +57,7 @@ func TestClassifyError(t *testing.T) {
 
 func TestEveryRefusalHasTextOriginAndDefiniteResult(t *testing.T) {
 	for _, r := range refusals {
-		if r.text == "" || r.origin == "" || r.result != client.Never && r.result != client.Refused {
+		if r.text == "" || r.origin == "" || (r.result != client.Never && r.result != client.Refused) {
 			t.Errorf("%+v", r)
 		}
 	}

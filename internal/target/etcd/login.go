@@ -68,7 +68,7 @@ func needsToken(err error) bool {
 // name in the client's certificate.
 func isPermissionDenied(err error) bool {
 	return isEtcdError(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserNotFound) ||
-		err != nil && strings.HasSuffix(err.Error(), "auth: user not found")
+		(err != nil && strings.HasSuffix(err.Error(), "auth: user not found"))
 }
 
 // renew logs in to replace the stale token, unless another goroutine has already replaced it.
@@ -122,13 +122,13 @@ func (l *login) interceptUnary(
 	token := l.token.Load()
 	err := invoke(withToken(ctx, token), method, req, reply, cc, options...)
 	anonymous := token == nil || *token == ""
-	if l.access.Login().Password != "" && (needsToken(err) || anonymous && isPermissionDenied(err)) {
+	if l.access.Login().Password != "" && (needsToken(err) || (anonymous && isPermissionDenied(err))) {
 		if err := l.renew(ctx, cc, token); err != nil {
 			return err
 		}
 		token = l.token.Load()
 		err = invoke(withToken(ctx, token), method, req, reply, cc, options...)
-		if needsToken(err) || *token == "" && isPermissionDenied(err) { // the node has restarted again, or auth was just enabled
+		if needsToken(err) || (*token == "" && isPermissionDenied(err)) { // the node has restarted again, or auth was just enabled
 			return loginError{err}
 		}
 	}

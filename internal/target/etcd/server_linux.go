@@ -80,7 +80,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 func tooOld(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d.", &major, &minor)
-	return err == nil && (major < 3 || major == 3 && minor < 5)
+	return err == nil && (major < 3 || (major == 3 && minor < 5))
 }
 
 // ClientPort implements [cluster.Server].

@@ -145,7 +145,7 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 // classify converts a response status to an Attempt. It never returns [client.Never], because the client would then
 // send the request again.
 func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
-	if acceptsStatus(r, status) || c.isProbe && status < http.StatusInternalServerError {
+	if acceptsStatus(r, status) || (c.isProbe && status < http.StatusInternalServerError) {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 	}

@@ -71,7 +71,7 @@ func (s Setting) Canonical(t string) (string, error) {
 }
 
 func (s Setting) inRange(v int64) bool {
-	return s.Least == 0 && s.Most == 0 || v >= s.Least && v <= s.Most
+	return (s.Least == 0 && s.Most == 0) || (v >= s.Least && v <= s.Most)
 }
 
 // parseNumber parses a count or a size. A size may be a bare number of bytes, which is its canonical form.

@@ -145,7 +145,7 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	for i, op := range ops {
 		if op.Phase == "final" {
 			final++
-			if got := s.values[op.Key]; op.Result == nil && got != "" || op.Result != nil && *op.Result != (history.Padding{Size: 64}).Short(got) {
+			if got := s.values[op.Key]; (op.Result == nil && got != "") || (op.Result != nil && *op.Result != (history.Padding{Size: 64}).Short(got)) {
 				t.Errorf("final read of %s = %v, the server has %q", op.Key, op.Result, got)
 			}
 		}

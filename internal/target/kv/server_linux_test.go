@@ -144,7 +144,7 @@ func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
 		rep := doWithTimeout(t, c, 20*time.Second, req)
-		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
+		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
@@ -182,7 +182,7 @@ func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 		t.Errorf("%v fsyncs took %v ns, but the buckets have %v that took %v to %v", n, ns, inBuckets, minNS, maxNS)
 	}
 	for _, name := range []string{"commands", "heap_bytes", "goroutines", "raft_applied_index", "raft_term", "raft_role", "gc_pause_count", "store_bytes"} {
-		if v, ok := m[name]; !ok || v <= 0 && name != "gc_pause_count" {
+		if v, ok := m[name]; !ok || (v <= 0 && name != "gc_pause_count") {
 			b, _ := json.Marshal(m)
 			t.Errorf("metric %s = %v in %s", name, v, b)
 		}

@@ -151,7 +151,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 			return err
 		}
 		f := strings.Fields(line)
-		if len(f) < 4 || f[0] != "MSG" && f[0] != "HMSG" {
+		if len(f) < 4 || (f[0] != "MSG" && f[0] != "HMSG") {
 			if strings.HasPrefix(line, "PING") {
 				_, _ = io.WriteString(conn, "PONG\r\n") // if this write fails, so does the next read
 			}

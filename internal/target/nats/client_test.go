@@ -141,7 +141,7 @@ func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 			addr := startFakeServer(t, func(subject string) string {
 				mu.Lock()
 				defer mu.Unlock()
-				if subject == apiInfo || subject == apiConsumerInfo+"k" && n < 4 {
+				if subject == apiInfo || (subject == apiConsumerInfo+"k" && n < 4) {
 					return "{}"
 				}
 				n++

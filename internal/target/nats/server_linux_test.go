@@ -102,7 +102,7 @@ func TestExternalKeyValueClients(t *testing.T) {
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
 		rep := doWithTimeout(t, client, 10*time.Second, req)
-		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
+		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}

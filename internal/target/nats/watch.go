@@ -135,7 +135,7 @@ func (c *caller) Close() error {
 
 // IsOpen implements [client.Opener]. The watch's own connection counts as open, because a poll needs no other.
 func (c *caller) IsOpen(addr string) bool {
-	return c.watch != nil && c.watch.conn.To(addr) != nil || c.conn.IsOpen(addr)
+	return (c.watch != nil && c.watch.conn.To(addr) != nil) || c.conn.IsOpen(addr)
 }
 
 func (c *caller) poll(ctx context.Context, wait time.Duration) (a catalog.Answer) {

@@ -25,7 +25,7 @@ func httpRefusal(ctx context.Context, n *cluster.Node, addr string, lenient bool
 	a := n.Access()
 	e, answered := errors.AsType[*inside.StatusError](err)
 	switch {
-	case answered && e.Code == http.StatusUnauthorized && (!lenient || a.HasLogin() && n.Serves()):
+	case answered && e.Code == http.StatusUnauthorized && (!lenient || (a.HasLogin() && n.Serves())):
 		return a.LoginRefused(addr, "HTTP status 401 for "+e.URL)
 	case answered && e.Code == http.StatusForbidden && !lenient:
 		return access.Forbidden(addr, "HTTP status 403 for "+e.URL)

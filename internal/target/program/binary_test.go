@@ -44,7 +44,7 @@ func TestInspectExplainsWhyProgramCannotRun(t *testing.T) {
 		{write("good", "#!/bin/sh\n", 0o755), ""},
 	} {
 		_, err := Inspect(tt.path)
-		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+		if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 			t.Errorf("Inspect(%s): %v, want %q", filepath.Base(tt.path), err, tt.want)
 		}
 	}

@@ -94,7 +94,7 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 	case name == selfCommand:
 		file, _ = os.Executable() // the path is only recorded in the manifest, so an error does not matter
 		return argv, file, nil
-	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.spec.Image != "")):
+	case !main && (strings.Contains(name, "{") || (filepath.IsAbs(name) && (missing != nil || t.spec.Image != ""))):
 		return argv, "", nil
 	case t.spec.Image != "" && (filepath.IsAbs(name) || !strings.Contains(name, "/")):
 		argv[0], file, err = findInImage(t.spec.Image, name, t.path)

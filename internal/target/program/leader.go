@@ -90,7 +90,7 @@ func containsWord(text, word string) bool {
 }
 
 func isWordByte(b byte) bool {
-	return b >= 'a' && b <= 'z' || b >= '0' && b <= '9' || b == '.' || b == '_' || b == '-'
+	return (b >= 'a' && b <= 'z') || (b >= '0' && b <= '9') || b == '.' || b == '_' || b == '-'
 }
 
 // jsonField returns the value at a dotted path, such as status.leader, in a JSON document. It returns the whole text if

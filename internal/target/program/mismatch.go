@@ -60,7 +60,7 @@ func nearestLine(text, expr string) (nearest string) {
 				shared++
 			}
 		}
-		if line != "" && (shared > maxShared || shared == maxShared && len(line) < len(nearest)) {
+		if line != "" && (shared > maxShared || (shared == maxShared && len(line) < len(nearest))) {
 			maxShared = shared
 			nearest = line
 		}

@@ -97,7 +97,7 @@ func nodesInScope(name string, nodes []Place) []Place {
 		if !isGroup && name != "" && n.Set == name {
 			return n.Absent
 		}
-		return n.Name != name && (n.Absent || n.Group != name && (name != selector.All || n.Auxiliary))
+		return n.Name != name && (n.Absent || (n.Group != name && (name != selector.All || n.Auxiliary)))
 	})
 }
 

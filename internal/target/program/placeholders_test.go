@@ -56,7 +56,7 @@ func TestSplit(t *testing.T) {
 		{"x {name", nil, true},
 	} {
 		got, err := Split(tt.in)
-		if diff := cmp.Diff(tt.want, got); diff != "" && !tt.bad || (err != nil) != tt.bad {
+		if diff := cmp.Diff(tt.want, got); (diff != "" && !tt.bad) || (err != nil) != tt.bad {
 			t.Errorf("Split(%q): %v\n%s", tt.in, err, diff)
 		}
 	}

@@ -158,7 +158,7 @@ func (ps *prober) runOnce(ctx context.Context, p *probeState, probe string, q pl
 	switch {
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case errors.Is(err, fs.ErrNotExist) && p.node.Running() || errors.Is(err, exec.ErrNotFound):
+	case (errors.Is(err, fs.ErrNotExist) && p.node.Running()) || errors.Is(err, exec.ErrNotFound):
 		r.Code = 127 // the exit code that a shell uses for "command not found"
 	}
 	if err != nil || r.Code != 0 {

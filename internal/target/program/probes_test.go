@@ -32,7 +32,7 @@ func TestExpandWithNodeGroups(t *testing.T) {
 		{0, "{primary.host}", "unknown placeholder {primary.host}"},
 	} {
 		got, err := Expand(tt.in, tt.me, pooledCluster)
-		if err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil && got != tt.want) || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("Expand(%q, %d) = %q, %v; want %q", tt.in, tt.me, got, err, tt.want)
 		}
 	}

@@ -34,7 +34,7 @@ func needsShell(text string) bool {
 		return "x"
 	})
 	if first := strings.Fields(text + " x")[0]; slices.Contains(shellWords, first) ||
-		strings.Contains(first, "=") && !strings.Contains(first[:strings.Index(first, "=")], "/") {
+		(strings.Contains(first, "=") && !strings.Contains(first[:strings.Index(first, "=")], "/")) {
 		return true
 	}
 	quote := rune(0)

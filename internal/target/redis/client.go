@@ -101,12 +101,12 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 
 // Spreads implements [client.Spreader].
 func (c *caller) Spreads(req history.Request) bool {
-	return c.replicaReads && req.Kind == history.Get || c.movedTo(req.Key) != ""
+	return (c.replicaReads && req.Kind == history.Get) || c.movedTo(req.Key) != ""
 }
 
 // Encode implements [client.Simple].
 func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
-	if c.Spreads(req) || c.isWriteToReplica(addr, req) || c.waitReplicas != "" && req.Kind != history.Get {
+	if c.Spreads(req) || c.isWriteToReplica(addr, req) || (c.waitReplicas != "" && req.Kind != history.Get) {
 		return nil, nil
 	}
 	return c.conns.To(addr), resp.AppendRequest(b, req, "EVAL", casScript, "1")

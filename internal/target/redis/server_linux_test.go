@@ -172,7 +172,7 @@ func TestExternalKeyValueOperations(t *testing.T) {
 			want := func(req history.Request, found *string, swapped bool) {
 				t.Helper()
 				rep := doWithTimeout(t, c, 10*time.Second, req)
-				if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
+				if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
 					t.Errorf("%s: %+v", req.Kind, rep)
 				}
 			}

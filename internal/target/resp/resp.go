@@ -82,7 +82,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		r.Null = true
 		return r, nil
 	}
-	if n < 0 || n > maxBulkBytes || r.Kind == '*' && n > maxElements {
+	if n < 0 || n > maxBulkBytes || (r.Kind == '*' && n > maxElements) {
 		return r, fmt.Errorf("%w: length %d", ErrProtocol, n)
 	}
 	if r.Kind == '*' {
@@ -188,13 +188,13 @@ func ReadResult(req history.Request, in *bufio.Reader) (history.Reply, error) {
 // for req.
 func Decode(req history.Request, r Reply) (history.Reply, error) {
 	rep := history.Reply{Outcome: history.OK}
-	set := req.Kind == history.Put || req.Kind == history.Delete && req.Value != ""
+	set := req.Kind == history.Put || (req.Kind == history.Delete && req.Value != "")
 	switch {
 	case r.Kind == '-':
 		return rep, errors.New(r.Text)
 	case req.Kind == history.Get && r.Kind == '$':
 	case set && r.Kind == '+' && r.Text == "OK":
-	case (req.Kind == history.Append || req.Kind == history.Delete && !set) && r.Kind == ':':
+	case (req.Kind == history.Append || (req.Kind == history.Delete && !set)) && r.Kind == ':':
 	case req.Kind == history.CAS && len(r.List) == 2 && r.List[0].Kind == ':' && r.List[1].Kind == '$':
 		rep.Swapped = r.List[0].N == 1
 		r = r.List[1]

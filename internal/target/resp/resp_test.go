@@ -35,7 +35,7 @@ func TestReadReply(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Read(bufio.NewReader(strings.NewReader(tt.in)))
-			if diff := cmp.Diff(tt.want, got); diff != "" && !tt.bad || (err != nil) != tt.bad {
+			if diff := cmp.Diff(tt.want, got); (diff != "" && !tt.bad) || (err != nil) != tt.bad {
 				t.Errorf("Read(%q): %v\n%s", tt.in, err, diff)
 			}
 		})

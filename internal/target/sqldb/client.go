@@ -144,7 +144,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	inTransaction := req.Kind == history.CAS || !req.Kind.KeyValue()
 	// A failed COMMIT ends a PostgreSQL transaction, and the server would log a warning for a ROLLBACK.
 	ended := at == stageCommitting && c.config.Protocol == Postgres
-	if class == classNoResponse || class == classUnavailable || inTransaction && !ended && s.exec("ROLLBACK") != nil {
+	if class == classNoResponse || class == classUnavailable || (inTransaction && !ended && s.exec("ROLLBACK") != nil) {
 		c.drop(addr)
 	}
 	switch {
@@ -179,7 +179,7 @@ func failedAttempt(class errorClass, at stage, err error) client.Attempt {
 // canServe reports whether a node's role allows an operation.
 func (c *caller) canServe(s *session, req history.Request) (bool, error) {
 	// A hot standby refuses serializable transactions.
-	needsPrimary := c.leaderOnly || c.config.Protocol == Postgres && c.isolationLevel == catalog.Serializable
+	needsPrimary := c.leaderOnly || (c.config.Protocol == Postgres && c.isolationLevel == catalog.Serializable)
 	switch writes := !req.Kind.IsRead(); {
 	case s.standby && (writes || needsPrimary): // ask again, because the standby may have been promoted
 		role, err := s.role()

@@ -58,7 +58,7 @@ func findInstallation(home string) (installation, error) {
 	p.jar = jars[len(jars)-1]
 	p.classPath = classes
 	p.version = versionOf(p.jar)
-	if major, minor := majorMinor(p.version); major < 3 || major == 3 && minor < 8 {
+	if major, minor := majorMinor(p.version); major < 3 || (major == 3 && minor < 8) {
 		return p, missingError("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
 	}
 	return p, nil

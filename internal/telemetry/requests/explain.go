@@ -222,8 +222,8 @@ func (q *query) followWakers(t *thread, done int64) {
 // that did not delay it.
 func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
-	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || s.in == tracepoint.InFutex && t.handsOff }
-	small := s.state == runnable || s.state == running && t.spanEnd(i)-s.from < minMessageGap
+	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || (s.in == tracepoint.InFutex && t.handsOff) }
+	small := s.state == runnable || (s.state == running && t.spanEnd(i)-s.from < minMessageGap)
 	switch {
 	case !t.multiplexes:
 	case done == never && t.mayBeIdle(s):

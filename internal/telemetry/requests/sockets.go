@@ -127,7 +127,9 @@ func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent
 
 // stream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of its
 // recent messages broke the request-reply order.
-func (s *socket) stream() bool { return s.odd > 8 || !s.accepted && s.other != nil && s.other.odd > 8 }
+func (s *socket) stream() bool {
+	return s.odd > 8 || (!s.accepted && s.other != nil && s.other.odd > 8)
+}
 
 func (s *socket) countOutOfOrder() { s.odd = min(s.odd+4, 64) }
 
@@ -285,7 +287,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 		}
 		s.countExchange()
 		// The kernel notes the arrival on a new socket only while tracing is on.
-		counted := s.arrivedTraced && s.unreadSince != 0 || s.unreadSince == 0 && known && (s.reader == nil || k.tracing())
+		counted := (s.arrivedTraced && s.unreadSince != 0) || (s.unreadSince == 0 && known && (s.reader == nil || k.tracing()))
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, counted: counted},
 			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
@@ -317,7 +319,7 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
-	if r.summed || !r.awaitsReply() && t.current != r && r.unsentWhy == "" && k.now-r.end > minMessageGap {
+	if r.summed || (!r.awaitsReply() && t.current != r && r.unsentWhy == "" && k.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
 		return
 	}

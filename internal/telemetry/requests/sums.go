@@ -189,7 +189,7 @@ func (k *Tracker) sumServed(r *request) {
 
 func (k *Tracker) sumCalls(end int64) {
 	k.calls = slices.DeleteFunc(k.calls, func(c *call) bool {
-		if c.lost || !c.counted || c.end == 0 && c.socket.call != c {
+		if c.lost || !c.counted || (c.end == 0 && c.socket.call != c) {
 			return true
 		}
 		if c.end == 0 || c.end > end {

@@ -135,7 +135,7 @@ func (s *span) waitsForSocket() bool {
 
 // mayBeIdle reports whether t may be waiting for new work in a span.
 func (t *thread) mayBeIdle(s *span) bool {
-	return s.waitsForSocket() && s.cause != byNoReply || s.in == tracepoint.InFutex && t.handsOff
+	return (s.waitsForSocket() && s.cause != byNoReply) || (s.in == tracepoint.InFutex && t.handsOff)
 }
 
 func (k *Tracker) thread(e *tracepoint.Event) *thread {
@@ -222,7 +222,7 @@ func (k *Tracker) onSleep(t *thread, e *tracepoint.Event) {
 	t.sleeps++
 	t.usesEpoll = t.usesEpoll || s.in == tracepoint.InEpoll
 	t.lastReadSocket = nil
-	if r := t.current; r != nil && (t.multiplexes && t.mayBeIdle(&s) || !r.awaitsReply() && s.waitsForSocket()) {
+	if r := t.current; r != nil && ((t.multiplexes && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
 		t.release(k.now)
 	}
 }
@@ -241,11 +241,11 @@ func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 		return wakeup{}
 	}
 	r := waker.current
-	serves := r != nil && r != t.current && !r.socket.stream() ||
-		r == nil && !waker.multiplexes && waker.lastServed != nil && waker.lastServed.missedEvents
+	serves := (r != nil && r != t.current && !r.socket.stream()) ||
+		(r == nil && !waker.multiplexes && waker.lastServed != nil && waker.lastServed.missedEvents)
 	// A thread that only reads, and wakes threads that already hold a request, is relaying acknowledgements.
 	acknowledges := !waker.hasWritten && waker.handsOff && t.current != nil && t.current.awaitsReply()
-	if s := waker.lastReadSocket; s != nil && (acknowledges || !serves && (!s.accepted || !waker.multiplexes)) {
+	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.multiplexes))) {
 		return wakeup{cause: byRelay, socket: s}
 	}
 	if serves {
@@ -266,7 +266,7 @@ func (t *thread) endSleep(by wakeup) {
 			last.cause = byRequest // the thread may find the lock free after its timeout, and so never have a waker
 		}
 	}
-	if by.waker == nil && by.cause != byRelay || t.multiplexes && last.waitsForSocket() {
+	if (by.waker == nil && by.cause != byRelay) || (t.multiplexes && last.waitsForSocket()) {
 		return
 	}
 	since := t.lastReply // a wait before a reply is not part of a wait after it
@@ -279,7 +279,7 @@ func (t *thread) endSleep(by wakeup) {
 			return
 		}
 		s := &t.spans[j]
-		timedOut := s.cause == byTimer || s.cause == byRequest && s.waker == nil
+		timedOut := s.cause == byTimer || (s.cause == byRequest && s.waker == nil)
 		if timedOut && s.in == last.in && sameFutex(s.futex, last.futex) {
 			s.wakeup = by
 		} else if s.in == last.in || s.in != tracepoint.InFutex {

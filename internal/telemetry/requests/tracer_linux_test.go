@@ -153,7 +153,7 @@ func TestExternalTracerFindsEachServersKnownWait(t *testing.T) {
 	must(0, tracer.Run(ctx, clock.At(clock.Raw()), nodes, nil, func(s run.RequestSample) error {
 		samples[s.Node] = append(samples[s.Node], s)
 		for _, slow := range s.Slow {
-			joined = joined || len(slow.Callees) == 1 && slow.Callees[0].NS >= int64(minServiceTime)
+			joined = joined || (len(slow.Callees) == 1 && slow.Callees[0].NS >= int64(minServiceTime))
 		}
 		parts, n := sumServedParts(samples[s.Node])
 		if want, ok := wanted[s.Node]; ok && n >= 12 && longestPart(parts) == want {

@@ -123,7 +123,7 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 	}
 	for _, s := range k.sockets {
 		unread := !s.closed && s.arrivedTraced && s.unreadSince != 0 && now-s.unreadSince < timelineRetention
-		if x := s.latestExchange(); unread || x != nil && open(x) {
+		if x := s.latestExchange(); unread || (x != nil && open(x)) {
 			return true
 		}
 	}
@@ -139,7 +139,7 @@ func (k *Tracker) Holds(tid int) (holds, known bool) {
 	}
 	r := t.current
 	holds = r != nil && r.awaitsReply() && !r.socket.stream()
-	return holds, holds || t.lastServed != nil && !t.handsOff
+	return holds, holds || (t.lastServed != nil && !t.handsOff)
 }
 
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to

@@ -45,9 +45,9 @@ func futexPurpose(call string) string {
 	const ownFrame = 512
 	address, _ := strconv.ParseUint(words[1], 0, 64)
 	stack, _ := strconv.ParseUint(words[len(words)-2], 0, 64)
-	contended := value == 2 && address-stack >= ownFrame || value > 1<<31 && value != 1<<32-1
-	if op == opLockPI || op == opLockPI2 || op == opWait && contended ||
-		op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
+	contended := (value == 2 && address-stack >= ownFrame) || (value > 1<<31 && value != 1<<32-1)
+	if op == opLockPI || op == opLockPI2 || (op == opWait && contended) ||
+		(op == opWaitBitset && timeout == 0 && (value == 2 || value == 3)) {
 		return mutexFrame
 	}
 	return conditionFrame

@@ -284,7 +284,7 @@ func (s *Sampler) pollThreads(elapsed int64) {
 					w.purpose = futexPurpose(string(b))
 				}
 			}
-			w.idle = awaitsWork(fn) || followed && !leafOnly && run.StackKind(w.kernel, false) == run.StackNetwork
+			w.idle = awaitsWork(fn) || (followed && !leafOnly && run.StackKind(w.kernel, false) == run.StackNetwork)
 			t.waits[w] += elapsed
 			if leafOnly && w == t.lastWait && w.purpose != mutexFrame {
 				t.idlePolls = idlePolls + 1

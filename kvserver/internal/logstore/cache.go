@@ -122,7 +122,7 @@ func (c *Cache) recordExistingSize(l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch n := uint64(len(c.total)); {
-	case n == 0 || n == 1 && l.Index < c.first:
+	case n == 0 || (n == 1 && l.Index < c.first):
 		c.first = l.Index
 		c.total = nil
 	case l.Index != c.first+n:

@@ -23,7 +23,7 @@ func TestCrashDuringVoteNeverPairsNewTermWithOldCandidate(t *testing.T) {
 		err := vote(3, "b")
 		term, _ := mem.GetUint64([]byte(lastVoteTerm))
 		candidate, _ := mem.Get([]byte(lastVoteCand))
-		if term == 3 && string(candidate) != "b" || (err == nil) != (term == 3) {
+		if (term == 3 && string(candidate) != "b") || (err == nil) != (term == 3) {
 			t.Errorf("after %d writes of the second vote (%v), %q has it of term %d", writes, err, candidate, term)
 		}
 	}

@@ -103,7 +103,7 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 				}
 				for i := uint64(1); i <= tt.kept+2; i++ {
 					var l raft.Log
-					if err := store.GetLog(i, &l); err != nil || i > tt.kept && string(l.Data) != string(want[i-tt.kept-1].Data) || i <= tt.kept && l.Term != 1 {
+					if err := store.GetLog(i, &l); err != nil || (i > tt.kept && string(l.Data) != string(want[i-tt.kept-1].Data)) || (i <= tt.kept && l.Term != 1) {
 						t.Fatalf("entry %d is %d %q, %v", i, l.Term, l.Data, err)
 					}
 				}

@@ -64,7 +64,7 @@ func (r *Reader) Fill() error {
 	case tail == 0 && cap(r.buf) > maxBufSize:
 		r.buf = nil
 		r.start = 0
-	case reusable && (tail == 0 || r.start > 0 && cap(r.buf)-len(r.buf) < minRead):
+	case reusable && (tail == 0 || (r.start > 0 && cap(r.buf)-len(r.buf) < minRead)):
 		r.buf = r.buf[:copy(r.buf, r.buf[r.start:])]
 		r.start = 0
 		r.argSlots = r.argSlots[:0]
@@ -202,7 +202,7 @@ func (r *Reader) readLine(rest []byte, inlineMsg, lengthMsg string) (line []byte
 	if end >= 0 {
 		end += max(r.pos, r.scanned)
 	}
-	if end < 0 && len(rest)-r.pos > maxLine || end-r.pos > maxLine {
+	if (end < 0 && len(rest)-r.pos > maxLine) || end-r.pos > maxLine {
 		if inlineMsg != "" && rest[r.pos] != '*' {
 			lengthMsg = inlineMsg
 		}
@@ -239,7 +239,7 @@ func ParseInt(s []byte) (n int64, ok bool) {
 	if negative {
 		s = s[1:]
 	}
-	if len(s) == 0 || len(s) > 18 || s[0] == '0' && (len(s) > 1 || negative) {
+	if len(s) == 0 || len(s) > 18 || (s[0] == '0' && (len(s) > 1 || negative)) {
 		return 0, false
 	}
 	for _, c := range s {
@@ -297,7 +297,7 @@ func appendQuoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 		switch {
 		case c == quote:
 			return word, s[1:], nil
-		case c != '\\' || len(s) < 2 || quote == '\'' && s[1] != '\'':
+		case c != '\\' || len(s) < 2 || (quote == '\'' && s[1] != '\''):
 			word = append(word, c)
 			s = s[1:]
 		case quote == '"' && s[1] == 'x' && len(s) >= 4 && hexValue(s[2]) >= 0 && hexValue(s[3]) >= 0:
@@ -315,7 +315,7 @@ func appendQuoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 	return nil, nil, errUnbalancedQuotes
 }
 
-func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' || c == 0 }
+func isSpace(c byte) bool { return c == ' ' || ('\t' <= c && c <= '\r') || c == 0 }
 
 // hexValue returns the value of a hexadecimal digit, or -1 if c is not one.
 func hexValue(c byte) int {

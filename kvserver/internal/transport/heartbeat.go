@@ -99,7 +99,7 @@ func (in *inbound) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respon
 // if another heartbeat is still waiting or was forwarded recently. The main loop's reply is discarded.
 func (l *Group) forwardHeartbeat(a *raft.AppendEntriesRequest) {
 	b := l.fastPath
-	if last := b.lastForwarded.Load(); last != nil && time.Since(*last) < b.forwardInterval || !b.forwarding.CompareAndSwap(false, true) {
+	if last := b.lastForwarded.Load(); (last != nil && time.Since(*last) < b.forwardInterval) || !b.forwarding.CompareAndSwap(false, true) {
 		return
 	}
 	l.goIfOpen(func() {

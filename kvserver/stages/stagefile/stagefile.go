@@ -223,7 +223,7 @@ func readRecords(r io.Reader, each func(*Header, *Record)) (validLen int64, err 
 				return validLen, err
 			}
 			h = &Header{}
-			if err := json.Unmarshal(line, h); err != nil || h.Format != Format && h.Format != Packed {
+			if err := json.Unmarshal(line, h); err != nil || (h.Format != Format && h.Format != Packed) {
 				return validLen, fmt.Errorf("header %.60q: want format %s", line, Format)
 			}
 			validLen += int64(len(line))

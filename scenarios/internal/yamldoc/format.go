@@ -18,7 +18,7 @@ func (n *Node) Block(indent string) string {
 	for _, e := range n.Keys {
 		b.WriteString(indent + Quote(e.Key) + ":")
 		nested := slices.ContainsFunc(e.Value.Keys, func(e Entry) bool { return e.Value.Kind != Scalar })
-		if nested || len(e.Value.Items) > 0 || indent == "" && len(e.Value.Keys) > 0 {
+		if nested || len(e.Value.Items) > 0 || (indent == "" && len(e.Value.Keys) > 0) {
 			b.WriteString("\n" + e.Value.Block(indent+"  "))
 		} else {
 			b.WriteString(" " + e.Value.Inline() + "\n")

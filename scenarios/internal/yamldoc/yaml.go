@@ -97,12 +97,12 @@ func validateText(text string) error {
 				At:  Position{line, col},
 				Msg: fmt.Sprintf("not a text file: byte 0x%02x is not UTF-8", text[i]),
 			}
-		case r < ' ' && r != '\n' && r != '\t' || r == 0x7f:
+		case (r < ' ' && r != '\n' && r != '\t') || r == 0x7f:
 			return &Error{At: Position{line, col}, Msg: fmt.Sprintf("not a text file: control character 0x%02x", r)}
 		case r == '\t' && indenting:
 			return &Error{At: Position{line, col}, Msg: "a tab in the indentation", Hint: "YAML indents with spaces"}
 		}
-		indenting = r == '\n' || indenting && unicode.IsSpace(r)
+		indenting = r == '\n' || (indenting && unicode.IsSpace(r))
 		col++
 		if r == '\n' {
 			line++

@@ -145,7 +145,7 @@ func layersOf(text string) (layers [][]byte) {
 func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
 	for _, c := range layerCases {
 		dir, err := applyLayers(t, layersOf(c.layers)...)
-		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && listTree(t, dir) != c.want {
+		if (err != nil && !strings.Contains(err.Error(), c.want)) || (err == nil && listTree(t, dir) != c.want) {
 			t.Errorf("%.60s: got %q, %v; want %s", c.layers, listTree(t, dir), err, c.want)
 		}
 	}

@@ -114,7 +114,7 @@ func (l *lister) addFromDescriptor(d v1.Descriptor, names, digests []string) err
 			return err
 		}
 	}
-	if kind := doc.Config.MediaType; doc.Config.Digest.Hex == "" || kind != "" && !kind.IsConfig() {
+	if kind := doc.Config.MediaType; doc.Config.Digest.Hex == "" || (kind != "" && !kind.IsConfig()) {
 		return nil // The document is an index, a signature or another artifact, and not an image.
 	}
 	var layers []string
