@@ -93,7 +93,8 @@ func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 		}
 		var forbidden [][]int32
 		for _, core := range e.cores {
-			forbidden = append(forbidden, a.chosenAlternatives(core, func(i int32) bool { return e.lacksPredecessor(i, core) }))
+			forbidden = append(forbidden,
+				a.chosenAlternatives(core, func(i int32) bool { return e.lacksPredecessor(i, core) }))
 		}
 		for _, c := range e.elementClashes {
 			forbidden = append(forbidden, a.chosenAlternatives(c, nil))
@@ -248,7 +249,10 @@ type writeIndex struct {
 }
 
 func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
-	f := &writeIndex{ops: ops, startsAbsent: absent, hasAppends: appends, bases: map[string][]int32{}, elems: map[string][]int32{}}
+	f := &writeIndex{
+		ops: ops, startsAbsent: absent, hasAppends: appends, bases: map[string][]int32{},
+		elems: map[string][]int32{},
+	}
 	for i := range ops {
 		switch o := &ops[i]; {
 		case !o.writes():

@@ -22,7 +22,8 @@ var repeatedValueFamilies = []struct {
 // hideCASResults makes about half of the refused swaps blind: it removes the value that they found.
 func hideCASResults(rng *rand.Rand, ops []history.Op) {
 	for i := range ops {
-		if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.OK && !o.Swapped && !equal(o.Expect, o.Result) && rng.IntN(2) == 0 {
+		if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.OK && !o.Swapped && !equal(o.Expect, o.Result) &&
+			rng.IntN(2) == 0 {
 			o.Blind, o.Result = true, nil
 		}
 	}

@@ -135,7 +135,10 @@ func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why str
 		for i := range batch {
 			o := &batch[i]
 			f := &e.packed[from+i]
-			*f = packedOp{call: o.Call, ret: o.ret, writes: o.writes(), observes: o.observes(), swapped: o.Swapped, appends: o.Kind == history.Append, unknown: !o.completed()}
+			*f = packedOp{
+				call: o.Call, ret: o.ret, writes: o.writes(), observes: o.observes(), swapped: o.Swapped,
+				appends: o.Kind == history.Append, unknown: !o.completed(),
+			}
 			switch {
 			case !f.writes:
 			case o.Value == nil:
@@ -162,7 +165,10 @@ func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why str
 				}
 				// An acknowledged put or delete certainly created its version, even if no read observed it.
 				resets := o.Kind == history.Put || o.Kind == history.Delete
-				e.versions = append(e.versions, versionNode{writer: int32(from + i), effective: resets && o.completed(), firstReader: -1, lastReader: -1})
+				e.versions = append(e.versions, versionNode{
+					writer: int32(from + i), effective: resets && o.completed(),
+					firstReader: -1, lastReader: -1,
+				})
 			}
 			if f.observes && o.Result != nil {
 				if !appends {
@@ -329,7 +335,10 @@ func (e *blockEngine) recordContradiction(why string, indexes ...int32) {
 		return
 	}
 	if e.failure == nil {
-		e.failure = &blockResult{verdict: Illegal, why: why, core: e.buildCore(indexes, 0), fullCore: e.buildCore(indexes, maxCounterexampleOps)}
+		e.failure = &blockResult{
+			verdict: Illegal, why: why, core: e.buildCore(indexes, 0),
+			fullCore: e.buildCore(indexes, maxCounterexampleOps),
+		}
 		e.failure.relevantOps = e.withAncestors(indexes)
 	}
 }
@@ -356,11 +365,15 @@ func (e *blockEngine) applyObservations() {
 			// Keep scanning after this violation: an ambiguous value later on turns the verdict into Unknown.
 			if e.collectAll {
 				e.failure = &blockResult{verdict: Illegal, why: "found an element in two places"}
-				e.elementClashes = append(e.elementClashes, map[int32]bool{int32(i): true, e.clashingOp[*e.ops[i].Result]: true})
+				e.elementClashes = append(e.elementClashes,
+					map[int32]bool{int32(i): true, e.clashingOp[*e.ops[i].Result]: true})
 				continue
 			}
 			core := e.unwrittenValueCore(int32(i))
-			e.failure = &blockResult{verdict: Illegal, why: "found a value that no operation wrote", core: core, fullCore: core, relevantOps: core}
+			e.failure = &blockResult{
+				verdict: Illegal, why: "found a value that no operation wrote", core: core,
+				fullCore: core, relevantOps: core,
+			}
 			continue
 		case v < 0 || e.failure != nil:
 			continue
@@ -411,7 +424,8 @@ func (e *blockEngine) linkVersions() {
 				e.giveUp("a value can be taken apart in two ways")
 				return
 			case p == misplacedElement && e.collectAll:
-				e.elementClashes = append(e.elementClashes, e.closure(append(e.witnesses(v), e.clashingOp[*o.Expect]), 0))
+				e.elementClashes = append(e.elementClashes,
+					e.closure(append(e.witnesses(v), e.clashingOp[*o.Expect]), 0))
 				e.failure = &blockResult{verdict: Illegal, why: "expected an element in two places"}
 				return
 			case p < 0: // the swap expected an impossible value, yet its new value was observed
@@ -647,7 +661,8 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 		for step := 1; high < len(forward) && forward[high].minReturn < b.maxCall; step *= 2 {
 			high = min(high+step, len(forward))
 		}
-		i, _ := slices.BinarySearchFunc(forward[low:high], b.maxCall, func(a blockSpan, s int64) int { return cmp.Compare(a.minReturn, s) })
+		i, _ := slices.BinarySearchFunc(forward[low:high], b.maxCall,
+			func(a blockSpan, s int64) int { return cmp.Compare(a.minReturn, s) })
 		i += low
 		near = i
 		if i > 0 && b.minReturn < forward[i-1].maxCall {

@@ -101,24 +101,29 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 					judged++
 					want := referenceCheckByTime(opsOfKey(ops, k.key))
 					if (r.verdict == OK) != want {
-						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.why, want, dump(opsOfKey(ops, k.key)))
+						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.why, want,
+							dump(opsOfKey(ops, k.key)))
 					}
 					if r.verdict == OK {
 						if wrong := verifyLinearization(k.ops, r.order); wrong != "" {
-							t.Fatalf("the order %v is no linearization: %s\n%s", r.order, wrong, dump(opsOfKey(ops, k.key)))
+							t.Fatalf("the order %v is no linearization: %s\n%s", r.order, wrong,
+								dump(opsOfKey(ops, k.key)))
 						}
 						continue
 					}
 					illegal++
-					if v, why := search(segment{ops: r.core}, newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
-						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.why, v, why, r.core, dump(opsOfKey(ops, k.key)))
+					if v, why := search(segment{ops: r.core},
+						newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
+						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.why, v, why, r.core,
+							dump(opsOfKey(ops, k.key)))
 					}
 					if len(r.core) <= 5 {
 						small++
 					}
 				}
 			}
-			t.Logf("%d histories: %d keys not for blocks, %d illegal, of these %d with a core of at most 5 operations", n, undecided, illegal, small)
+			t.Logf("%d histories: %d keys not for blocks, %d illegal, of these %d with a core of at most 5 operations",
+				n, undecided, illegal, small)
 		})
 	}
 	if judged < min(rounds(t, 10_000), 10_000) && !testing.Short() {
@@ -141,7 +146,8 @@ func scramble(rng *rand.Rand, ops []history.Op) {
 	i, j := rng.IntN(len(ops)), rng.IntN(len(ops))
 	switch a, b := &ops[i], &ops[j]; rng.IntN(4) {
 	case 0:
-		if a.Kind == history.Get && b.Key == a.Key && a.Outcome == history.OK && (b.Kind == history.Get && b.Outcome == history.OK) {
+		if a.Kind == history.Get && b.Key == a.Key && a.Outcome == history.OK &&
+			(b.Kind == history.Get && b.Outcome == history.OK) {
 			a.Result, b.Result = b.Result, a.Result
 		}
 	case 1:
@@ -149,7 +155,8 @@ func scramble(rng *rand.Rand, ops []history.Op) {
 	case 2:
 		a.Return += rng.Int64N(6)
 	case 3:
-		if a.Kind == history.Get && a.Outcome == history.OK && b.Key == a.Key && b.Value != nil && b.Kind != history.Append {
+		if a.Kind == history.Get && a.Outcome == history.OK && b.Key == a.Key && b.Value != nil &&
+			b.Kind != history.Append {
 			a.Result = b.Value
 		}
 	}
@@ -189,7 +196,8 @@ func TestBlockEngineReturnsUnknownForUnsupportedKeys(t *testing.T) {
 			{ID: 5, Client: 5, Key: "k", Kind: history.Get, Result: ptr("c"), Outcome: history.OK, Return: 1},
 		}, "two ways"},
 	} {
-		if r := decideByBlocks(&splitByKey(tt.ops)[0], false); r.verdict != Unknown || !strings.Contains(r.why, tt.why) {
+		if r := decideByBlocks(&splitByKey(tt.ops)[0], false); r.verdict != Unknown ||
+			!strings.Contains(r.why, tt.why) {
 			t.Errorf("%s: %s %q, want it refused with %q", tt.name, r.verdict, r.why, tt.why)
 		}
 	}
@@ -229,8 +237,10 @@ func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 		add(history.Get, fmt.Sprint("a", i))
 	}
-	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != n-maxCollisions || len(r.relevantOps) != 3*maxCollisions {
-		t.Errorf("%d reads of old values: %s, %d operations told of, and %d contradictions more", n, r.verdict, len(r.relevantOps), r.omitted)
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != n-maxCollisions ||
+		len(r.relevantOps) != 3*maxCollisions {
+		t.Errorf("%d reads of old values: %s, %d operations told of, and %d contradictions more", n, r.verdict,
+			len(r.relevantOps), r.omitted)
 	}
 	ops = nil
 	add(history.Put, "a")
@@ -238,8 +248,10 @@ func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 	}
 	add(history.Get, "a")
-	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != 0 || len(r.relevantOps) != 3 {
-		t.Errorf("one read of an old value: %s, %d operations told of, and %d contradictions more", r.verdict, len(r.relevantOps), r.omitted)
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != 0 ||
+		len(r.relevantOps) != 3 {
+		t.Errorf("one read of an old value: %s, %d operations told of, and %d contradictions more", r.verdict,
+			len(r.relevantOps), r.omitted)
 	}
 }
 
@@ -253,7 +265,8 @@ func TestCoreReplacesAppendWithPutOfWholeValue(t *testing.T) {
 		{ID: 4, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a3"), Outcome: history.OK, Call: 7, Return: 8},
 	}
 	r := decideByBlocks(&splitByKey(ops)[0], false)
-	if r.verdict != Illegal || len(r.core) != 2 || r.core[0].ID != 3 || r.core[1].Kind != history.Put || *r.core[1].Value != "v1+a2+a3" {
+	if r.verdict != Illegal || len(r.core) != 2 || r.core[0].ID != 3 || r.core[1].Kind != history.Put ||
+		*r.core[1].Value != "v1+a2+a3" {
 		t.Errorf("%s, core %s", r.verdict, dump(ops))
 	}
 	if len(r.fullCore) != 4 || r.fullCore[3].Kind != history.Append {

@@ -216,7 +216,8 @@ func findInvalidOp(ops []history.Op) error {
 	}
 	slices.SortFunc(order, func(a, b int) int {
 		x, y := &ops[a], &ops[b]
-		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return), cmp.Compare(unknownSortKey(x), unknownSortKey(y)), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return),
+			cmp.Compare(unknownSortKey(x), unknownSortKey(y)), cmp.Compare(a, b))
 	})
 	for n := 1; n < len(order); n++ {
 		a, b := &ops[order[n-1]], &ops[order[n]]
@@ -274,7 +275,10 @@ type clientLastOp struct {
 }
 
 func newValidator(ops []history.Op) *validator {
-	return &validator{ops: ops, opCount: len(ops), seenIDs: map[int64]*[wordsPerPage]uint64{}, sparseLastOps: map[int]clientLastOp{}}
+	return &validator{
+		ops: ops, opCount: len(ops), seenIDs: map[int64]*[wordsPerPage]uint64{},
+		sparseLastOps: map[int]clientLastOp{},
+	}
 }
 
 func (r *validator) acceptAt(i int) bool { return r.accept(&r.ops[i]) }
@@ -361,7 +365,10 @@ type splitter struct {
 }
 
 func newSplitter(ops []history.Op) *splitter {
-	return &splitter{ops: ops, keyIndex: map[string]int32{}, all: make([]op, 0, len(ops)), keyOf: make([]int32, 0, len(ops)), lastKey: -1}
+	return &splitter{
+		ops: ops, keyIndex: map[string]int32{}, all: make([]op, 0, len(ops)),
+		keyOf: make([]int32, 0, len(ops)), lastKey: -1,
+	}
 }
 
 // add assigns operation i to its key.
@@ -468,7 +475,8 @@ func (v *resultBuilder) add(key string, a *keyResult) {
 		res.Illegal++
 		res.Found += 1 + a.conflict.More
 		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, func(a, b Conflict) int {
-			return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key))
+			return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At),
+				cmp.Compare(a.Key, b.Key))
 		})
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
 		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.maxConflicts)]
@@ -586,7 +594,8 @@ func checkKeyByTimes(k *keyHistory, limit *budget) keyResult {
 	r := decideByBlocks(k, false)
 	if r.verdict == OK {
 		return keyResult{
-			verdict: OK, byBlocks: true, uniqueValues: true, pruned: r.dropped, bounded: r.bounded, segments: 1, longestSegment: len(k.ops),
+			verdict: OK, byBlocks: true, uniqueValues: true, pruned: r.dropped, bounded: r.bounded, segments: 1,
+			longestSegment: len(k.ops),
 		}
 	}
 	sortOps(k.ops) // the steps below need the operations in call order

@@ -110,7 +110,8 @@ func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 			// a write called later is not part of the counterexample's prefix
 			if o.Result != nil && unique && w.Key == o.Key && w.Call < c.At &&
 				w.Outcome != history.Fail && strings.Contains(*o.Result, *w.Value) && !slices.Contains(c.Ops, w.ID) {
-				t.Errorf("operation %d of the counterexample %v found what %d wrote, which is not in it:\n%s", o.ID, c.Ops, w.ID, dump(ops))
+				t.Errorf("operation %d of the counterexample %v found what %d wrote, which is not in it:\n%s", o.ID,
+					c.Ops, w.ID, dump(ops))
 			}
 		}
 	}
@@ -154,7 +155,8 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 				want := referenceCheck(ops)
 				res := check(t, ops, Options{Workers: 1})
 				if got := res.Verdict == OK; got != want || res.Verdict == Unknown {
-					t.Fatalf("Check = %s %v, porcupine alone says linearizable = %v, bug %q\n%s", res.Verdict, res.Conflicts, want, b, dump(ops))
+					t.Fatalf("Check = %s %v, porcupine alone says linearizable = %v, bug %q\n%s", res.Verdict,
+						res.Conflicts, want, b, dump(ops))
 				}
 				if b == noBug && !want {
 					t.Fatalf("the generator made an illegal history without a bug\n%s", dump(ops))
@@ -267,7 +269,8 @@ func TestCheckRejectsMalformedHistories(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := Check(t.Context(), tt.ops, Options{})
-			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
+			if (tt.want == "" && err != nil) ||
+				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("Check = %v, want %q", err, tt.want)
 			}
 		})
@@ -322,7 +325,8 @@ func TestValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 // The validator must accept histories in the order that generators and recorders produce, without the slow path. It
 // must also use little memory for IDs that are far apart.
 func TestValidatorAcceptsRecordedOrderWithBoundedMemory(t *testing.T) {
-	ops, _ := generate(rand.New(rand.NewPCG(1, 1)), genConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknown: 0.05}, noBug)
+	ops, _ := generate(rand.New(rand.NewPCG(1, 1)),
+		genConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknown: 0.05}, noBug)
 	r := newValidator(ops)
 	for i := range ops {
 		if !r.acceptAt(i) {
@@ -348,8 +352,10 @@ func TestValidatorAcceptsRecordedOrderWithBoundedMemory(t *testing.T) {
 
 // A result must count the history's operations correctly, and name the engine that decided.
 func TestResultReportsCountsAndEngine(t *testing.T) {
-	h := newScript().put("s", -2, -1).byClient(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2, 3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
-		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blindCAS("q", 10, 11).del("d", 12, 13).append("+e", 14, 15).get("d+e", 16, 17)
+	h := newScript().put("s", -2, -1).byClient(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2,
+		3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
+		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blindCAS("q", 10, 11).del("d", 12, 13).append("+e", 14,
+		15).get("d+e", 16, 17)
 	h.ops[1].ID, h.ops[1].Client = 0, 0
 	res := check(t, h.ops, Options{})
 	if res.Verdict != OK || res.Ops != 11 || res.Keys != 1 {
@@ -461,7 +467,8 @@ func TestSearchAcceptsALongSequentialHistory(t *testing.T) {
 	for i := range int64(5000) {
 		s.put(fmt.Sprint(i%7), 2*i, 2*i+1)
 	}
-	if got, why := search(segment{ops: splitByKey(s.ops)[0].ops}, newBudget(t.Context(), Options{}.withDefaults())); got != OK {
+	if got, why := search(segment{ops: splitByKey(s.ops)[0].ops},
+		newBudget(t.Context(), Options{}.withDefaults())); got != OK {
 		t.Errorf("search = %v, %s", got, why)
 	}
 }

@@ -167,7 +167,8 @@ func (c *choiceSolver) solve(stop func() bool) (ok, stopped bool) {
 		}
 	}
 	c.units = nil
-	slices.SortStableFunc(c.order, func(a, b int32) int { return int(min(max(c.lastConflict[b]-c.lastConflict[a], -1), 1)) })
+	slices.SortStableFunc(c.order,
+		func(a, b int32) int { return int(min(max(c.lastConflict[b]-c.lastConflict[a], -1), 1)) })
 	for rounds := 0; !c.unsatisfiable; rounds++ {
 		if rounds&0x3f == 0 && stop() {
 			return false, true

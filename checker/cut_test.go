@@ -72,7 +72,8 @@ func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 // After two concurrent writes, a refused swap that returned no value does not reveal which write was the last.
 func TestBlindCASDoesNotAllowACut(t *testing.T) {
 	ops := splitByKey(newScript().put("a", 0, 5).put("b", 0, 5).blindCAS("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
-	if pieces := cutIntoSegments(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" || len(pieces[1].ops) != 1 {
+	if pieces := cutIntoSegments(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" ||
+		len(pieces[1].ops) != 1 {
 		t.Errorf("cut into %d pieces: %+v; want a cut after the first get alone", len(pieces), pieces)
 	}
 }

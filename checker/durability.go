@@ -255,7 +255,8 @@ func (d *durabilityCheck) result() DurabilityResult {
 		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unreadKeys.n, d.unreadKeys)
 	case d.untraceableKeys.n > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.untraceableKeys.n, d.untraceableKeys)
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.untraceableKeys.n,
+			d.untraceableKeys)
 	}
 	return res
 }
@@ -314,7 +315,8 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 		if x.Value != nil {
 			write = quoteValue(x.Value) + " of " + write
 		}
-		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.opName(r), quoteValue(r.Result), why)
+		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.opName(r),
+			quoteValue(r.Result), why)
 	}
 	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(formatter{}), Brief: describe(formatter{brief: true})}
 }

@@ -51,8 +51,10 @@ func TestDurability(t *testing.T) {
 					t.Errorf("text = %q", l.Text)
 				}
 			}
-			if d.Verdict != tt.want || len(lost) != len(tt.lost) || (len(lost) > 0 && lost[0] != tt.lost[0]) || !strings.Contains(d.Why, tt.why) || d.Acknowledged != tt.acked {
-				t.Errorf("Durability = %+v; want %s %v, %d acknowledged, %q\n%s", d, tt.want, tt.lost, tt.acked, tt.why, dump(tt.h.ops))
+			if d.Verdict != tt.want || len(lost) != len(tt.lost) || (len(lost) > 0 && lost[0] != tt.lost[0]) ||
+				!strings.Contains(d.Why, tt.why) || d.Acknowledged != tt.acked {
+				t.Errorf("Durability = %+v; want %s %v, %d acknowledged, %q\n%s", d, tt.want, tt.lost, tt.acked, tt.why,
+					dump(tt.h.ops))
 			}
 			if d.Verdict == Lost && referenceCheck(tt.h.ops) {
 				t.Error("lost, although the history with its final reads is linearizable")

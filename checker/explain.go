@@ -48,8 +48,9 @@ const maxDescribedConflicts = 200
 func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop func() bool) (Conflict, bool) {
 	w = w.allowingEmptyValue()
 	f := &conflictFinder{
-		formatter: t, stop: stop, keyHist: k, ops: ops, values: w, blocks: map[*op]*block{}, conflictIndex: map[*op]int{},
-		lostWrites: map[int64]bool{},
+		formatter: t, stop: stop, keyHist: k, ops: ops, values: w, blocks: map[*op]*block{},
+		conflictIndex: map[*op]int{},
+		lostWrites:    map[int64]bool{},
 	}
 	f.findInconsistentCAS()
 	if f.isLock && len(f.found) == 0 {
@@ -73,7 +74,8 @@ func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop 
 		return Conflict{}, false
 	}
 	best := slices.MinFunc(f.found, func(a, b Conflict) int {
-		return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(len(a.Ops), len(b.Ops)))
+		return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At),
+			cmp.Compare(len(a.Ops), len(b.Ops)))
 	})
 	if f.keyHist.key != "" {
 		best.Text = f.keyHist.key + ": " + best.Text
@@ -112,9 +114,11 @@ func (f *conflictFinder) findInconsistentCAS() {
 		}
 		switch same := equal(o.Expect, o.Result); {
 		case o.Swapped && !same:
-			f.addConflict("cas ignored its expectation", fmt.Sprintf("%s swapped although it found %s and expected %s", f.opName(o), f.formatFound(o.Result), f.formatWritten(o.Expect)), o.Return, o)
+			f.addConflict("cas ignored its expectation", fmt.Sprintf("%s swapped although it found %s and expected %s",
+				f.opName(o), f.formatFound(o.Result), f.formatWritten(o.Expect)), o.Return, o)
 		case !o.Swapped && same:
-			f.addConflict("cas refused a match", fmt.Sprintf("%s did not swap although it found what it expected, %s", f.opName(o), f.formatFound(o.Result)), o.Return, o)
+			f.addConflict("cas refused a match", fmt.Sprintf("%s did not swap although it found what it expected, %s",
+				f.opName(o), f.formatFound(o.Result)), o.Return, o)
 		}
 	}
 }
@@ -134,7 +138,8 @@ func (f *conflictFinder) findImpossibleValues() {
 		}
 		if o.Result == nil && start >= 0 && !f.values.hasBareDelete {
 			f.addConflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, "+
-				"and no operation had replaced it", f.opName(o), f.formatFound(nil), f.formatFound(f.ops[start].Value)), o.Return, o)
+				"and no operation had replaced it", f.opName(o), f.formatFound(nil), f.formatFound(f.ops[start].Value)),
+				o.Return, o)
 			continue
 		}
 		p := f.values.parse(o.Result)
@@ -152,7 +157,8 @@ func (f *conflictFinder) findImpossibleValues() {
 			f.reportAbortedWrite(o, q)
 			continue
 		}
-		f.addConflict("phantom value", fmt.Sprintf("%s found %s, which no operation wrote", f.opName(o), f.formatFound(o.Result)), o.Return, o)
+		f.addConflict("phantom value", fmt.Sprintf("%s found %s, which no operation wrote", f.opName(o),
+			f.formatFound(o.Result)), o.Return, o)
 	}
 }
 
@@ -207,7 +213,8 @@ func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 		if bad.completed() {
 			why = "reported as not swapped"
 		}
-		f.addConflict("aborted write observed", fmt.Sprintf("%s found %s, the value of %s, which was %s", f.opName(o), f.formatWritten(bad.Value), f.opName(bad), why), o.Return, o, bad)
+		f.addConflict("aborted write observed", fmt.Sprintf("%s found %s, the value of %s, which was %s", f.opName(o),
+			f.formatWritten(bad.Value), f.opName(bad), why), o.Return, o, bad)
 		return
 	}
 }
@@ -221,7 +228,8 @@ func (f *conflictFinder) findDoubleApply(o *op, p parsedValue) {
 	for _, v := range p.parts {
 		i, only := f.values.soleWriter(v)
 		if seen[v] && only {
-			f.addConflict("double apply", fmt.Sprintf("%s found %s twice, which was written once, by %s", f.opName(o), f.formatWritten(&v), f.opName(&f.ops[i])), o.Return, o, &f.ops[i])
+			f.addConflict("double apply", fmt.Sprintf("%s found %s twice, which was written once, by %s", f.opName(o),
+				f.formatWritten(&v), f.opName(&f.ops[i])), o.Return, o, &f.ops[i])
 			return
 		}
 		seen[v] = true
@@ -238,8 +246,10 @@ func (f *conflictFinder) findReorderedAppends(o *op, p parsedValue) {
 			continue
 		}
 		x, y := &f.ops[i], &f.ops[j]
-		f.addConflict("reordered appends", fmt.Sprintf("%s found %s, where %s of %s comes before %s of %s, although the latter had returned before the former was called",
-			f.opName(o), f.formatFound(o.Result), f.formatWritten(x.Value), f.opName(x), f.formatWritten(y.Value), f.opName(y)), o.Return, o, x, y)
+		f.addConflict("reordered appends",
+			fmt.Sprintf("%s found %s, where %s of %s comes before %s of %s, although the latter had returned before the former was called",
+				f.opName(o), f.formatFound(o.Result), f.formatWritten(x.Value), f.opName(x), f.formatWritten(y.Value),
+				f.opName(y)), o.Return, o, x, y)
 		return
 	}
 }
@@ -282,7 +292,8 @@ func (f *conflictFinder) findAppendsInTwoPlaces() {
 			}
 			f.addConflict("append in two places",
 				fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
-					f.nameWithValue(o), f.opName(p), f.formatFound(p.Result), f.describeVersion(a), f.opName(q), f.formatFound(q.Result), f.describeVersion(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
+					f.nameWithValue(o), f.opName(p), f.formatFound(p.Result), f.describeVersion(a), f.opName(q),
+					f.formatFound(q.Result), f.describeVersion(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
 			f.setArrows(f.describeSuccession(a, o), f.describeSuccession(b, o))
 		}
 	}
@@ -305,7 +316,8 @@ func (f *conflictFinder) findFutureReads() {
 		for _, v := range p.parts {
 			if n, only := f.values.soleWriter(v); only && o.Return < f.ops[n].Call && !f.countIfFull() {
 				w := &f.ops[n]
-				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written by %s", f.opName(o), f.formatWritten(&v), f.opName(w)), w.Call, o, w)
+				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written by %s",
+					f.opName(o), f.formatWritten(&v), f.opName(w)), w.Call, o, w)
 				break
 			}
 		}
@@ -332,10 +344,13 @@ func (f *conflictFinder) findDoubleSuccessors() {
 			}
 			seen := ""
 			if p, q := b.proof[prev], b.proof[o]; p != nil && q != nil {
-				seen = fmt.Sprintf(": %s found %s, but %s found %s", f.opName(p), f.formatFound(p.Result), f.opName(q), f.formatFound(q.Result))
+				seen = fmt.Sprintf(": %s found %s, but %s found %s", f.opName(p), f.formatFound(p.Result), f.opName(q),
+					f.formatFound(q.Result))
 			}
-			f.addConflict(label, fmt.Sprintf("%s and %s both took effect on the same version, %s%s", f.opName(prev), f.opName(o), f.describeVersion(b), seen),
-				max(prev.ret, o.ret), prev, o, b.writer, b.proof[prev], b.proof[o], f.proofOfWrite(prev), f.proofOfWrite(o))
+			f.addConflict(label, fmt.Sprintf("%s and %s both took effect on the same version, %s%s", f.opName(prev),
+				f.opName(o), f.describeVersion(b), seen),
+				max(prev.ret, o.ret), prev, o, b.writer, b.proof[prev], b.proof[o], f.proofOfWrite(prev),
+				f.proofOfWrite(o))
 			f.setArrows(f.describeSuccession(b, prev), f.describeSuccession(b, o))
 		}
 	}
@@ -396,7 +411,8 @@ func (f *conflictFinder) findConflictingPairs() {
 		}
 	}
 	for _, b := range backward {
-		n, _ := slices.BinarySearchFunc(forward, b.maxCall, func(a *block, s int64) int { return cmp.Compare(a.minReturn, s) })
+		n, _ := slices.BinarySearchFunc(forward, b.maxCall,
+			func(a *block, s int64) int { return cmp.Compare(a.minReturn, s) })
 		if n > 0 && longest[n-1].maxCall > b.minReturn {
 			f.reportPair(longest[n-1], b)
 		}
@@ -418,7 +434,8 @@ func (f *conflictFinder) reportPair(a, b *block) {
 		x = w // prefer the writer, which the conflict names anyway
 	}
 	since := f.proofBefore(a, x.Call)
-	f.reportLateObservation(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.describeVisibility(a, since), f.nameWithValue(x)), since, x)
+	f.reportLateObservation(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.describeVisibility(a, since),
+		f.nameWithValue(x)), since, x)
 }
 
 // proofBefore returns an operation that proves that version b existed before time t. That is b's write if it was
@@ -443,7 +460,8 @@ func (f *conflictFinder) proofOfWrite(x *op) *op {
 	if x.completed() {
 		return x
 	}
-	i := slices.IndexFunc(f.ops, func(o op) bool { return o.observes() && o.Return == x.ret && f.derivesFrom(o.Result, *x.Value) })
+	i := slices.IndexFunc(f.ops,
+		func(o op) bool { return o.observes() && o.Return == x.ret && f.derivesFrom(o.Result, *x.Value) })
 	if i < 0 {
 		return nil
 	}
@@ -494,13 +512,15 @@ func (f *conflictFinder) describeVisibility(a *block, since *op) string {
 		return fmt.Sprintf("the older value's write (op %d) had returned at %s, so that value", since.ID,
 			f.formatTime(since.ret))
 	}
-	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.formatTime(since.ret))
+	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID,
+		f.formatTime(since.ret))
 }
 
 // reportLateObservation reports that z observed version a after version b had replaced it. If z is reported more than
 // once, the explanation with the fewest operations is kept.
 func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because string, more ...*op) {
-	if b.writer != nil && b.writer.Value != nil && z.observes() && slices.Contains(f.values.parse(z.Result).parts, *b.writer.Value) {
+	if b.writer != nil && b.writer.Value != nil && z.observes() &&
+		slices.Contains(f.values.parse(z.Result).parts, *b.writer.Value) {
 		return // z's value includes b's write, so z did not miss it
 	}
 	proof := f.proofBefore(b, z.Call)
@@ -538,7 +558,8 @@ func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because strin
 		f.markOvertaken(z, proof)
 	}
 	f.setArrows(fmt.Sprintf("%s before %s: %s", f.describeVersion(a), f.describeVersion(b), because),
-		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s", f.describeVersion(b), f.describeVersion(a), proof.ID, f.formatTime(proof.ret), z.ID, f.formatTime(z.Call)))
+		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s",
+			f.describeVersion(b), f.describeVersion(a), proof.ID, f.formatTime(proof.ret), z.ID, f.formatTime(z.Call)))
 	last := len(f.found) - 1
 	if reported {
 		f.found[n], f.found = f.found[last], f.found[:last]
@@ -559,7 +580,8 @@ func (f *conflictFinder) findReadsOfReplacedVersions() {
 				continue
 			}
 			if z := a.firstCalledAfter(b.minReturn, o); z != nil && z != a.writer && !f.countIfFull() {
-				f.reportLateObservation(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.opName(o)), o,
+				f.reportLateObservation(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear",
+					f.opName(o)), o,
 					a.proof[o])
 			}
 		}
@@ -608,7 +630,8 @@ func (f *conflictFinder) findMissingWrites() {
 				return
 			}
 			x := &f.ops[i]
-			if !x.writes() || x.ret >= z.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) || (x.isBareDelete() && !p.hasBase) {
+			if !x.writes() || x.ret >= z.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) ||
+				(x.isBareDelete() && !p.hasBase) {
 				continue
 			}
 			writeProof := f.proofOfWrite(x)
@@ -621,7 +644,8 @@ func (f *conflictFinder) findMissingWrites() {
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
 				"although that write completed after the base value was written and before the read",
-				f.opName(z), f.formatFound(z.Result), f.formatWritten(x.Value), f.opName(x)), z.Return, z, x, baseProof, writeProof)
+				f.opName(z), f.formatFound(z.Result), f.formatWritten(x.Value), f.opName(x)), z.Return, z, x,
+				baseProof, writeProof)
 			beginning := "the base value is " + f.describeAbsent()
 			if p.hasBase {
 				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.formatWritten(&p.parts[0]),
@@ -633,7 +657,8 @@ func (f *conflictFinder) findMissingWrites() {
 			}
 			f.setArrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
 				beginning, x.ID, f.formatTime(x.Call)),
-				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID, z.ID, before, f.formatTime(x.ret), f.formatTime(z.Call)))
+				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID,
+					z.ID, before, f.formatTime(x.ret), f.formatTime(z.Call)))
 			break
 		}
 	}
@@ -644,7 +669,8 @@ func (f *conflictFinder) findMissingWrites() {
 // identify its writes.
 func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
 	p := f.values.parse(&v)
-	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasBareDelete) || (p.hasBase && len(p.parts) == 1) {
+	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasBareDelete) ||
+		(p.hasBase && len(p.parts) == 1) {
 		return 0, nil, false
 	}
 	if !p.hasBase {

@@ -101,13 +101,15 @@ var conflictCases = []struct {
 		`client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "a" at least 7ms after client 2's put (op 2, n2, 0.002000 to 0.003000 s) of "b" had been acknowledged`,
 	},
 	{
-		"what was written and read, and overwritten by what was read, too", newScript().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
+		"what was written and read, and overwritten by what was read, too",
+		newScript().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
 		"stale read",
 		[]int64{1, 3, 5},
 		`found "a" at least 5ms after client 3's put`,
 	},
 	{
-		"an acknowledged write that nobody ever sees", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).final(),
+		"an acknowledged write that nobody ever sees", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10,
+			11).final(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
@@ -119,13 +121,15 @@ var conflictCases = []struct {
 		"found absent",
 	},
 	{
-		"two reads in the wrong order of two writes at once", newScript().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
+		"two reads in the wrong order of two writes at once",
+		newScript().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4, 5},
 		`found "a" at least 1ms after client 4's get (op 4, n4, 0.003000 to 0.004000 s) had found "b"`,
 	},
 	{
-		"a write unknown to its client, seen and then unseen", newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9),
+		"a write unknown to its client, seen and then unseen",
+		newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4},
 		`had found "b"`,
@@ -137,7 +141,8 @@ var conflictCases = []struct {
 		`found "z", which no operation wrote`,
 	},
 	{
-		"a value whose write certainly did not happen", newScript().put("a", 0, 1).put("b", 2, 3).failed().get("b", 4, 5),
+		"a value whose write certainly did not happen", newScript().put("a", 0, 1).put("b", 2, 3).failed().get("b", 4,
+			5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b", the value of client 2's put`,
@@ -155,7 +160,8 @@ var conflictCases = []struct {
 		`found "b," twice`,
 	},
 	{
-		"an append that is missing", newScript().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6, 7),
+		"an append that is missing", newScript().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6,
+			7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "b,"`,
@@ -167,55 +173,66 @@ var conflictCases = []struct {
 		`both took effect on the same version, "a" of operation 1`,
 	},
 	{
-		"a swap that found what was overwritten before", newScript().put("a", 0, 1).put("b", 2, 3).cas("a", "c", "a", 5, 6),
+		"a swap that found what was overwritten before", newScript().put("a", 0, 1).put("b", 2, 3).cas("a",
+			"c", "a", 5, 6),
 		"lost update",
 		[]int64{1, 2, 3},
 		`found "a" at least 2ms after`,
 	},
 	{
-		"appends in two orders", newScript().put("x", 0, 1).append("a,", 2, 9).append("b,", 2, 9).get("xa,b,", 3, 20).get("xb,a,", 3, 20),
+		"appends in two orders", newScript().put("x", 0, 1).append("a,", 2, 9).append("b,", 2, 9).get("xa,b,", 3,
+			20).get("xb,a,", 3, 20),
 		"diverging appends",
 		[]int64{1, 2, 3, 4, 5},
 		"both took effect on the same version",
 	},
 	{
-		"an append that one read lacks and a later one has", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,", 4, 5).get("a,b,", 6, 7),
+		"an append that one read lacks and a later one has", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,",
+			4, 5).get("a,b,", 6, 7),
 		"stale read",
 		[]int64{2, 3},
 		`found "a,"`,
 	},
 	{
-		"an append on top of a version without the one before", newScript().put("x", 0, 1).append("a,", 2, 3).append("b,", 4, 5).get("xb,", 6, 7),
+		"an append on top of a version without the one before",
+		newScript().put("x", 0, 1).append("a,", 2, 3).append("b,", 4, 5).get("xb,", 6, 7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "a,"`,
 	},
 	{
-		"a swap of what had been swapped away long before", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a", "c", "a", 4, 5),
+		"a swap of what had been swapped away long before", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a",
+			"c", "a", 4, 5),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		"both took effect on the same version",
 	},
 	{
-		"what a final read lacks is lost, whoever saw it first to be late", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).final(),
+		"what a final read lacks is lost, whoever saw it first to be late",
+		newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).final(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"an old value at a node that may be late with a delete", newScript().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8, 9),
+		"an old value at a node that may be late with a delete",
+		newScript().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8,
+			9),
 		"stale read",
 		[]int64{1, 2, 3},
 		`found "a"`,
 	},
 	{
-		"an old value at a node that had shown the delete", newScript().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7, 8).get("c", 9, 10),
+		"an old value at a node that had shown the delete",
+		newScript().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7,
+			8).get("c", 9, 10),
 		"resurrected value",
 		nil,
 		`found "a"`,
 	},
 	{
-		"an old value of two that were written at once", newScript().put("a", 0, 9).put("b", 0, 8).get("b", 10, 11).get("a", 12, 13).append("+c", 14, 15).get("a+c", 16, 17).get("b", 18, 19),
+		"an old value of two that were written at once", newScript().put("a", 0, 9).put("b", 0, 8).get("b", 10,
+			11).get("a", 12, 13).append("+c", 14, 15).get("a+c", 16, 17).get("b", 18, 19),
 		"stale read",
 		nil,
 		`found "a"`,
@@ -233,13 +250,15 @@ var conflictCases = []struct {
 		o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 	}), "cas refused a match", []int64{2}, `did not swap although it found what it expected, "a"`},
 	{
-		"a read of what a swap replaced", newScript().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5, 6),
+		"a read of what a swap replaced", newScript().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5,
+			6),
 		"stale read",
 		[]int64{1, 2, 3},
 		"directly replaced that version",
 	},
 	{
-		"a value that two wrote, after a third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("b", 8, 9),
+		"a value that two wrote, after a third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6,
+			7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged; the 2 operations that had written "a" by then all returned before that operation was called, the last, op 2, at 0.003000 s`,
@@ -257,19 +276,22 @@ var conflictCases = []struct {
 		`only op 1 had written "a" by then`,
 	},
 	{
-		"a swap of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a", "c", "a", 6, 7),
+		"a swap of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a",
+			"c", "a", 6, 7),
 		"lost update",
 		[]int64{2, 3, 4},
 		`found "a" at least 1ms after`,
 	},
 	{
-		"a value that two wrote, after another was found", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
+		"a value that two wrote, after another was found",
+		newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
 		"non-monotonic read",
 		[]int64{2, 4, 5},
 		`at least 1ms after client 4's get (op 4, n4, 0.005000 to 0.006000 s) had found "b"`,
 	},
 	{
-		"a value that two wrote, after a swap did not find it", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blindCAS("a", 5, 6).get("a", 7, 8),
+		"a value that two wrote, after a swap did not find it",
+		newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blindCAS("a", 5, 6).get("a", 7, 8),
 		"stale read",
 		[]int64{2, 4, 5},
 		`had been rejected because the value was not "a"`,
@@ -281,25 +303,30 @@ var conflictCases = []struct {
 		"before it was written, first by client 2's put",
 	},
 	{
-		"an absent key after a deletion and a write", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
+		"an absent key after a deletion and a write",
+		newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		"only op 2 had deleted the key by then",
 	},
 	{
-		"an absent key after a write, deleted later", newScript().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4, 5, noValue),
+		"an absent key after a write, deleted later", newScript().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4,
+			5, noValue),
 		"stale read",
 		[]int64{1, 2},
 		"no operation had deleted the key by then",
 	},
 	{
-		"a value that came back after a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2"),
+		"a value that came back after a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3,
+			noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2"),
 		"resurrected value",
 		[]int64{1, 2, 4},
 		`found "a" at least 3ms after client 2's delete (op 2, n2, 0.002000 to 0.003000 s) had been acknowledged`,
 	},
 	{
-		"a value that a node shows that is late with a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2").get("-", 8, 9).onNode("n2"),
+		"a value that a node shows that is late with a deletion",
+		newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6,
+			7).onNode("n2").get("-", 8, 9).onNode("n2"),
 		"stale read",
 		[]int64{1, 2, 4},
 		`found "a"`,
@@ -311,13 +338,15 @@ var conflictCases = []struct {
 		"which was reported as not swapped",
 	},
 	{
-		"appends in two orders, of two reads", newScript().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10, 11).get("+2+1", 12, 13),
+		"appends in two orders, of two reads", newScript().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10,
+			11).get("+2+1", 12, 13),
 		"diverging appends",
 		[]int64{1, 2, 3, 4},
 		`both took effect on the same version, the absent key: client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "+1+2", but client 4's get (op 4, n4, 0.012000 to 0.013000 s) found "+2+1"`,
 	},
 	{
-		"an append after a put and before it", newScript().append("a", 28, 44).put("c", 31, 56).get("ca", 41, 54).get("a", 50, 57),
+		"an append after a put and before it", newScript().append("a", 28, 44).put("c", 31, 56).get("ca", 41,
+			54).get("a", 50, 57),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it follows "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it follows the absent key`,
@@ -330,13 +359,15 @@ var conflictCases = []struct {
 		`of "+2" ran once`,
 	},
 	{
-		"two swaps of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).cas("a", "b", "a", 4, 7),
+		"two swaps of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4,
+			6).cas("a", "b", "a", 4, 7),
 		"lost update",
 		[]int64{1, 2, 3, 4},
 		`client 3's cas (op 3, n3, 0.004000 to 0.006000 s) and client 4's cas (op 4, n4, 0.004000 to 0.007000 s) each found "a" and replaced it, but the key cannot have held it for all of them`,
 	},
 	{
-		"an element that was appended twice and is there once", newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
+		"an element that was appended twice and is there once",
+		newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
 		"stale read",
 		[]int64{1, 2, 4},
 		`client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "5,", which has "5," once, although it had been appended twice before, the last time by client 2's append`,
@@ -354,7 +385,8 @@ var conflictCases = []struct {
 		`found "z", which no operation wrote`,
 	},
 	{
-		"a read that is right, when a wrong swap returned", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
+		"a read that is right, when a wrong swap returned",
+		newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
 		"lost update",
 		nil,
 		`each found "a" and replaced it`,
@@ -366,11 +398,13 @@ var conflictCases = []struct {
 		`where "b," of client 2's append`,
 	},
 	{
-		"a value that only a search can tell to be old", newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
+		"a value that only a search can tell to be old",
+		newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
 		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": starting from absent, no order of these operations explains their results`,
 	},
 	{
-		"a swap that only a search can tell to be late", newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
+		"a swap that only a search can tell to be late",
+		newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
 		"lost update", nil, `found "a", but the only possible value was "b"`,
 	},
 	{
@@ -384,16 +418,19 @@ func TestConflictLabelsAndMessages(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			res := check(t, tt.h.ops, Options{})
 			if res.Verdict != Illegal || len(res.Conflicts) != 1 {
-				t.Fatalf("Check = %s, %d conflicts; want one illegal key\n%s", res.Verdict, len(res.Conflicts), dump(tt.h.ops))
+				t.Fatalf("Check = %s, %d conflicts; want one illegal key\n%s", res.Verdict, len(res.Conflicts),
+					dump(tt.h.ops))
 			}
 			if referenceCheck(tt.h.ops) {
 				t.Fatal("porcupine takes it for linearizable")
 			}
 			c := res.Conflicts[0]
-			if len(c.Arrows) == 1 || (strings.Contains(c.Text, "lacks") && len(c.Arrows) != 2) || (strings.Contains(c.Text, "both took effect") && len(c.Arrows) != 2) {
+			if len(c.Arrows) == 1 || (strings.Contains(c.Text, "lacks") && len(c.Arrows) != 2) ||
+				(strings.Contains(c.Text, "both took effect") && len(c.Arrows) != 2) {
 				t.Errorf("arrows = %q", c.Arrows)
 			}
-			if c.Label != tt.label || (tt.ops != nil && !slices.Equal(c.Ops, tt.ops)) || !strings.Contains(c.Text, tt.text) {
+			if c.Label != tt.label || (tt.ops != nil && !slices.Equal(c.Ops, tt.ops)) ||
+				!strings.Contains(c.Text, tt.text) {
 				t.Errorf("conflict = %s %v\n%s\nwant %s %v with %q", c.Label, c.Ops, c.Text, tt.label, tt.ops, tt.text)
 			}
 		})
@@ -430,7 +467,8 @@ func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
 	}
 	res := check(t, h.ops, Options{})
 	if res.Illegal != 1 || res.Found != 30 || res.Conflicts[0].More != 29 || res.Conflicts[0].At != 11e6 {
-		t.Errorf("illegal %d, found %d, more %d, at %d; want 1, 30, 29, the first", res.Illegal, res.Found, res.Conflicts[0].More, res.Conflicts[0].At)
+		t.Errorf("illegal %d, found %d, more %d, at %d; want 1, 30, 29, the first", res.Illegal, res.Found,
+			res.Conflicts[0].More, res.Conflicts[0].At)
 	}
 }
 
@@ -473,7 +511,8 @@ func TestOptionsKeysLimitsTheListedConflicts(t *testing.T) {
 	}
 	res := check(t, ops, Options{Keys: 4})
 	if res.Illegal != 30 || res.Found != 30 || len(res.Conflicts) != 4 || res.Conflicts[0].At != 71 {
-		t.Errorf("illegal %d, found %d, listed %d, first at %d; want 30, 30, 4, 71", res.Illegal, res.Found, len(res.Conflicts), res.Conflicts[0].At)
+		t.Errorf("illegal %d, found %d, listed %d, first at %d; want 30, 30, 4, 71", res.Illegal, res.Found,
+			len(res.Conflicts), res.Conflicts[0].At)
 	}
 }
 
@@ -493,7 +532,8 @@ func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
 		t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
 	}
 	if c := res.Conflicts[0]; c.At != 2001e6 || len(c.Ops) > 23 {
-		t.Errorf("%d operations, known at %d; want the read, who wrote what it found, and another, at its return", len(c.Ops), c.At)
+		t.Errorf("%d operations, known at %d; want the read, who wrote what it found, and another, at its return",
+			len(c.Ops), c.At)
 	}
 }
 
@@ -525,7 +565,10 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 				t.Errorf("the core of %q is %s by itself: %+v", c.Text, v, c.Core)
 			}
 			var page strings.Builder
-			if err := Visualize(c.Core, []Mark{{Row: "f1", Start: c.Core[0].Call, End: c.At, Text: "net.partition"}}, &page); err != nil || !strings.Contains(page.String(), "net.partition") || !strings.Contains(page.String(), fmt.Sprintf("\"client %d\"", c.Core[0].Client)) || strings.Count(page.String(), "clientNames") != 3 {
+			if err := Visualize(c.Core, []Mark{{Row: "f1", Start: c.Core[0].Call, End: c.At, Text: "net.partition"}},
+				&page); err != nil || !strings.Contains(page.String(), "net.partition") ||
+				!strings.Contains(page.String(), fmt.Sprintf("\"client %d\"", c.Core[0].Client)) ||
+				strings.Count(page.String(), "clientNames") != 3 {
 				t.Errorf("Visualize: %v, %d bytes", err, page.Len())
 			}
 		})
@@ -580,7 +623,8 @@ func TestConflictCoresAreMinimal(t *testing.T) {
 // The visualization must show each operation's kind, node, values and outcome, including failed operations and those
 // with an unknown outcome.
 func TestVisualizeLabelsEachOperation(t *testing.T) {
-	ops := newScript().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7, 8).get("x", 7, 9).unknown().ops
+	ops := newScript().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7,
+		8).get("x", 7, 9).unknown().ops
 	ops[1].Node = ""
 	failed := ops[3]
 	failed.ID, failed.Outcome = 7, history.Fail

@@ -113,7 +113,8 @@ func (l *budget) diagnoseCompetingSwaps(z *op, ops []op) diagnosis {
 		}
 	}
 	if n := len(names); n > 1 && n <= maxListed {
-		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them", strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(z.Result))
+		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them",
+			strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(z.Result))
 	}
 	return g
 }
@@ -162,6 +163,7 @@ func (l *budget) describeCounterexample(key string, init *string, g diagnosis, o
 	if g.text != "" {
 		key += g.text + ": "
 	}
-	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s", l.formatFound(init),
+	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s",
+		l.formatFound(init),
 		strings.Join(lines, "; "))
 }

@@ -57,7 +57,8 @@ func ptr(s string) *string { return &s }
 func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 	plans := schedule(rng, c)
 	victim := -1
-	slices.SortStableFunc(plans, func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
+	slices.SortStableFunc(plans,
+		func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
 	if b != noBug {
 		var candidates []int
 		for i := range plans {
@@ -75,7 +76,8 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 			if b == applyFailed {
 				v.at = v.op.Call
 			}
-			slices.SortStableFunc(plans, func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
+			slices.SortStableFunc(plans,
+				func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
 			victim = slices.IndexFunc(plans, func(p plannedOp) bool { return p.n == victim })
 		}
 	}
@@ -275,14 +277,16 @@ func checkWithPorcupine(ops []history.Op, ordered bool) bool {
 	before := map[int64]int64{}
 	byClient := slices.Clone(ops)
 	slices.SortStableFunc(byClient, func(a, b history.Op) int {
-		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call), cmp.Compare(a.Return, b.Return), cmp.Compare(unknownSortKey(&a), unknownSortKey(&b)))
+		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call),
+			cmp.Compare(a.Return, b.Return), cmp.Compare(unknownSortKey(&a), unknownSortKey(&b)))
 	})
 	byClient = slices.DeleteFunc(byClient, func(o history.Op) bool {
 		return o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get)
 	})
 	waited := map[int64]bool{}
 	for i := 1; i < len(byClient); i++ {
-		if a, b := &byClient[i-1], &byClient[i]; a.Key == b.Key && a.Client == b.Client && a.Outcome == history.OK && a.Return == b.Call && ordered {
+		if a, b := &byClient[i-1], &byClient[i]; a.Key == b.Key && a.Client == b.Client && a.Outcome == history.OK &&
+			a.Return == b.Call && ordered {
 			before[b.ID], waited[a.ID] = a.ID, true
 		}
 	}

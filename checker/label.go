@@ -51,7 +51,8 @@ func (f *conflictFinder) markLostWrites() {
 // isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
 // reads prove the loss, or a write that was called after x had returned was applied to version a.
 func (f *conflictFinder) isLost(x *op, a *block) bool {
-	return x.completed() && (f.lostWrites[x.ID] || (a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret })))
+	return x.completed() && (f.lostWrites[x.ID] ||
+		(a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret })))
 }
 
 // lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.
@@ -61,7 +62,8 @@ func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 		return "read from the future"
 	case z.Kind == history.CAS && z.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return && (f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
+	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return &&
+		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
 		// a delete after which the old value returned, and no later read found the key deleted
 		return "resurrected value"
 	case b.writer != nil && f.lostWrites[b.writer.ID]:
@@ -99,7 +101,8 @@ func (f *conflictFinder) neverSeen(b *block, z *op) bool {
 // which z found, was resurrected; the node was not merely slow to apply the deletion.
 func (f *conflictFinder) nodeShowedDeletion(a, b *block, z *op) bool {
 	if !b.writer.isBareDelete() {
-		return slices.ContainsFunc(b.ops, func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
+		return slices.ContainsFunc(b.ops,
+			func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
 	}
 	shown := false
 	for i := range f.ops { // reads of an absent key are in no block, since any of several deletes may explain them

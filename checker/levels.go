@@ -247,7 +247,8 @@ func firstCalledAfter(versions []version, n int, t int64) int {
 		low, high = high+1, high+step
 	}
 	high = min(high, len(versions))
-	i, _ := slices.BinarySearchFunc(versions[low:high], t, func(v version, t int64) int { return cmp.Compare(v.call, t+1) })
+	i, _ := slices.BinarySearchFunc(versions[low:high], t,
+		func(v version, t int64) int { return cmp.Compare(v.call, t+1) })
 	return low + i
 }
 

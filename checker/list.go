@@ -56,7 +56,10 @@ func decideAppendOnly(p segment) Verdict {
 			return Illegal
 		}
 	}
-	return (&appendOnlyChecker{ops: p.ops, elements: parsed.parts, start: start, init: p.init, longest: longest}).decide()
+	return (&appendOnlyChecker{
+		ops: p.ops, elements: parsed.parts, start: start, init: p.init,
+		longest: longest,
+	}).decide()
 }
 
 // An appendOnlyChecker holds the state of the greedy algorithm that is described at the top of this file.

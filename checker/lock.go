@@ -58,11 +58,14 @@ func (f *conflictFinder) findLockViolation() {
 			for _, h := range holders {
 				names = append(names, f.opName(h))
 			}
-			f.addConflict("lock held twice", fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
-				"with no release since", f.opName(z), strings.Join(names, " and ")), z.ret, append(holders, z)...)
+			f.addConflict("lock held twice",
+				fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
+					"with no release since", f.opName(z), strings.Join(names, " and ")), z.ret, append(holders, z)...)
 			return
 		case doneCount[false] > calledCount[true]:
-			f.addConflict("release of a free lock", fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired", f.opName(z)), z.ret, slices.Clone(done[:n+1])...)
+			f.addConflict("release of a free lock",
+				fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired",
+					f.opName(z)), z.ret, slices.Clone(done[:n+1])...)
 			return
 		}
 	}

@@ -35,13 +35,15 @@ func TestLockConflictsNameTheHolders(t *testing.T) {
 			"client 1's cas",
 		},
 		{
-			"one more than there were releases", begin().acquire(1, 1, 7).acquire(4, 2, 4).acquire(2, 3, 8).release(4, 5, 6),
+			"one more than there were releases", begin().acquire(1, 1, 7).acquire(4, 2, 4).acquire(2, 3, 8).release(4,
+				5, 6),
 			"lock held twice",
 			[]int64{2, 4},
 			"client 2's cas (op 4, 0.003000 to 0.008000 s) acquired the lock although it was held: client 1's cas",
 		},
 		{
-			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).unknown().acquire(2, 4, 5).acquire(3, 6, 7),
+			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).unknown().acquire(2, 4,
+				5).acquire(3, 6, 7),
 			"lock held twice",
 			[]int64{4, 5},
 			"client 2's cas",

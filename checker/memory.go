@@ -116,7 +116,10 @@ func memoryCgroups(root fs.FS) (out []memoryCgroup) {
 		if len(f) < 5 || len(kind) < 3 {
 			continue
 		}
-		g := memoryCgroup{mountPoint: strings.TrimPrefix(f[4], "/"), limitFile: "memory.max", usageFile: "memory.current", cacheStatName: "inactive_file"}
+		g := memoryCgroup{
+			mountPoint: strings.TrimPrefix(f[4], "/"), limitFile: "memory.max",
+			usageFile: "memory.current", cacheStatName: "inactive_file",
+		}
 		switch {
 		case kind[0] == "cgroup2":
 		case kind[0] == "cgroup" && strings.Contains(","+kind[2]+",", ",memory,"):

@@ -93,7 +93,10 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 // addKey starts to track a new key. It evicts the oldest key if there are more than maxKeys.
 func (c *Online) addKey(key string) *onlineKey {
 	// The key may have been evicted earlier, after a delete without a tombstone.
-	k := &onlineKey{zones: map[string]*zone{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}}, absentAmbiguous: c.evictedKey}
+	k := &onlineKey{
+		zones:           map[string]*zone{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
+		absentAmbiguous: c.evictedKey,
+	}
 	c.keys[key] = k
 	c.keyQueue = append(c.keyQueue, key)
 	if len(c.keyQueue) > maxKeys {
@@ -116,7 +119,8 @@ const maxTailBytes = 4 << 10
 // "" if there is none.
 func checkReply(o *history.Op) string {
 	if o.Kind == history.CAS && o.Swapped != equal(o.Expect, o.Result) {
-		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID, quoteValue(o.Result), quoteValue(o.Expect), o.Swapped)
+		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID,
+			quoteValue(o.Result), quoteValue(o.Expect), o.Swapped)
 	}
 	last := lastToken(o.Result)
 	if !strings.HasPrefix(last, "+") {

@@ -238,8 +238,10 @@ func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 				}
 				slices.Sort(got)
 				want := model[i].largestMaxCalls()
-				if b.index != model[i].index || !slices.Equal(got, want) || b.maxCall != want[len(want)-1] || b.top[0] == b.top[1] {
-					t.Fatalf("bucket %d is of %d with %v and %d, want %d with %v", i, b.index, got, b.maxCall, model[i].index, want)
+				if b.index != model[i].index || !slices.Equal(got, want) || b.maxCall != want[len(want)-1] ||
+					b.top[0] == b.top[1] {
+					t.Fatalf("bucket %d is of %d with %v and %d, want %d with %v", i, b.index, got, b.maxCall,
+						model[i].index, want)
 				}
 			}
 		}

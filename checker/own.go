@@ -79,7 +79,8 @@ func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBac
 	}
 	slices.SortStableFunc(order, func(a, b int32) int {
 		x, y := &k.ops[a], &k.ops[b]
-		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return), cmp.Compare(unknownSortKey(x.Op), unknownSortKey(y.Op)))
+		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return),
+			cmp.Compare(unknownSortKey(x.Op), unknownSortKey(y.Op)))
 	})
 	var out []backToBackRun
 	matters := false
@@ -94,7 +95,8 @@ func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBac
 			out = append(out, backToBackRun{b.Call, []int32{order[n-1], order[n]}})
 		}
 		// The order does not matter for a read that found the state that the previous operation left.
-		matters = matters || b.writes() || !b.observes() || a.Blind || a.Kind == history.Append || !equal(stateAfter(a), b.Result)
+		matters = matters || b.writes() || !b.observes() || a.Blind || a.Kind == history.Append ||
+			!equal(stateAfter(a), b.Result)
 	}
 	if !matters {
 		return nil
@@ -248,7 +250,8 @@ func (l *budget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Confli
 	illegal := func(subset []op) bool { return len(subset) > 0 && l.violatesClientOrder(k.ops, runs, subset) }
 	ops := slices.Clone(k.ops)
 	sortOps(ops)
-	ops = minimize(ops, newValueIndex(ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
+	ops = minimize(ops, newValueIndex(ops), illegal,
+		func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
 	ops = ops[:min(len(ops), maxCounterexampleOps)]
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	for i := range ops {

@@ -20,7 +20,8 @@ func TestCheckKeepsClientOrderAtEqualTimestamps(t *testing.T) {
 		text string
 	}{
 		{
-			"its own write is not there", newScript().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(1, ""), Illegal,
+			"its own write is not there", newScript().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(1,
+				""), Illegal,
 			"client 1's get (op 2, 0.005000 to 0.009000 s) found absent after client 1's put (op 1, 0.000000000 to 0.005000 s) of \"a\" had been acknowledged",
 		},
 		{"another's may be late", newScript().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(2, ""), OK, ""},
@@ -29,8 +30,11 @@ func TestCheckKeepsClientOrderAtEqualTimestamps(t *testing.T) {
 		{"all in no time", newScript().put("a", 5, 5).byClient(1, "").put("b", 5, 5).byClient(1, "").get("a", 5, 5).byClient(1, ""), Illegal, "found \"a\" after client 1's put (op 2"},
 		{"an unknown write comes last", newScript().get("-", 5, 5).byClient(1, "").put("b", 5, 5).unknown().byClient(1, "").get("b", 5, 6).byClient(2, ""), OK, ""},
 		{"two that each overlook the other, one after the other", newScript().put("a", 0, 5).byClient(1, "").get("b", 5, 9).byClient(1, "").put("b", 0, 5).byClient(2, "").get("b", 5, 9).byClient(2, ""), OK, ""},
-		{"two that cannot both be in order", newScript().put("a", 0, 5).byClient(1, "").get("b", 5, 5).byClient(1, "").put("b", 0,
-			5).byClient(2, "").get("a", 5, 5).byClient(2, ""), Illegal, "have equal timestamps"},
+		{
+			"two that cannot both be in order",
+			newScript().put("a", 0, 5).byClient(1, "").get("b", 5, 5).byClient(1, "").put("b", 0,
+				5).byClient(2, "").get("a", 5, 5).byClient(2, ""), Illegal, "have equal timestamps",
+		},
 		{"five that cannot", crowd, Illegal, "have equal timestamps"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

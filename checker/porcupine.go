@@ -55,7 +55,8 @@ func (l *budget) exhausted() bool { return l.ctx.Err() != nil || time.Now().Afte
 func (l *budget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(l.explainTimeLeft.Load())
-	c, found := findBestConflict(k, ops, w, l.formatter, func() bool { return l.exhausted() || time.Since(start) > left })
+	c, found := findBestConflict(k, ops, w, l.formatter,
+		func() bool { return l.exhausted() || time.Since(start) > left })
 	if illegal || found {
 		l.explainTimeLeft.Add(-int64(time.Since(start)))
 	}
@@ -88,7 +89,10 @@ type valueInterner struct {
 }
 
 func newValueInterner() *valueInterner {
-	return &valueInterner{ids: map[string]int32{}, values: []string{""}, boxed: []any{int32(0)}, appendCache: map[[2]int32]int32{}}
+	return &valueInterner{
+		ids: map[string]int32{}, values: []string{""}, boxed: []any{int32(0)},
+		appendCache: map[[2]int32]int32{},
+	}
 }
 
 func (t *valueInterner) id(s *string) int32 {
@@ -412,17 +416,26 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		rows[o.Client] = at
 		// These operations are not part of the search, but may help the reader, so draw them as annotations.
 		if o.Outcome == history.Fail || (o.Outcome == history.Unknown && o.Kind == history.Get) {
-			notes = append(notes, porcupine.Annotation{ClientId: at.n, Start: o.Call, End: min(o.Return, end), Description: label.Operation(o.Op), BackgroundColor: "#dddddd"})
+			notes = append(notes, porcupine.Annotation{
+				ClientId: at.n, Start: o.Call, End: min(o.Return, end),
+				Description: label.Operation(o.Op), BackgroundColor: "#dddddd",
+			})
 			continue
 		}
 		if o.Outcome == history.Unknown {
 			o.ret = end + (end-ops[0].Call)/10 + 1
 		}
-		events = append(events, porcupine.Operation{ClientId: at.n, Input: drawnOp{t.encodeOp(o), o}, Call: o.Call, Return: o.ret})
+		events = append(events, porcupine.Operation{
+			ClientId: at.n, Input: drawnOp{t.encodeOp(o), o}, Call: o.Call,
+			Return: o.ret,
+		})
 	}
 	_, info := porcupine.CheckOperationsVerbose(model, events, drawTimeout)
 	for _, m := range marks {
-		notes = append(notes, porcupine.Annotation{Tag: m.Row, Start: m.Start, End: min(m.End, end), Description: m.Text, BackgroundColor: "#f3d9d9"})
+		notes = append(notes, porcupine.Annotation{
+			Tag: m.Row, Start: m.Start, End: min(m.End, end),
+			Description: m.Text, BackgroundColor: "#f3d9d9",
+		})
 	}
 	info.AddAnnotations(notes)
 	var page bytes.Buffer
@@ -444,7 +457,8 @@ func withRowNames(page []byte, names []string) []byte {
 	for _, number := range []string{"i < realClients ? i.toString() :", "i < realClients ? i :"} {
 		page = bytes.ReplaceAll(page, []byte(number), []byte("i < realClients ? clientNames[i] :"))
 	}
-	return bytes.Replace(page, []byte("<script>"), fmt.Appendf(nil, "<script>const clientNames = %s</script>\n<script>", list), 1)
+	return bytes.Replace(page, []byte("<script>"),
+		fmt.Appendf(nil, "<script>const clientNames = %s</script>\n<script>", list), 1)
 }
 
 // A drawnOp is the model's input in a visualization. It keeps the original operation for the label.

@@ -18,8 +18,14 @@ func TestPruneDropsOrBoundsUnknownWrites(t *testing.T) {
 	}{
 		{"nobody saw it", newScript().put("a", 0, 1).put("u", 2, 3).unknown().get("a", 4, 5), []int64{1, 3}, []int64{1, 5}, 1, 0},
 		{"two saw it: the earlier counts, whatever stands first", newScript().put("u", 0, 1).unknown().get("u", 2, 9).get("u", 2, 5), []int64{1, 2, 3}, []int64{5, 9, 5}, 0, 1},
-		{"what a swap expects was visible before it was seen", newScript().put("x", 0, 1).unknown().cas("x", "y", "x", 2,
-			3).unknown().get("y", 4, 6), []int64{1, 2, 3}, []int64{6, 6, 6}, 0, 2},
+		{
+			"what a swap expects was visible before it was seen",
+			newScript().put("x", 0, 1).unknown().cas("x", "y", "x", 2,
+				3).unknown().get("y", 4, 6),
+			[]int64{1, 2, 3},
+			[]int64{6, 6, 6},
+			0, 2,
+		},
 		{"one of two who wrote it", newScript().put("u", 0, 1).unknown().put("u", 0, 2).get("u", 4, 6), []int64{1, 2, 3}, []int64{never, 2, 6}, 0, 0},
 		{"what one of two swaps expected, nobody knows", newScript().put("x", 0, 1).unknown().cas("x", "y", "x", 2, 3).unknown().put("y", 2, 3).get("y", 4, 6), []int64{1, 2, 3, 4}, []int64{never, never, 3, 6}, 0, 0},
 		{"seen by who returned before it was called: kept as a conflict", newScript().get("u", 0, 1).put("u", 4, 5).unknown(), []int64{1, 2}, []int64{1, 4}, 0, 1},
@@ -40,8 +46,10 @@ func TestPruneDropsOrBoundsUnknownWrites(t *testing.T) {
 				t.Errorf("%s: operation %d is not known as the writer of %s", tt.name, o.ID, quoteValue(o.Value))
 			}
 		}
-		if !slices.Equal(ids, tt.kept) || !slices.Equal(rets, tt.rets) || dropped != tt.dropped || bounded != tt.bounded {
-			t.Errorf("%s: kept %v until %v, dropped %d, bounded %d; want %v until %v, %d and %d", tt.name, ids, rets, dropped, bounded, tt.kept, tt.rets, tt.dropped, tt.bounded)
+		if !slices.Equal(ids, tt.kept) || !slices.Equal(rets, tt.rets) || dropped != tt.dropped ||
+			bounded != tt.bounded {
+			t.Errorf("%s: kept %v until %v, dropped %d, bounded %d; want %v until %v, %d and %d", tt.name, ids, rets,
+				dropped, bounded, tt.kept, tt.rets, tt.dropped, tt.bounded)
 		}
 	}
 }

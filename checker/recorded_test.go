@@ -74,13 +74,20 @@ func TestRecordedHistoriesGetTheirKnownVerdicts(t *testing.T) {
 		file string
 		want Verdict
 	}{
-		{"c01-ok.txt", OK}, {"c01-bad.txt", Illegal}, {"c10-ok.txt", OK}, {"c10-bad.txt", Illegal}, {"c50-ok.txt", OK}, {"c50-bad.txt", Illegal},
+		{"c01-ok.txt", OK},
+		{"c01-bad.txt", Illegal},
+		{"c10-ok.txt", OK},
+		{"c10-bad.txt", Illegal},
+		{"c50-ok.txt", OK},
+		{"c50-bad.txt", Illegal},
 	} {
 		t.Run(tt.file, func(t *testing.T) {
 			ops := readKVLog(t, filepath.Join(dir, tt.file))
 			start := time.Now()
 			res := check(t, ops, Options{Budget: 60 * time.Second})
-			t.Logf("%d operations, %d keys, %d pieces, the longest of %d, in %v: %s %v", res.Ops, res.Keys, res.Counts.Pieces, res.Counts.Longest, time.Since(start).Round(time.Microsecond), res.Verdict, countLabels(res))
+			t.Logf("%d operations, %d keys, %d pieces, the longest of %d, in %v: %s %v", res.Ops, res.Keys,
+				res.Counts.Pieces, res.Counts.Longest, time.Since(start).Round(time.Microsecond), res.Verdict,
+				countLabels(res))
 			if res.Verdict != tt.want {
 				t.Errorf("Check(%s) = %s (%s), want %s", tt.file, res.Verdict, res.Why, tt.want)
 			}

@@ -124,7 +124,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 		n, _ := slices.BinarySearchFunc(by.all, z.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
 		if n == 0 && z.Result != nil {
 			if !f.countIfFull() {
-				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s", f.opName(z), f.formatFound(z.Result), f.opName(by.all[0])), by.all[0].Call, z, by.all[0])
+				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s",
+					f.opName(z), f.formatFound(z.Result), f.opName(by.all[0])), by.all[0].Call, z, by.all[0])
 			}
 			continue
 		}
@@ -178,12 +179,14 @@ func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
 		before = fmt.Sprintf("the %d operations that had %s by then all returned before that operation was called, "+
 			"the last, op %d, at %s", n, past, lastWriter.ID, f.formatTime(lastWriter.ret))
 	}
-	f.addConflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.opName(z), f.formatFound(z.Result), f.formatGap(b.ret, z.Call), what, before), z.Return, z, lastWriter, b)
+	f.addConflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.opName(z), f.formatFound(z.Result),
+		f.formatGap(b.ret, z.Call), what, before), z.Return, z, lastWriter, b)
 	if !b.Blind && b.writes() {
 		f.markOvertaken(z, b)
 	}
 	f.setArrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
-		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID, f.formatTime(b.ret), f.formatTime(z.Call)))
+		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID,
+			f.formatTime(b.ret), f.formatTime(z.Call)))
 }
 
 // findMissingRepeatedAppends finds reads of a list that contain a repeated element fewer times than it had been
@@ -227,7 +230,8 @@ func (f *conflictFinder) findMissingRepeatedAppends() {
 				label = labelStale
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which has %s %s, although it had been appended %s before, the last time by %s",
-				f.opName(z), f.formatFound(z.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n), f.opName(by[n-1])), z.Return, append([]*op{z}, by[:n]...)...)
+				f.opName(z), f.formatFound(z.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n),
+				f.opName(by[n-1])), z.Return, append([]*op{z}, by[:n]...)...)
 		}
 	}
 }

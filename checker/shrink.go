@@ -31,9 +31,13 @@ func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
 	}
 	ops, at := shortestIllegalPrefix(p.ops, illegal)
 	known := ops
-	ops = minimize(ops, newValueIndex(k.ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
+	ops = minimize(ops, newValueIndex(k.ops), illegal,
+		func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
 	g := l.diagnose(p.init, known, at)
-	c = Conflict{Key: k.key, Label: g.label, At: at, Text: l.describeCounterexample(k.key, k.initialState(p.init), g, ops)}
+	c = Conflict{
+		Key: k.key, Label: g.label, At: at,
+		Text: l.describeCounterexample(k.key, k.initialState(p.init), g, ops),
+	}
 	for i := range ops {
 		c.Ops = append(c.Ops, ops[i].ID)
 	}

@@ -43,7 +43,8 @@ func TestRemoveWithDependents(t *testing.T) {
 		{"and stays without one", newScript().put("a", 0, 1).get("a", 2, 3).blindCAS("q", 4, 5), 1, 2, []int64{1, 3}},
 	} {
 		k := splitByKey(tt.h.ops)[0]
-		if got := opIDs(removeWithDependents(k.ops, tt.from, tt.to, newValueIndex(k.ops))); !slices.Equal(got, tt.left) {
+		if got := opIDs(removeWithDependents(k.ops, tt.from, tt.to, newValueIndex(k.ops))); !slices.Equal(got,
+			tt.left) {
 			t.Errorf("%s: %v are left, want %v", tt.name, got, tt.left)
 		}
 	}
@@ -96,7 +97,8 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
 	ops := splitByKey(newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
 	for _, named := range []int64{1, 2} {
-		got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4}, newBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
+		got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4},
+			newBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
 		if want := []int64{named, 3, 4}; !slices.Equal(got, want) {
 			t.Errorf("of a core that names %d are left %v, want %v", named, got, want)
 		}
@@ -106,7 +108,8 @@ func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
 // The times in this test are in ms.
 func TestPrefixAt(t *testing.T) {
 	ops := splitByKey(newScript().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
-		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5, 7).unknown().ops)[0].ops
+		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
+		7).unknown().ops)[0].ops
 	for _, tt := range []struct {
 		at   int64
 		want map[int64]history.Outcome
@@ -127,7 +130,8 @@ func TestPrefixAt(t *testing.T) {
 				t.Errorf("at %d ms: operation %d is %v, want %v", tt.at, o.ID, o.Outcome, want)
 			}
 			if open := o.Outcome == history.Unknown; open && (o.Result != nil || o.Swapped || o.ret != never) {
-				t.Errorf("at %d ms: operation %d is open and has %s, swapped %t, until %d", tt.at, o.ID, quoteValue(o.Result), o.Swapped, o.ret)
+				t.Errorf("at %d ms: operation %d is open and has %s, swapped %t, until %d", tt.at, o.ID,
+					quoteValue(o.Result), o.Swapped, o.ret)
 			}
 		}
 	}
@@ -166,7 +170,8 @@ func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
 	h.get(strings.Replace(list, "+5+6+", "+6+5+", 1), 5000, 5001)
 	for _, opt := range []Options{{Explain: 1}, {Budget: 1}} {
 		res := check(t, h.ops, opt)
-		if res.Verdict != Illegal || len(res.Conflicts) != 1 || len(res.Conflicts[0].Ops) == 0 || !strings.Contains(res.Conflicts[0].Text, "client ") {
+		if res.Verdict != Illegal || len(res.Conflicts) != 1 || len(res.Conflicts[0].Ops) == 0 ||
+			!strings.Contains(res.Conflicts[0].Text, "client ") {
 			t.Errorf("%+v: %s (%s) %+v", opt, res.Verdict, res.Why, res.Conflicts)
 		}
 	}
@@ -225,7 +230,8 @@ func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
 			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
 		// on a busy host the diagnosis can time out, and the text lists the operations instead
 		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
-		if (tt.list && (!diagnosed || listed != len(got.Ops))) || (!tt.list && !(diagnosed && listed == 1) && !(more && listed == 9)) {
+		if (tt.list && (!diagnosed || listed != len(got.Ops))) ||
+			(!tt.list && !(diagnosed && listed == 1) && !(more && listed == 9)) {
 			t.Errorf("%s: %d told of %d: %s", tt.name, listed, len(got.Ops), got.Text)
 		}
 	}

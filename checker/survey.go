@@ -30,8 +30,9 @@ type Survey struct {
 // NewSurvey returns an empty survey. The caller closes it.
 func NewSurvey() *Survey {
 	return &Survey{
-		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newValidator(nil), batchSize: 1 << 14, maxWholeKeyOps: 200_000,
-		distantWrites: map[string][]history.Op{},
+		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newValidator(nil), batchSize: 1 << 14,
+		maxWholeKeyOps: 200_000,
+		distantWrites:  map[string][]history.Op{},
 	}
 }
 
@@ -86,7 +87,10 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		endStep(len(needsLossCheck) == 0)
 	}
 	s.forEachBatch(ctx, checkBatch, func(p *history.Part) {
-		w := window{size: s.batchSize, backToBack: s.validator.backToBack, writes: writeCounter{crashes: s.durability.crashes}}
+		w := window{
+			size: s.batchSize, backToBack: s.validator.backToBack,
+			writes: writeCounter{crashes: s.durability.crashes},
+		}
 		a := w.slide(ctx, p)
 		a.busy = time.Since(start)
 		endStep(true)

@@ -35,8 +35,9 @@ func runSurvey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Resul
 func randomHistory(seed uint64, ops, keys int) []history.Op {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	c := genConfig{
-		ops: ops, clients: 1 + rng.IntN(6), keys: keys, maxDuration: 100, maxPause: 1 + rng.Int64N(100), finalReads: true,
-		appends: rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, unknown: 0.1 * float64(rng.IntN(3)), fail: 0.05,
+		ops: ops, clients: 1 + rng.IntN(6), keys: keys, maxDuration: 100, maxPause: 1 + rng.Int64N(100),
+		finalReads: true,
+		appends:    rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, unknown: 0.1 * float64(rng.IntN(3)), fail: 0.05,
 	}
 	b := noBug
 	if seed%2 == 1 {

@@ -24,7 +24,10 @@ type parsedValue struct {
 }
 
 func newValueIndex(ops []op) *valueIndex {
-	w := &valueIndex{writers: map[string][]int{}, bases: map[string]bool{}, elems: map[string]bool{}, cache: map[string]parsedValue{}}
+	w := &valueIndex{
+		writers: map[string][]int{}, bases: map[string]bool{}, elems: map[string]bool{},
+		cache: map[string]parsedValue{},
+	}
 	for i := range ops {
 		o := &ops[i]
 		if !o.writes() {

@@ -282,7 +282,8 @@ func (w *window) excerpt(p *history.Part) violationExcerpt {
 		if len(wanted) == 0 {
 			break
 		}
-		if o.Value == nil || inside[o.ID] || !slices.ContainsFunc(wanted, func(v string) bool { return mayBePartOf(o, v) }) {
+		if o.Value == nil || inside[o.ID] ||
+			!slices.ContainsFunc(wanted, func(v string) bool { return mayBePartOf(o, v) }) {
 			continue
 		}
 		distant := *o

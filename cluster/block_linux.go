@@ -125,7 +125,8 @@ func (b *blockDevice) table(f BlockFault) dm.Table {
 		t.Args = b.loopPath + " 0 0 3600 1 error_writes"
 	case f.Read > 0 || f.Flush > 0:
 		t.Target = "delay"
-		t.Args = fmt.Sprintf("%[1]s 0 %[2]d %[1]s 0 0 %[1]s 0 %[3]d", b.loopPath, f.Read.Milliseconds(), f.Flush.Milliseconds())
+		t.Args = fmt.Sprintf("%[1]s 0 %[2]d %[1]s 0 0 %[1]s 0 %[3]d", b.loopPath, f.Read.Milliseconds(),
+			f.Flush.Milliseconds())
 	}
 	return t
 }

@@ -64,7 +64,8 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	}
 	for i, n := range c.Nodes() {
 		other := c.Nodes()[(i+1)%3]
-		view := inspect(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret", "/proc/1/environ", cfg.Dir+"/cleanup.json")
+		view := inspect(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret",
+			"/proc/1/environ", cfg.Dir+"/cleanup.json")
 		if view.UID != uidBase+i || view.GID != uidBase+i {
 			t.Errorf("%s runs as %d:%d, want its own user %d", n.Name(), view.UID, view.GID, uidBase+i)
 		}
@@ -72,7 +73,8 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 			t.Errorf("%s calls itself %q", n.Name(), view.Host)
 		}
 		if view.Caps != "0000000000000000" || view.Bounding != "0000000000000000" || view.NoNewPrivs != "1" {
-			t.Errorf("%s has capabilities %s, bounding %s, no_new_privs %s", n.Name(), view.Caps, view.Bounding, view.NoNewPrivs)
+			t.Errorf("%s has capabilities %s, bounding %s, no_new_privs %s", n.Name(), view.Caps, view.Bounding,
+				view.NoNewPrivs)
 		}
 		if want := []int{1, view.PID}; !slices.Equal(view.Pids, want) {
 			t.Errorf("%s sees processes %v, want its init and itself: %v", n.Name(), view.Pids, want)
@@ -234,7 +236,8 @@ func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
 			if !strings.HasPrefix(e.Text, tt.want) || e.Data["expected"] != false || e.Node != "n1" {
 				t.Errorf("event = %+v, want %q, not expected", e, tt.want)
 			}
-			if b, _ := os.ReadFile(filepath.Join(c.Nodes()[0].Dir(), "stderr.log")); tt.words == "panic" && !strings.Contains(string(b), tt.log) {
+			if b, _ := os.ReadFile(filepath.Join(c.Nodes()[0].Dir(), "stderr.log")); tt.words == "panic" &&
+				!strings.Contains(string(b), tt.log) {
 				t.Errorf("stderr.log = %q, want %q", b, tt.log)
 			}
 			if err := c.WaitReady(ctx); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -362,7 +365,8 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	}
 	write(n)
 	const add = 150 * time.Millisecond
-	if err := n.SetDisk(ctx, faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: add}}}}); err != nil {
+	if err := n.SetDisk(ctx,
+		faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: add}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if d := write(n); d < add {
@@ -378,7 +382,8 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	if err := n.SetDisk(ctx, faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{"seek": {{}}}}); err == nil {
 		t.Error("rules that are wrong were taken")
 	}
-	if err := n.SetDisk(ctx, faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: time.Minute}}}}); err != nil {
+	if err := n.SetDisk(ctx,
+		faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: time.Minute}}}}); err != nil {
 		t.Fatal(err)
 	}
 	stuck, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
@@ -396,7 +401,8 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 		t.Error(err)
 	}
 	write(n)
-	if err := n.SetDisk(ctx, faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: time.Minute}}}}); err != nil {
+	if err := n.SetDisk(ctx,
+		faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{faultfs.Fsync: {{Add: time.Minute}}}}); err != nil {
 		t.Fatal(err)
 	}
 	stuck, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
@@ -454,7 +460,8 @@ func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoSpareUsers(t *testing.T) {
 	c := startCluster(t, cfg)
 	in := inspect(t, ctx, c.Nodes()[0], privateDir+"/disk/x", "/etc/shadow")
 	if in.UID != 0 || in.Caps != "0000000000000000" || in.Bounding != "0000000000000000" || in.NoNewPrivs != "1" {
-		t.Errorf("uid %d has capabilities %s, bounding %s, no_new_privs %s", in.UID, in.Caps, in.Bounding, in.NoNewPrivs)
+		t.Errorf("uid %d has capabilities %s, bounding %s, no_new_privs %s", in.UID, in.Caps, in.Bounding,
+			in.NoNewPrivs)
 	}
 	if got := c.Mechanisms()["uid"]; !strings.HasPrefix(got, "root without capabilities") {
 		t.Errorf("mechanism = %q", got)
@@ -478,7 +485,8 @@ func TestWatchReportsEveryChangeOfLeader(t *testing.T) {
 		reported.Store(&st)
 		waitUntil(t, ctx, "leader event", func() bool { return len(ev.ofType(run.LeaderChanged)) == i+2 })
 		e := ev.ofType(run.LeaderChanged)[i+1]
-		if e.Node != st.Leader || c.Leaders()[0] != st.Leader || (st.Leader != "" && e.Data["term"] != float64(st.Term)) {
+		if e.Node != st.Leader || c.Leaders()[0] != st.Leader ||
+			(st.Leader != "" && e.Data["term"] != float64(st.Term)) {
 			t.Errorf("event %+v, leader %q; want %+v", e, c.Leaders()[0], st)
 		}
 	}

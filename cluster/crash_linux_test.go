@@ -201,7 +201,8 @@ func hostResources() []string {
 	}
 	mounts, _ := os.ReadFile("/proc/self/mountinfo")
 	for line := range strings.Lines(string(mounts)) {
-		if f := strings.Fields(line); strings.Contains(f[4], "TestExclusiveKilled") || strings.Contains(line, "slowfs") || strings.Contains(line, "net:[") {
+		if f := strings.Fields(line); strings.Contains(f[4], "TestExclusiveKilled") ||
+			strings.Contains(line, "slowfs") || strings.Contains(line, "net:[") {
 			view = append(view, line)
 		}
 	}
@@ -242,7 +243,8 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 			t.Fatalf("round %d: killed %v after its begin, left behind:\n%s", i, at, strings.Join(left, "\n"))
 		}
 	}
-	t.Logf("%d kills within %v of an up, hold and down: all traces gone after at most %v", rounds, whole+whole/4, slowest)
+	t.Logf("%d kills within %v of an up, hold and down: all traces gone after at most %v", rounds,
+		whole+whole/4, slowest)
 	if after := hostResources(); !slices.Equal(before, after) {
 		t.Errorf("the host showed\n%s\nand shows\n%s", strings.Join(before, "\n"), strings.Join(after, "\n"))
 	}
@@ -362,7 +364,8 @@ func reaperOf(pid int) int {
 	dirs, _ := os.ReadDir("/proc")
 	for _, d := range dirs {
 		cmd, _ := os.ReadFile("/proc/" + d.Name() + "/cmdline")
-		if argv := strings.Split(string(cmd), "\x00"); len(argv) > 2 && argv[1] == "_reaper" && strings.Contains(argv[2], fmt.Sprintf("-%d-", pid)) {
+		if argv := strings.Split(string(cmd), "\x00"); len(argv) > 2 && argv[1] == "_reaper" &&
+			strings.Contains(argv[2], fmt.Sprintf("-%d-", pid)) {
 			n, _ := strconv.Atoi(d.Name())
 			return n
 		}

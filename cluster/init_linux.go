@@ -39,7 +39,10 @@ func InitMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
 		return 1
 	}
-	in := initProcess{conn: os.NewFile(fdControl, "control"), heldCalls: make(chan heldCall), clockReplies: make(chan response)}
+	in := initProcess{
+		conn: os.NewFile(fdControl, "control"), heldCalls: make(chan heldCall),
+		clockReplies: make(chan response),
+	}
 	if err := in.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "init:", err)
 		return 1

@@ -171,7 +171,8 @@ func leaderOf(st []Status) (node string, term uint64) {
 			node = s.Node
 			term = s.Term
 			claimed = true
-		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !deniesLeadership(st, s.Leader, s.Term):
+		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) &&
+			!deniesLeadership(st, s.Leader, s.Term):
 			node = s.Leader
 			term = s.Term
 		}

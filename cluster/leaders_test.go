@@ -49,10 +49,12 @@ func TestDisagreementFindsGroupsWithoutAnAgreedLeader(t *testing.T) {
 }
 
 func TestSelectWithinAReplicaSet(t *testing.T) {
-	st := slices.Concat(replicaSet("east", OneLeader, "a>b", "b", "c>b"), replicaSet("west", ManyLeaders, "x", "y", "z>x"))
+	st := slices.Concat(replicaSet("east", OneLeader, "a>b", "b", "c>b"),
+		replicaSet("west", ManyLeaders, "x", "y", "z>x"))
 	for words, want := range map[string]string{ // want lists the distinct results over all seeds
 		"leader": "b", "leaders": "bxy", "leader of west": "x y", "leaders of west": "xy", "followers": "ac",
-		"all but leader of west": "z", "minority": "a b c", "majority of west": "xy xz yz", "west": "xyz", "all": "abcxyz",
+		"all but leader of west": "z", "minority": "a b c", "majority of west": "xy xz yz", "west": "xyz",
+		"all": "abcxyz",
 	} {
 		var results []string
 		for seed := range uint64(50) {

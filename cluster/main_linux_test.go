@@ -188,7 +188,8 @@ func targetMain(args []string) int {
 				fmt.Fprintln(c, strings.TrimSpace(line))
 				p.Close()
 			case "child":
-				pid, err := syscall.ForkExec("/brownout", []string{"brownout", "_target", "idle"}, &syscall.ProcAttr{Env: os.Environ(), Sys: &syscall.SysProcAttr{Setsid: true}})
+				pid, err := syscall.ForkExec("/brownout", []string{"brownout", "_target", "idle"},
+					&syscall.ProcAttr{Env: os.Environ(), Sys: &syscall.SysProcAttr{Setsid: true}})
 				fmt.Fprintln(c, pid, err)
 			case "exit":
 				code, _ := strconv.Atoi(words[1])
@@ -309,7 +310,8 @@ func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, 
 	})
 	ev := new(eventLog)
 	return Config{
-		ID: fmt.Sprintf("t%d%d", os.Getpid(), lastTestID.Add(1)), Dir: dir, Nodes: nodes, Target: target, Journal: j, Emit: ev.emit,
+		ID: fmt.Sprintf("t%d%d", os.Getpid(), lastTestID.Add(1)), Dir: dir, Nodes: nodes, Target: target, Journal: j,
+		Emit:  ev.emit,
 		Ready: 15 * time.Second, Disk: DiskSlowFS,
 	}, ev
 }

@@ -37,7 +37,8 @@ func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 	if out, err := n.Run(t.Context(), "sh", "-c", "echo b=2 >> "+filepath.Join(dir, "settings")); err == nil {
 		t.Errorf("a node could write to a shown file: %s", out)
 	}
-	if _, err := n.Run(t.Context(), "sh", "-c", "echo 'no such table' >&2; exit 3"); err == nil || !strings.Contains(err.Error(), "no such table") {
+	if _, err := n.Run(t.Context(), "sh", "-c", "echo 'no such table' >&2; exit 3"); err == nil ||
+		!strings.Contains(err.Error(), "no such table") {
 		t.Errorf("a command that fails: %v", err)
 	}
 }
@@ -62,7 +63,8 @@ func TestImageReplacesTheHostsPrograms(t *testing.T) {
 	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output() // fails for a static binary
 	for word := range strings.FieldsSeq(string(list)) {
 		if lib, err := os.ReadFile(word); err == nil && filepath.IsAbs(word) {
-			if err := errors.Join(os.MkdirAll(filepath.Join(image, filepath.Dir(word)), 0o755), os.WriteFile(filepath.Join(image, word), lib, 0o755)); err != nil {
+			if err := errors.Join(os.MkdirAll(filepath.Join(image, filepath.Dir(word)), 0o755),
+				os.WriteFile(filepath.Join(image, word), lib, 0o755)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -57,7 +57,8 @@ func BenchmarkHealthyPair(b *testing.B) {
 		r.impair(b, 0, 2, wire.Impairment{Delay: 10 * time.Millisecond})
 		measureUnderTraffic(impaired)
 		r.impair(b, 0, 2, wire.Impairment{})
-		addedByFault, addedBySwitch = append(addedByFault, medians[impaired]-medians[busy]), append(addedBySwitch, medians[clean]-medians[bridge])
+		addedByFault, addedBySwitch = append(addedByFault, medians[impaired]-medians[busy]), append(addedBySwitch,
+			medians[clean]-medians[bridge])
 	}
 	for i, name := range []string{"bridge-p50-µs", "clean-p50-µs", "busy-p50-µs", "impaired-p50-µs"} {
 		slices.Sort(all[i])

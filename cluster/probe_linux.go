@@ -54,7 +54,10 @@ func Probe(ctx context.Context) error {
 // checkPrivileges returns an unsupported error that names the missing privileges, or nil if none is missing.
 func checkPrivileges() error {
 	if os.Geteuid() != 0 {
-		return &unsupported.Error{What: "nodes", Why: "not running as root; namespaces, cgroups and links need it", Cure: "sudo"}
+		return &unsupported.Error{
+			What: "nodes", Why: "not running as root; namespaces, cgroups and links need it",
+			Cure: "sudo",
+		}
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData

@@ -120,7 +120,8 @@ func TestRandomSelectorsAreUniformAndRepeatable(t *testing.T) {
 			const rounds = 4000
 			for range rounds {
 				got, err := Select(tt.words, fiveNodes(), rng)
-				if err != nil || len(got) != tt.size || !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != tt.size {
+				if err != nil || len(got) != tt.size || !slices.IsSorted(got) ||
+					len(slices.Compact(slices.Clone(got))) != tt.size {
 					t.Fatalf("Select(%q) = %v, %v; want %d different nodes in order", tt.words, got, err, tt.size)
 				}
 				if same, _ := Select(tt.words, fiveNodes(), again); !slices.Equal(got, same) {

@@ -96,7 +96,10 @@ func (c *Cluster) sharedMounts() (uses []sharedMount) {
 		}
 		for i, m := range spec.Mounts {
 			if m.Host != "" {
-				uses = append(uses, sharedMount{&spec.Mounts[i], n, filepath.Join(m.Host, resolveIn(m.Host, m.Subpath))})
+				uses = append(uses, sharedMount{
+					&spec.Mounts[i], n,
+					filepath.Join(m.Host, resolveIn(m.Host, m.Subpath)),
+				})
 			}
 		}
 	}

@@ -52,7 +52,8 @@ func punchUnwritten(path string, evict bool) {
 		if err != nil { // ENXIO: the rest of the file has no data
 			written = st.Size()
 		}
-		if written > at && unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, written-at) != nil {
+		if written > at && unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at,
+			written-at) != nil {
 			return
 		}
 		if at, err = unix.Seek(fd, written, unix.SEEK_HOLE); err != nil {

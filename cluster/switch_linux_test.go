@@ -214,7 +214,8 @@ func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
 	before, _ := r.Counters(0, 1)
 	roundTripTimes(t, c, IP4(1), 5, 5*time.Second)
 	if after, _ := r.Counters(0, 1); after.Wired != before.Wired || after.Seen != before.Seen+5 {
-		t.Errorf("after the heal: counters went from %+v to %+v, want 5 more seen and none through the wire", before, after)
+		t.Errorf("after the heal: counters went from %+v to %+v, want 5 more seen and none through the wire",
+			before, after)
 	}
 }
 
@@ -298,7 +299,9 @@ func TestRemovingADelayDeliversQueuedFramesInOrder(t *testing.T) {
 
 // measureGoodput sends over TCP for the duration length, and returns the goodput in bit/s at the receiver. It ignores
 // the first quarter of that time.
-func (r *testSwitch) measureGoodput(tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration) float64 {
+func (r *testSwitch) measureGoodput(
+	tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration,
+) float64 {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), length+20*time.Second)
 	defer cancel()
@@ -371,7 +374,9 @@ func TestRateLimitsUDPAndTCP(t *testing.T) {
 
 // sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamps of the first and the last one
 // received, and the number received.
-func (r *testSwitch) sendBackToBack(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first, last time.Time, got int) {
+func (r *testSwitch) sendBackToBack(
+	tb testing.TB, a, b *net.UDPConn, to, n, payload int,
+) (first, last time.Time, got int) {
 	tb.Helper()
 	buf := make([]byte, payload)
 	for range n {
@@ -406,7 +411,8 @@ func readWithTimestamp(c *net.UDPConn, b []byte) (time.Time, error) {
 	}
 	for _, m := range msgs {
 		if m.Header.Level == unix.SOL_SOCKET && m.Header.Type == unix.SO_TIMESTAMPNS && len(m.Data) >= 16 {
-			return time.Unix(int64(binary.NativeEndian.Uint64(m.Data)), int64(binary.NativeEndian.Uint64(m.Data[8:]))), nil
+			return time.Unix(int64(binary.NativeEndian.Uint64(m.Data)),
+				int64(binary.NativeEndian.Uint64(m.Data[8:]))), nil
 		}
 	}
 	return time.Time{}, errors.New("datagram has no time stamp")
@@ -465,7 +471,8 @@ func TestImpairRejectsInvalidPortsAndImpairments(t *testing.T) {
 		{"reordering without a delay", 0, 1, wire.Impairment{Reorder: 0.5}, "needs a delay"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := r.Impair(t.Context(), tt.src, tt.dst, tt.imp); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if err := r.Impair(t.Context(), tt.src, tt.dst, tt.imp); err == nil ||
+				!strings.Contains(err.Error(), tt.want) {
 				t.Errorf("err = %v, want %q", err, tt.want)
 			}
 		})
@@ -586,7 +593,8 @@ func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
 	if err != nil || !ok || len(st.Pairs) != 1 {
 		t.Fatalf("stats = %+v, %v, %v", st, ok, err)
 	}
-	if got, want := st.Pairs[0].Counters, e.Counters(0, 1); got.Seen != n || got.Dropped != want.Dropped || got.Duplicated != want.Duplicated {
+	if got, want := st.Pairs[0].Counters, e.Counters(0, 1); got.Seen != n || got.Dropped != want.Dropped ||
+		got.Duplicated != want.Duplicated {
 		t.Errorf("counters = %+v, want %+v", got, want)
 	}
 	if st.Overruns+st.Strays+st.WriteErrors != 0 || st.Lateness.N != int64(len(want)) {
@@ -630,7 +638,8 @@ func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 			b.SetReadDeadline(time.Now().Add(5 * time.Second))
 			n, _, err := b.ReadFromUDPAddrPort(buf)
 			if err != nil || n != segment || binary.LittleEndian.Uint32(buf) != i {
-				t.Fatalf("over %s datagram %d has %d bytes and number %d, %v", ip(1), i, n, binary.LittleEndian.Uint32(buf), err)
+				t.Fatalf("over %s datagram %d has %d bytes and number %d, %v", ip(1), i, n,
+					binary.LittleEndian.Uint32(buf), err)
 			}
 		}
 		st, _, err := r.WireStats(t.Context(), false)
@@ -651,7 +660,8 @@ func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{
 		Delay: time.Millisecond, Jitter: 300 * time.Microsecond, Dist: wire.Pareto, Loss: 0.01,
-		GE: wire.GE{ToBad: 0.002, ToGood: 0.5, LossBad: 1}, Duplicate: 0.01, Reorder: 0.02, Corrupt: 0.01, RateBitsPerSec: 1e9,
+		GE: wire.GE{ToBad: 0.002, ToGood: 0.5, LossBad: 1}, Duplicate: 0.01, Reorder: 0.02, Corrupt: 0.01,
+		RateBitsPerSec: 1e9,
 	}
 	r.impair(t, 0, 1, imp)
 	r.impair(t, 1, 0, imp)
@@ -691,7 +701,8 @@ func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range st.Pairs {
-		if c := p.Counters; c.Unsplit != 0 || (p.Src == 0 && (c.Corrupted == 0 || c.Dropped == 0 || c.Duplicated == 0)) {
+		if c := p.Counters; c.Unsplit != 0 ||
+			(p.Src == 0 && (c.Corrupted == 0 || c.Dropped == 0 || c.Duplicated == 0)) {
 			t.Errorf("%d to %d: %+v", p.Src, p.Dst, c)
 		}
 	}
@@ -729,7 +740,8 @@ func TestLinkEmulatorRunsInRealTimeWithACPUTimeLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(limits)) {
-		if f := strings.Fields(line); strings.HasPrefix(line, "Max realtime timeout") && (f[3] != "1000000" || f[4] != "1000000") {
+		if f := strings.Fields(line); strings.HasPrefix(line, "Max realtime timeout") &&
+			(f[3] != "1000000" || f[4] != "1000000") {
 			t.Errorf("limit = %s", line)
 		}
 	}
@@ -777,7 +789,8 @@ func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
 	r.suspendWire(t)
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, _, err := r.WireStats(short, false); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrDead) {
+	if _, _, err := r.WireStats(short, false); !errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, wire.ErrDead) {
 		t.Errorf("a request whose time is up: %v", err)
 	}
 	unix.Kill(r.wire.Pid(), unix.SIGCONT)
@@ -870,7 +883,8 @@ func TestImpairFailsIfTheLinkEmulatorCannotStart(t *testing.T) {
 	r.addPort(t, 0)
 	r.addPort(t, 1)
 	for range 2 {
-		if err := r.Impair(t.Context(), 0, 1, wire.Impairment{Delay: 1}); err == nil || !strings.Contains(err.Error(), "start wire") {
+		if err := r.Impair(t.Context(), 0, 1, wire.Impairment{Delay: 1}); err == nil ||
+			!strings.Contains(err.Error(), "start wire") {
 			t.Errorf("err = %v", err)
 		}
 	}
@@ -950,7 +964,8 @@ func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 		{Partition: true},
 		{},
 		{RateBitsPerSec: 1e6},
-		wire.Compose(wire.Impairment{Delay: time.Millisecond}, wire.Impairment{RateBitsPerSec: 1e8}, wire.Impairment{Loss: 0.1}),
+		wire.Compose(wire.Impairment{Delay: time.Millisecond}, wire.Impairment{RateBitsPerSec: 1e8},
+			wire.Impairment{Loss: 0.1}),
 	}
 	var wg sync.WaitGroup
 	end := time.Now().Add(time.Second)

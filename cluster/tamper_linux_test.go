@@ -61,20 +61,40 @@ func TestIntactDetectsExternalChanges(t *testing.T) {
 		{"a flow is cut", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, _, _ *netlink.Handle) error {
 			return r.CutFlow(t.Context(), 0, Flow{})
 		}, ""},
-		{"the programs of a port", wire.Impairment{Partition: true}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
-			return inside.QdiscDel(clsact(firstPortIndex))
-		}, "none, not bo_pair"},
-		{"a program before ours", wire.Impairment{Partition: true}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
-			return inside.FilterAdd(&netlink.BpfFilter{Name: "other", Fd: passAllProgram(t), DirectAction: true, FilterAttrs: netlink.FilterAttrs{
-				LinkIndex: firstPortIndex, Parent: netlink.HANDLE_MIN_INGRESS, Protocol: unix.ETH_P_ALL, Priority: 1,
-			}})
-		}, "other, bo_pair"},
-		{"the program of the wire", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, inside, _ *netlink.Handle) error {
-			return inside.QdiscDel(clsact(r.tapIndex))
-		}, "on the wire are none"},
-		{"a link that is down", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
-			return inside.LinkSetDown(port(1))
-		}, "the link of n2 is down"},
+		{
+			"the programs of a port",
+			wire.Impairment{Partition: true},
+			func(_ *testSwitch, inside, _ *netlink.Handle) error {
+				return inside.QdiscDel(clsact(firstPortIndex))
+			}, "none, not bo_pair",
+		},
+		{
+			"a program before ours",
+			wire.Impairment{Partition: true},
+			func(_ *testSwitch, inside, _ *netlink.Handle) error {
+				return inside.FilterAdd(&netlink.BpfFilter{
+					Name: "other", Fd: passAllProgram(t), DirectAction: true,
+					FilterAttrs: netlink.FilterAttrs{
+						LinkIndex: firstPortIndex, Parent: netlink.HANDLE_MIN_INGRESS, Protocol: unix.ETH_P_ALL,
+						Priority: 1,
+					},
+				})
+			}, "other, bo_pair",
+		},
+		{
+			"the program of the wire",
+			wire.Impairment{Delay: time.Millisecond},
+			func(r *testSwitch, inside, _ *netlink.Handle) error {
+				return inside.QdiscDel(clsact(r.tapIndex))
+			}, "on the wire are none",
+		},
+		{
+			"a link that is down",
+			wire.Impairment{Delay: time.Millisecond},
+			func(_ *testSwitch, inside, _ *netlink.Handle) error {
+				return inside.LinkSetDown(port(1))
+			}, "the link of n2 is down",
+		},
 		{"another way", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, _, node *netlink.Handle) error {
 			return node.RouteAdd(&netlink.Route{Dst: netlink.NewIPNet(IP4(1).AsSlice()), Gw: IP4(2).AsSlice()})
 		}, "from n1 to n2 bypasses"},
@@ -93,7 +113,8 @@ func TestIntactDetectsExternalChanges(t *testing.T) {
 			begun := time.Now()
 			err := r.Intact(t.Context(), 0, 1)
 			t.Logf("%v, in %v", err, time.Since(begun))
-			if got := Tampered(err); (tt.want == "" && err != nil) || !strings.Contains(got, tt.want) || (tt.want != "" && got == "") {
+			if got := Tampered(err); (tt.want == "" && err != nil) || !strings.Contains(got, tt.want) ||
+				(tt.want != "" && got == "") {
 				t.Errorf("Intact = %v, want %q", err, tt.want)
 			}
 		})

@@ -132,7 +132,8 @@ func BenchmarkWireFrames(b *testing.B) {
 				taps = append(taps, r.tap)
 			}
 			for _, tap := range taps { // turn UDP segmentation offload off, so that the kernel splits the packets
-				if err := unix.IoctlSetInt(int(tap.Fd()), unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4|unix.TUN_F_TSO6); err != nil {
+				if err := unix.IoctlSetInt(int(tap.Fd()), unix.TUNSETOFFLOAD,
+					unix.TUN_F_CSUM|unix.TUN_F_TSO4|unix.TUN_F_TSO6); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -35,7 +35,9 @@ func (r reading) tookEffect() bool {
 
 // awaitReading lets a meter accumulate samples in growing windows until its reading meets a condition. The test fails
 // if that never happens.
-func awaitReading(t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool) reading {
+func awaitReading(
+	t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool,
+) reading {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()

@@ -28,7 +28,8 @@ func TestBlockProvidersConform(t *testing.T) {
 		{"disk.error", "dm-flakey", cluster.BlockBare, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 100.0}, nil},
 	} {
 		t.Run(s.provider, func(t *testing.T) {
-			c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Block, cfg.Ready = s.block, slowReadyTimeout })
+			c := startClusterWith(t, 1, nil,
+				func(cfg *cluster.Config) { cfg.Block, cfg.Ready = s.block, slowReadyTimeout })
 			bench := faults.NewBench(faults.Bed{Cluster: c})
 			n, _ := c.Node(node)
 			faultstest.Conform(t, faultstest.Subject{
@@ -60,7 +61,8 @@ func TestBlockProvidersConform(t *testing.T) {
 		{"disk.error", "dm-flakey", faults.Dose{"op": "fsync", "errno": "ENOSPC", "percent": 100.0}},
 		{"disk.error", "dm-flakey", faults.Dose{"op": "read", "errno": "EIO", "percent": 100.0}},
 	} {
-		if _, err := bench.Source(bad.kind, bad.provider).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, bad.dose); !errors.Is(err, errors.ErrUnsupported) {
+		if _, err := bench.Source(bad.kind, bad.provider).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}},
+			bad.dose); !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("%s with %v: %v, want unsupported", bad.provider, bad.dose, err)
 		}
 	}

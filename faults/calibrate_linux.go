@@ -33,7 +33,8 @@ func mechanismsNamed(names []string) (rows []fault.Mechanism[fault.Bench], err e
 		}
 	}
 	for _, name := range names {
-		if !slices.Contains(known, name) && !slices.ContainsFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == name }) {
+		if !slices.Contains(known, name) &&
+			!slices.ContainsFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == name }) {
 			return nil, fmt.Errorf("calibrate %s: unknown family or fault; the families are %s", name,
 				strings.Join(known, ", "))
 		}
@@ -70,7 +71,10 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 			case ctx.Err() != nil || errors.Is(err, errNotHealed):
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)
 			case err != nil: // record the error in the row, and go on to the other intensities
-				r = fault.Row{Kind: k.Kind, Provider: cand.Name, Requested: formatDose(d), Verdict: fault.RowOff, Why: err.Error()}
+				r = fault.Row{
+					Kind: k.Kind, Provider: cand.Name, Requested: formatDose(d), Verdict: fault.RowOff,
+					Why: err.Error(),
+				}
 			}
 			rows = append(rows, r)
 		}
@@ -83,7 +87,9 @@ const maxCalibrationAttempts = 2
 
 // calibrateWithLeastSteal calibrates one intensity, and repeats that if the hypervisor's CPU steal exceeded
 // [fault.CalmPct]. It returns the row of the attempt with the least steal.
-func calibrateWithLeastSteal(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration) (best fault.Row, err error) {
+func calibrateWithLeastSteal(
+	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration,
+) (best fault.Row, err error) {
 	for attempt := range maxCalibrationAttempts {
 		before, err1 := proc.ReadHost()
 		r, err := calibrate(ctx, b, k, cand, d, hold)
@@ -162,7 +168,10 @@ func formatDose(d fault.Dose) string {
 }
 
 // quickKinds are the kinds of fault that represent their mechanisms in [Quick], with the most commonly used first.
-var quickKinds = []string{"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition", "disk.error", "cpu.steal", "clock.skew", "net.loss"}
+var quickKinds = []string{
+	"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition",
+	"disk.error", "cpu.steal", "clock.skew", "net.loss",
+}
 
 // Time limits of [Quick].
 const (
@@ -238,7 +247,9 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down fun
 
 // calibrate injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects the
 // last node, unless the mechanism's calibration settings select the leader or links.
-func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration) (r fault.Row, err error) {
+func calibrate(
+	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
+) (r fault.Row, err error) {
 	nodes := b.Cluster.Nodes()
 	victim := nodes[len(nodes)-1]
 	trial := trialOf(k, provider.Name)
@@ -308,7 +319,9 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 }
 
 // calibrationRow converts a meter's reading and answer to a row.
-func calibrationRow(kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer) fault.Row {
+func calibrationRow(
+	kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer,
+) fault.Row {
 	r := fault.Row{Kind: kind, Provider: provider, Verdict: fault.RowOff, Why: answer.Why}
 	if answer.Yes {
 		r.Verdict = fault.RowOK

@@ -35,7 +35,8 @@ func TestCalibrationRow(t *testing.T) {
 		},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, calibrationRow(tt.kind, "p", print(tt.kind), tt.dose, fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
+			if diff := cmp.Diff(tt.want, calibrationRow(tt.kind, "p", print(tt.kind), tt.dose,
+				fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
 				t.Error(diff)
 			}
 		})

@@ -76,7 +76,9 @@ func startCluster(t *testing.T, nodes int) *cluster.Cluster {
 
 // startClusterWith is like startCluster, with settings for kvserver and with functions that modify the cluster's
 // configuration.
-func startClusterWith(t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config)) *cluster.Cluster {
+func startClusterWith(
+	t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config),
+) *cluster.Cluster {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	kv, err := kv.New(settings)
@@ -220,12 +222,16 @@ func providersConform(t *testing.T, families ...string) {
 		{"process.restart", "signal", faults.Dose{"data": "same", "down_ns": 200 * ms}, nil, time.Second, noResidue},
 		{"process.restart", "signal", faults.Dose{"data": "lost"}, nil, time.Second, noResidue},
 		{"process.restart", "signal", faults.Dose{"data": "older", "age_ns": 300 * ms}, nil, 1500 * time.Millisecond, noResidue},
-		{"neighbour.noisy", cpuCgroupProvider(t), faults.Dose{"cpu": 30.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6), "disk_bytes_per_s": int64(4 << 20)}, nil, 2 * time.Second, func() string {
-			if ps := c.Switch().Ports(); len(ps) != 4 {
-				return fmt.Sprint("ports ", ps)
-			}
-			return ""
-		}},
+		{
+			"neighbour.noisy", cpuCgroupProvider(t),
+			faults.Dose{"cpu": 30.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6), "disk_bytes_per_s": int64(4 << 20)},
+			nil, 2 * time.Second, func() string {
+				if ps := c.Switch().Ports(); len(ps) != 4 {
+					return fmt.Sprint("ports ", ps)
+				}
+				return ""
+			},
+		},
 		{"clock.offset", "timens", faults.Dose{"add_ns": 3_600_000 * ms}, nil, 500 * time.Millisecond, noResidue},
 		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms, "direction": "back"}, nil, 500 * time.Millisecond, noResidue},
 		{"clock.skew", "agent", faults.Dose{"add_ns": 5_000 * ms}, faults.Dose{"add_ns": 5_000 * ms, "direction": "back"}, 300 * time.Millisecond, noResidue},
@@ -235,7 +241,8 @@ func providersConform(t *testing.T, families ...string) {
 		if !slices.ContainsFunc(families, func(f string) bool { return strings.HasPrefix(s.kind, f) }) {
 			continue
 		}
-		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.dose["op"], s.dose["data"], s.dose["dist"], s.dose["direction"], s.dose["rate"]), func(t *testing.T) {
+		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.dose["op"], s.dose["data"], s.dose["dist"],
+			s.dose["direction"], s.dose["rate"]), func(t *testing.T) {
 			if raceEnabled && strings.HasPrefix(s.kind, "gc.") {
 				t.Skip("the target is built with the race detector")
 			}
@@ -270,8 +277,9 @@ func TestExclusiveCPUFaultsConform(t *testing.T) {
 		}
 		faultstest.Conform(t, faultstest.Subject{
 			Provider: p, Site: nodes, Nowhere: faults.Site{Nodes: []string{"n9"}},
-			Dose: faults.Dose{"percent": 10.0, "period_ns": 50 * ms}, Changed: faults.Dose{"percent": 20.0, "period_ns": 50 * ms},
-			Hold: 2 * time.Second,
+			Dose:    faults.Dose{"percent": 10.0, "period_ns": 50 * ms},
+			Changed: faults.Dose{"percent": 20.0, "period_ns": 50 * ms},
+			Hold:    2 * time.Second,
 			Residue: func() string {
 				if q, err := node.Group().CPUQuota(); err != nil || q.Quota >= 0 {
 					return fmt.Sprint(q, err)
@@ -329,7 +337,8 @@ func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []st
 		mu.Lock()
 		defer mu.Unlock()
 		events = append(events, e)
-		t.Logf("%8.3fs %s %s %v %s%s %v %s", time.Duration(e.T).Seconds(), e.Fault, e.Type, e.Nodes, e.Bit, e.Healed, e.Measured, e.Text)
+		t.Logf("%8.3fs %s %s %v %s%s %v %s", time.Duration(e.T).Seconds(), e.Fault, e.Type, e.Nodes, e.Bit, e.Healed,
+			e.Measured, e.Text)
 	}})
 	if err != nil {
 		t.Fatal(err)

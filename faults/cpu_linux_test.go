@@ -53,8 +53,9 @@ func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 			}
 			p := supportedProvider(t, bench, s.kind, s.providers)
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: p, Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: residue,
-				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
+				Provider: p, Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold,
+				Residue: residue,
+				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
 		})
 	}
@@ -278,11 +279,13 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	}
 	both := faults.Site{Nodes: []string{"n1", "n2"}}
 	injectAndCheck("cpu.steal", both, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 30)
-	elsewhere, err := bench.Source("cpu.steal", provider).Inject(ctx, faults.Site{Nodes: []string{"n2"}}, faults.Dose{"percent": 80.0, "burst_ns": 10 * ms, "cpus": "0"})
+	elsewhere, err := bench.Source("cpu.steal", provider).Inject(ctx, faults.Site{Nodes: []string{"n2"}},
+		faults.Dose{"percent": 80.0, "burst_ns": 10 * ms, "cpus": "0"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	injectAndCheck("cpu.contend", faults.Site{Nodes: []string{"n1"}}, faults.Dose{"burners": int64(2), "weight": int64(1024), "cpus": "1"}, 50)
+	injectAndCheck("cpu.contend", faults.Site{Nodes: []string{"n1"}},
+		faults.Dose{"burners": int64(2), "weight": int64(1024), "cpus": "1"}, 50)
 	if err := elsewhere.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -296,7 +299,8 @@ func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	other, err := bench.Source("cpu.steal", provider).Inject(ctx, site, faults.Dose{"percent": 50.0, "burst_ns": 10 * ms})
+	other, err := bench.Source("cpu.steal", provider).Inject(ctx, site,
+		faults.Dose{"percent": 50.0, "burst_ns": 10 * ms})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -343,7 +347,8 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 	}
 	const window = time.Second
 	before := syncs(window)
-	fault, err := bench.Source("cpu.contend", cpuCgroupProvider(t)).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, dose)
+	fault, err := bench.Source("cpu.contend", cpuCgroupProvider(t)).Inject(t.Context(),
+		faults.Site{Nodes: []string{"n1"}}, dose)
 	if err != nil {
 		t.Fatal(err)
 	}

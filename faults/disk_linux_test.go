@@ -127,7 +127,8 @@ func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	for _, d := range diskDoses {
 		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 			t.Parallel()
-			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second, d.whyNotVerified)
+			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second,
+				d.whyNotVerified)
 		})
 	}
 }
@@ -139,8 +140,9 @@ func TestExt4PowerLossConforms(t *testing.T) {
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	faultstest.Conform(t, faultstest.Subject{
-		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-		Dose: faults.Dose{"restart_ns": 100 * ms}, Hold: time.Second, Residue: func() string { return "" },
+		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}},
+		Nowhere: faults.Site{Nodes: []string{"n9"}},
+		Dose:    faults.Dose{"restart_ns": 100 * ms}, Hold: time.Second, Residue: func() string { return "" },
 		Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) {
 			return bench.Meter("power.loss", site, dose)
 		},
@@ -288,7 +290,9 @@ func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
 
 // writeUntilPowerLoss writes with several clients and then cuts the node's power. It returns the acknowledged writes
 // once the node has restarted.
-func writeUntilPowerLoss(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
+func writeUntilPowerLoss(
+	t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int,
+) map[string]string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()

@@ -69,8 +69,9 @@ func TestDNSProvidersConform(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite, Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose: doses[0], Changed: doses[1], Hold: 2 * dnsWindow, Residue: func() string { return "" },
+				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite,
+				Nowhere: faults.Site{Nodes: []string{"n9"}},
+				Dose:    doses[0], Changed: doses[1], Hold: 2 * dnsWindow, Residue: func() string { return "" },
 				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(kind, s, d) },
 			})
 		})

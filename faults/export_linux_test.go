@@ -50,11 +50,14 @@ func (b Bench) Emulated(l fault.Link) wire.Impairment {
 
 // ShareMeters holds the constructors of the meters for faults that affect a share of the packets, with any provider.
 var ShareMeters = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
-	"net.loss": net.MeterLoss, "net.duplicate": net.MeterDuplicate, "net.reorder": net.MeterReorder, "net.corrupt": net.MeterCorrupt,
+	"net.loss": net.MeterLoss, "net.duplicate": net.MeterDuplicate, "net.reorder": net.MeterReorder,
+	"net.corrupt": net.MeterCorrupt,
 }
 
 // MeterBy creates a meter with one of the constructors in ShareMeters.
-func (b Bench) MeterBy(m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose) (fault.Meter, error) {
+func (b Bench) MeterBy(
+	m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose,
+) (fault.Meter, error) {
 	return m(net.At(b.Bench), s, d)
 }
 

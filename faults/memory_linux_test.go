@@ -49,7 +49,8 @@ func TestMemoryFaultsConform(t *testing.T) {
 				bench.KeepGrowing(t.Context(), t.Cleanup, n)
 			}
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: residue,
+				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose,
+				Changed: s.changed, Hold: s.hold, Residue: residue,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
 		})
@@ -60,7 +61,8 @@ func TestMemoryFaultsConform(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Inject(t.Context(), site, faults.Dose{"limit_bytes": m.Anon / 2}); err == nil || !strings.Contains(err.Error(), "or more") {
+		if _, err := p.Inject(t.Context(), site, faults.Dose{"limit_bytes": m.Anon / 2}); err == nil ||
+			!strings.Contains(err.Error(), "or more") {
 			t.Errorf("a limit that would kill: %v", err)
 		}
 		bench.KeepHungry(t.Context(), t.Cleanup, n)
@@ -93,7 +95,9 @@ func TestSingleMemoryStallIsMeasured(t *testing.T) {
 }
 
 // measureOneShotFault injects a fault that ends by itself, and measures it until it has ended.
-func measureOneShotFault(t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose) (faults.Reading, faults.Answer) {
+func measureOneShotFault(
+	t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose,
+) (faults.Reading, faults.Answer) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
 	inj, err := p.Inject(t.Context(), site, dose)

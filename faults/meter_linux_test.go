@@ -131,7 +131,8 @@ func TestFaultsCanTargetTheCacheByName(t *testing.T) {
 				nowhere = faults.Site{Links: []faults.Link{{From: "cache", To: "n9"}}}
 			}
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(tt.kind, tt.provider), Site: tt.site, Nowhere: nowhere, Dose: tt.dose, Hold: time.Second,
+				Provider: bench.Source(tt.kind, tt.provider), Site: tt.site, Nowhere: nowhere, Dose: tt.dose,
+				Hold:    time.Second,
 				Residue: func() string { return "" },
 				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(tt.kind, site, d) },
 			})

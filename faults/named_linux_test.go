@@ -69,7 +69,8 @@ func TestPausingOneProcessSparesTheOthers(t *testing.T) {
 	bench, n := startScriptNode(t, "sleep 600 & wait")
 	paused := awaitProgram(t, n, "sleep")
 	for kind, provider := range map[string]string{"process.pause": "sigstop", "process.kill": "signal"} {
-		_, err := bench.Source(kind, provider).Inject(t.Context(), onN1, faults.Dose{"process": "slep", "length_ns": ms})
+		_, err := bench.Source(kind, provider).Inject(t.Context(), onN1,
+			faults.Dose{"process": "slep", "length_ns": ms})
 		if err == nil || !strings.Contains(err.Error(), `["sh" "sleep"]`) {
 			t.Errorf("%s of an unknown process: %v", kind, err)
 		}

@@ -20,7 +20,8 @@ func TestProbePathMeasuresEachDirectionSeparately(t *testing.T) {
 	if err := c.Switch().Impair(t.Context(), 0, 1, wire.Impairment{Delay: delay, RateBitsPerSec: 20e6}); err != nil {
 		t.Fatal(err)
 	}
-	paths, err := faults.ProbePath(t.Context(), at, "n1", "n2", faults.PathOptions{Ping: 500 * time.Millisecond, Goodput: 600 * time.Millisecond})
+	paths, err := faults.ProbePath(t.Context(), at, "n1", "n2",
+		faults.PathOptions{Ping: 500 * time.Millisecond, Goodput: 600 * time.Millisecond})
 	if err != nil || len(paths) != 2 {
 		t.Fatal(paths, err)
 	}
@@ -30,7 +31,8 @@ func TestProbePathMeasuresEachDirectionSeparately(t *testing.T) {
 		t.Errorf("probes: %+v and %+v", there, back)
 	}
 	if there.Goodput <= 0 || there.Goodput > 2*20e6 || back.Goodput <= 0 {
-		t.Errorf("goodput %.0f and %.0f bit/s, want some in both directions, and the first limited", there.Goodput, back.Goodput)
+		t.Errorf("goodput %.0f and %.0f bit/s, want some in both directions, and the first limited", there.Goodput,
+			back.Goodput)
 	}
 	if _, err := faults.ProbePath(t.Context(), at, "n1", "n3", faults.PathOptions{Ping: time.Millisecond}); err == nil {
 		t.Error("a place that there is not was probed")
@@ -47,7 +49,8 @@ func TestProbePathReportsTotalLossOnAPartitionedLink(t *testing.T) {
 	if err := c.Switch().Impair(t.Context(), 0, 1, wire.Impairment{Partition: true}); err != nil {
 		t.Fatal(err)
 	}
-	paths, err := faults.ProbePath(t.Context(), at, "n1", "n2", faults.PathOptions{Ping: 300 * time.Millisecond, Goodput: 300 * time.Millisecond})
+	paths, err := faults.ProbePath(t.Context(), at, "n1", "n2",
+		faults.PathOptions{Ping: 300 * time.Millisecond, Goodput: 300 * time.Millisecond})
 	if err != nil || len(paths) != 2 {
 		t.Fatal(paths, err)
 	}

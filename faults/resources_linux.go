@@ -55,7 +55,8 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	var groups [][]*resourceCheck   // groups of checks; each group runs in order, concurrently with other groups
 	for _, n := range b.Cluster.Boxes() {
 		if n.Running() { // skip a job that has completed
-			sequential = append(sequential, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
+			sequential = append(sequential,
+				check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
 			sequential = append(sequential, check(n, process.Resources(n)...)...)
 			groups = append(groups, check(n, disk.At(b).Resources(n)...))
 		}

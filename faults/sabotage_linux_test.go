@@ -13,7 +13,9 @@ import (
 
 // checkNotVerified measures a fault that has not been injected. It fails the test unless the meter rejects the fault
 // with a reason that contains why, in which "|" separates alternatives.
-func checkNotVerified(t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, window time.Duration, why string) {
+func checkNotVerified(
+	t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, window time.Duration, why string,
+) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
 	r := awaitReading(t, m, dose, window, func(r reading) bool {
@@ -66,7 +68,8 @@ func TestCrashLoopIsNotVerifiedIfOneNodeNeverCrashes(t *testing.T) {
 	if _, err := m.Baseline(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	inj, err := supportedProvider(t, bench, "process.crashloop", "signal").Inject(t.Context(), faults.Site{Nodes: all[:2]}, dose)
+	inj, err := supportedProvider(t, bench, "process.crashloop", "signal").Inject(t.Context(),
+		faults.Site{Nodes: all[:2]}, dose)
 	if err != nil {
 		t.Fatal(err)
 	}

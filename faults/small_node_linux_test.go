@@ -56,7 +56,8 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 		}
 		want := append(bytes.Repeat([]byte("x"), tt.data), make([]byte, tt.zeros)...)
 		if got, err := os.ReadFile(f.Name()); !bytes.Equal(got, want) {
-			t.Errorf("%+v: the file has %d bytes, %d of them zeros (%v)", tt, len(got), bytes.Count(got, []byte{0}), err)
+			t.Errorf("%+v: the file has %d bytes, %d of them zeros (%v)", tt, len(got),
+				bytes.Count(got, []byte{0}), err)
 		}
 		heal()
 	}

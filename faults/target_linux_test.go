@@ -71,7 +71,8 @@ func okMain() int {
 func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
-	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
+	n, err := faults.NewNemesis(t.Context(),
+		faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +80,8 @@ func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 		"gc.storm":  "the target has no admin socket",
 		"lock.hold": "the target has no admin socket",
 	} {
-		_, err := n.Prepare(t.Context(), []plan.Fault{{ID: kind, Kind: kind, On: "n1", Params: plan.Params{"add_ns": ms, "length_ns": ms}}})
+		_, err := n.Prepare(t.Context(),
+			[]plan.Fault{{ID: kind, Kind: kind, On: "n1", Params: plan.Params{"add_ns": ms, "length_ns": ms}}})
 		if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), missing) {
 			t.Errorf("%s: %v, want %q", kind, err, missing)
 		}

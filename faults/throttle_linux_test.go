@@ -31,7 +31,8 @@ func TestBlockThrottleConforms(t *testing.T) {
 	needs.Supported(t, err)
 	provider, other := throttleProviders[ctl.Version], throttleProviders[3-ctl.Version]
 	const node = "n1"
-	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop, cfg.Ready = cluster.DiskPlain, true, slowReadyTimeout })
+	c := startClusterWith(t, 1, nil,
+		func(cfg *cluster.Config) { cfg.Disk, cfg.Loop, cfg.Ready = cluster.DiskPlain, true, slowReadyTimeout })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node(node)
 	for _, s := range []struct {
@@ -48,7 +49,8 @@ func TestBlockThrottleConforms(t *testing.T) {
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, provider), Site: faults.Site{Nodes: []string{node}},
-				Nowhere: faults.Site{Nodes: []string{"n9"}}, Dose: s.dose, Changed: s.changed, Hold: 3500 * time.Millisecond,
+				Nowhere: faults.Site{Nodes: []string{"n9"}}, Dose: s.dose, Changed: s.changed,
+				Hold:  3500 * time.Millisecond,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 				Residue: func() string {
 					dev, err := faults.DeviceOf(n)
@@ -71,7 +73,8 @@ func TestBlockThrottleConforms(t *testing.T) {
 		"disk.iops": {{"op": "fsync", "limit": int64(10)}, {"op": "write", "limit": int64(0)}},
 	} {
 		for _, d := range doses {
-			if _, err := bench.Source(kind, provider).Inject(t.Context(), faults.Site{Nodes: []string{node}}, d); err == nil {
+			if _, err := bench.Source(kind, provider).Inject(t.Context(), faults.Site{Nodes: []string{node}},
+				d); err == nil {
 				t.Errorf("%s by %s with %v was taken", kind, provider, d)
 			}
 		}

@@ -27,7 +27,8 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 	}{
 		{"two delays", []fault{{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}}}},
 		{"a delay and one that is none", []fault{
-			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
+			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}},
+			{kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
 		}},
 		{"a bad mobile link", []fault{
 			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
@@ -35,7 +36,8 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 			{kind: "net.rate", dose: faults.Dose{"limit_bits_per_s": int64(5e6), "queue_bytes": int64(256 << 10)}},
 		}},
 		{"a loss, and damage that is none", []fault{
-			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}}, {kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, notInjected: true},
+			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}},
+			{kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, notInjected: true},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

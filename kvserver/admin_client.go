@@ -131,7 +131,8 @@ func (a *Asker) connect(ctx context.Context) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	in := bufio.NewReader(conn)
-	_, err = io.WriteString(conn, "GET /ask HTTP/1.1\r\nHost: kvserver\r\nConnection: Upgrade\r\nUpgrade: "+askProtocol+"\r\n\r\n")
+	_, err = io.WriteString(conn,
+		"GET /ask HTTP/1.1\r\nHost: kvserver\r\nConnection: Upgrade\r\nUpgrade: "+askProtocol+"\r\n\r\n")
 	var resp *http.Response
 	if err == nil {
 		resp, err = http.ReadResponse(in, nil)

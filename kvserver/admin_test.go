@@ -24,7 +24,8 @@ func TestAdminEndpoints(t *testing.T) {
 			eventually(t, "leader", func() bool {
 				var st Status
 				k.admin(i, "GET", "/status", "", &st)
-				return st.Leader == k.conf[lead].ID && st.LeaderClient == k.conf[lead].Client && st.Term > 0 && st.UptimeNS > 0 && len(st.Peers) == 3
+				return st.Leader == k.conf[lead].ID && st.LeaderClient == k.conf[lead].Client && st.Term > 0 &&
+					st.UptimeNS > 0 && len(st.Peers) == 3
 			})
 		}
 	})
@@ -46,7 +47,8 @@ func TestAdminEndpoints(t *testing.T) {
 	t.Run("metrics count", func(t *testing.T) {
 		var m Metrics
 		k.admin(lead, "GET", "/metrics", "", &m)
-		if m.EntryCommands < 20 || m.ReadsConfirmed < 1 || m.Store.Count < 20 || m.Commit.P50NS == 0 || m.Runtime.HeapBytes == 0 || m.PeerRTT.Count == 0 {
+		if m.EntryCommands < 20 || m.ReadsConfirmed < 1 || m.Store.Count < 20 || m.Commit.P50NS == 0 ||
+			m.Runtime.HeapBytes == 0 || m.PeerRTT.Count == 0 {
 			t.Errorf("metrics = %+v, want at least 20 commands, a read, and what they cost", m)
 		}
 	})
@@ -146,7 +148,8 @@ func TestReadModes(t *testing.T) {
 			c := k.dial(lead)
 			c.mustReply("OK", "SET", "k", "v")
 			c.mustReply(`"v"`, "GET", "k")
-			if got, want := c.pipeline([]string{"GET", "k"}, []string{"SET", "k", "w"}, []string{"GET", "k"}), `["\"v\"" "OK" "\"w\""]`; fmt.Sprintf("%q", got) != want {
+			if got, want := c.pipeline([]string{"GET", "k"}, []string{"SET", "k", "w"},
+				[]string{"GET", "k"}), `["\"v\"" "OK" "\"w\""]`; fmt.Sprintf("%q", got) != want {
 				t.Errorf("pipeline = %q, want %s", got, want)
 			}
 			follower := k.dial((lead + 1) % 3)
@@ -164,7 +167,8 @@ func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	var before Collector
 	k.admin(0, "GET", "/collector", "", &before)
 	t.Cleanup(func() {
-		k.admin(0, "POST", "/collector", fmt.Sprintf(`{"gogc":%d,"memory_bytes":%d}`, before.GOGC, before.MemoryBytes), new(any))
+		k.admin(0, "POST", "/collector", fmt.Sprintf(`{"gogc":%d,"memory_bytes":%d}`, before.GOGC, before.MemoryBytes),
+			new(any))
 	})
 	post := func(path, body string, want int) {
 		t.Helper()
@@ -180,7 +184,8 @@ func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	k.admin(0, "GET", "/settings", "", &c)
 	k.admin(0, "GET", "/metrics", "", &m)
 	if c.Codec != "json" || m.Codec.Name != "xml" || m.Codec.BloatBytes != 100 {
-		t.Errorf("the node's codec is %s and %s in force, with %d bytes more; want json below a fault's xml with 100", c.Codec, m.Codec.Name, m.Codec.BloatBytes)
+		t.Errorf("the node's codec is %s and %s in force, with %d bytes more; want json below a fault's xml with 100",
+			c.Codec, m.Codec.Name, m.Codec.BloatBytes)
 	}
 	post("/fault/codec", `{}`, 200)
 	if k.admin(0, "GET", "/metrics", "", &m); m.Codec.Name != "json" || m.Codec.Fields != 2 {

@@ -33,7 +33,8 @@ func BenchmarkPut(b *testing.B) {
 			k := startProcesses(b, 3, nil)
 			dir := b.TempDir()
 			before := fsyncP50(b, dir)
-			p50 := runLoad(b, k, tt.n, tt.conns, func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }, "+OK")
+			p50 := runLoad(b, k, tt.n, tt.conns,
+				func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }, "+OK")
 			floor := (before + fsyncP50(b, dir)) / 2
 			b.ReportMetric(float64(floor.Nanoseconds())/1e3, "fsync-p50-µs")
 			if tt.n == 1 {
@@ -57,7 +58,8 @@ func BenchmarkReadLinearizable(b *testing.B) {
 				fill = append(fill, []string{"SET", benchKey(i), value})
 			}
 			c.pipeline(fill...)
-			runLoad(b, k, tt.n, tt.conns, func(b []byte, i int64) []byte { return kvload.Append(b, "GET", benchKey(i)) }, "$256")
+			runLoad(b, k, tt.n, tt.conns,
+				func(b []byte, i int64) []byte { return kvload.Append(b, "GET", benchKey(i)) }, "$256")
 		})
 	}
 }
@@ -65,7 +67,9 @@ func BenchmarkReadLinearizable(b *testing.B) {
 func benchKey(i int64) string { return "key:" + strconv.FormatInt(i*7919%benchKeys, 10) }
 
 // runLoad runs b.N commands from n clients on at most conns connections, and returns the median latency.
-func runLoad(b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string) time.Duration {
+func runLoad(
+	b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string,
+) time.Duration {
 	lead := k.leaderProcess()
 	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.conf[lead].Client) })
 	if err != nil {

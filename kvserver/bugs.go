@@ -40,8 +40,10 @@ const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
-	bugFollowerRead, bugUnguardedLease, bugDirtyRead, bugEarlyAck, bugAckBeforeFsync, bugDoubleApply, bugLostAppend, bugBlindCAS,
-	bugDeleteResurrects, bugReorderedApply, bugShortSnapshot, bugSnapshotNames, bugHangAfterElection, bugVoteNotStored, bugSnapshotOffByOne, bugStaleTerm,
+	bugFollowerRead, bugUnguardedLease, bugDirtyRead, bugEarlyAck, bugAckBeforeFsync, bugDoubleApply, bugLostAppend,
+	bugBlindCAS,
+	bugDeleteResurrects, bugReorderedApply, bugShortSnapshot, bugSnapshotNames, bugHangAfterElection, bugVoteNotStored,
+	bugSnapshotOffByOne, bugStaleTerm,
 }
 
 // checkBug returns an error if c.Bug is unknown, or is set without c.AllowBugs.

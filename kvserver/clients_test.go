@@ -47,9 +47,11 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 		"-gcflags=github.com/redis/...=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program, ".")
 	build.Dir = "clients"
 	if out, err := build.CombinedOutput(); err != nil {
-		missing("go-redis and rueidis", fmt.Sprintf("cd kvserver/clients && go mod download (%v: %.200s)", err, strings.ReplaceAll(string(out), "\n", " ")))
+		missing("go-redis and rueidis", fmt.Sprintf("cd kvserver/clients && go mod download (%v: %.200s)", err,
+			strings.ReplaceAll(string(out), "\n", " ")))
 	} else {
-		all = append(all, redisLibrary{"go-redis", []string{program}, false}, redisLibrary{"rueidis", []string{program}, false})
+		all = append(all, redisLibrary{"go-redis", []string{program}, false},
+			redisLibrary{"rueidis", []string{program}, false})
 	}
 	const node = "node"
 	if why := needs.Node.Check(); why != "" {
@@ -57,10 +59,12 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	} else if _, err := os.Stat("clients/node_modules/ioredis"); err != nil {
 		missing("ioredis and node-redis", "npm ci --prefix kvserver/clients")
 	} else {
-		all = append(all, redisLibrary{"ioredis", []string{node, "clients/client.js"}, false}, redisLibrary{"node-redis", []string{node, "clients/client.js"}, false})
+		all = append(all, redisLibrary{"ioredis", []string{node, "clients/client.js"}, false},
+			redisLibrary{"node-redis", []string{node, "clients/client.js"}, false})
 	}
 	const python = "/usr/bin/python3" // Debian's python3-* packages are installed for this interpreter
-	if version, err := exec.CommandContext(t.Context(), python, "-c", "import redis; print(redis.__version__)").Output(); err != nil {
+	if version, err := exec.CommandContext(t.Context(), python, "-c",
+		"import redis; print(redis.__version__)").Output(); err != nil {
 		missing("redis-py", "apt install python3-redis")
 	} else {
 		// redis-py 4 cannot refresh the cluster topology after a node is lost: it fails to copy its own settings.
@@ -89,7 +93,8 @@ func TestExternalRedisLibraries(t *testing.T) {
 	}
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
-			k := startProcesses(t, 3, func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
+			k := startProcesses(t, 3,
+				func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
 			k.waitForShardLeaders(shards)
 			lead := k.leaderProcess()
 			runRedisTools(t, k.conf[lead].Client, shards)
@@ -149,14 +154,17 @@ func (k *testCluster) waitForShardLeaders(shards int) {
 func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, mode, addrs)...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, l.argv[0],
+		append(l.argv[1:], l.name, mode, addrs)...).CombinedOutput(); err != nil {
 		t.Errorf("%s, %s: %v\n%s", l.name, mode, err, out)
 	}
 }
 
 // runLibraryThroughFailover runs the library's program in mode "cluster". It calls used when the program has run all
 // its commands once. After leaderElected is closed, it waits until the program has recovered.
-func runLibraryThroughFailover(t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{}) {
+func runLibraryThroughFailover(
+	t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{},
+) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, "cluster", strings.Join(addrs, ","))...)

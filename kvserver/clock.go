@@ -60,15 +60,20 @@ func (c *wallClock) serveFault(_ context.Context, in json.RawMessage) (any, erro
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if off := time.Duration(req.OffsetNS); off > maxOffset || off < -maxOffset || req.Rate <= -1 || req.Rate > maxDrift {
-		return nil, fmt.Errorf("%w: offset_ns must be within ±%d, rate above -1 and up to %v", errBadRequest, int64(maxOffset), maxDrift)
+	if off := time.Duration(req.OffsetNS); off > maxOffset || off < -maxOffset || req.Rate <= -1 ||
+		req.Rate > maxDrift {
+		return nil, fmt.Errorf("%w: offset_ns must be within ±%d, rate above -1 and up to %v", errBadRequest,
+			int64(maxOffset), maxDrift)
 	}
 	if req == (ClockRequest{}) {
 		c.skew.Store(nil)
 		return okReply, nil
 	}
 	now := time.Now()
-	next := &clockSkew{since: now, offset: time.Duration(req.OffsetNS), requested: time.Duration(req.OffsetNS), rate: req.Rate}
+	next := &clockSkew{
+		since: now, offset: time.Duration(req.OffsetNS), requested: time.Duration(req.OffsetNS),
+		rate: req.Rate,
+	}
 	// When the drift rate changes, the clock keeps the drift accumulated so far.
 	if was := c.skew.Load(); was != nil && was.rate != 0 && req.Rate != 0 {
 		next.offset += was.offsetAt(now) - was.requested

@@ -44,13 +44,17 @@ type testNode struct {
 }
 
 // startCluster starts n nodes and waits for a leader whose reads are ready.
-func startCluster(tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerLink) peerLink) *testCluster {
+func startCluster(
+	tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerLink) peerLink,
+) *testCluster {
 	tb.Helper()
 	return startClusterWithStore(tb, n, tune, wrapTransport, nil)
 }
 
 // startClusterWithStore is like startCluster, but wraps each node's log store with store.
-func startClusterWithStore(tb testing.TB, n int, tune func(*Config), wrapTransport func(string, peerLink) peerLink, store func(raft.LogStore) raft.LogStore) *testCluster {
+func startClusterWithStore(
+	tb testing.TB, n int, tune func(*Config), wrapTransport func(string, peerLink) peerLink, store func(raft.LogStore) raft.LogStore,
+) *testCluster {
 	tb.Helper()
 	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), wrapStore: store}
 	return k.startAll(wrapTransport)

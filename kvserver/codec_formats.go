@@ -234,7 +234,10 @@ func encodeXML(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	e := xmlEntry{Commands: make([]xmlCommand, len(ops))}
 	for i := range ops {
 		c := &e.Commands[i]
-		*c = xmlCommand{Name: opKindNames[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields, Padding: x.padding}
+		*c = xmlCommand{
+			Name: opKindNames[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields,
+			Padding: x.padding,
+		}
 		for j, a := range ops[i].args {
 			c.Args[j] = a
 		}

@@ -131,7 +131,8 @@ func TestResultsOfSessionsAreBounded(t *testing.T) {
 	last := fmt.Append(nil, maxResults+1)
 	f.apply(&op{kind: opDel, args: [][]byte{key}, session: last, seq: 2})
 	if f.sessions.bytes != (maxResults-1)*maxValueBytes {
-		t.Errorf("%d bytes are counted behind a result without any, want %d", f.sessions.bytes, (maxResults-1)*maxValueBytes)
+		t.Errorf("%d bytes are counted behind a result without any, want %d", f.sessions.bytes,
+			(maxResults-1)*maxValueBytes)
 	}
 }
 
@@ -146,7 +147,8 @@ func TestHistogramBuckets(t *testing.T) {
 	for i := range 1000 {
 		h.record(time.Duration(i))
 	}
-	if got := h.summary(); got.Count != 1000 || got.MaxNS != 999 || got.P50NS < 499 || got.P50NS > 499*9/8 || got.P99NS < 989 || got.P99NS > 999 {
+	if got := h.summary(); got.Count != 1000 || got.MaxNS != 999 || got.P50NS < 499 || got.P50NS > 499*9/8 ||
+		got.P99NS < 989 || got.P99NS > 999 {
 		t.Errorf("summary of 0..999 = %+v", got)
 	}
 }

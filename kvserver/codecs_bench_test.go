@@ -35,7 +35,8 @@ func comparePuts(b *testing.B, bloat, fields int) {
 	sums := make([]sum, len(codecs))
 	clusters, conns := make([]*testCluster, len(codecs)), make([][]net.Conn, len(codecs))
 	for i := range codecs {
-		k := startProcesses(b, 3, func(c *Config) { c.Codec, c.CodecBloat, c.CodecFields = codecs[i].name, bloat, fields })
+		k := startProcesses(b, 3,
+			func(c *Config) { c.Codec, c.CodecBloat, c.CodecFields = codecs[i].name, bloat, fields })
 		clusters[i], conns[i] = k, k.dialLeader(b, benchConns)
 	}
 	for slice := range codecSlices {

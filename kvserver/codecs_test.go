@@ -55,7 +55,8 @@ func sampleOps() []op {
 		{kind: opAppend, args: [][]byte{{}, {0}}, session: []byte("s"), seq: math.MaxUint64},
 		{kind: opCAS, args: [][]byte{[]byte("k"), all, nil}, session: []byte{}, seq: 0},
 		makeOp(opDel, "a", "b", "c"), makeOp(opMSet, "a", "1", "b", "2"), makeOp(opSession, "s"),
-		makeOp(opGet, "k"), makeOp(opMGet, "k", "l"), makeOp(opExists, "k"), makeOp(opStrlen, "é\xff"), makeOp(opDBSize),
+		makeOp(opGet, "k"), makeOp(opMGet, "k", "l"), makeOp(opExists, "k"), makeOp(opStrlen,
+			"é\xff"), makeOp(opDBSize),
 	}
 }
 
@@ -107,7 +108,8 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 		var out []byte
 		for _, name := range codecNames() {
 			for _, n := range []int{0, 2} {
-				out = fmt.Appendf(out, "%s %d %s\n", name, n, strconv.QuoteToASCII(string(encodeWithCodec(t, name, golden, 3*n, n))))
+				out = fmt.Appendf(out, "%s %d %s\n", name, n,
+					strconv.QuoteToASCII(string(encodeWithCodec(t, name, golden, 3*n, n))))
 			}
 		}
 		if err := os.WriteFile(path, out, 0o644); err != nil {
@@ -236,7 +238,8 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 			c := k.dial(i)
 			c.mustReply("OK", "READONLY")
 			last := wrote - 1
-			eventually(t, "node that caught up", func() bool { return c.do("GET", fmt.Sprint("k", last)) == fmt.Sprintf("%q", fmt.Sprint("v", last)) })
+			eventually(t, "node that caught up",
+				func() bool { return c.do("GET", fmt.Sprint("k", last)) == fmt.Sprintf("%q", fmt.Sprint("v", last)) })
 			for n := range wrote {
 				c.mustReply(strconv.Quote(fmt.Sprint("v", n)), "GET", fmt.Sprint("k", n))
 			}
@@ -256,7 +259,8 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 			k.admin(i, "GET", "/metrics", "", &m)
 			return m.Codec.Encode.Commands >= 20 // fewer if the node lost its leadership during the writes
 		})
-		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 || m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
+		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 ||
+			m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
 			t.Errorf("%s's account: %+v", k.conf[i].ID, m.Codec)
 		}
 	}
@@ -409,14 +413,16 @@ func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 					t.Fatal(err)
 				}
 				ops, err := decodeEntry(last, nil)
-				return err == nil && len(ops) == 1 && string(ops[0].args[1]) == "v9" && string(ops[0].args[0]) == fmt.Sprint("k", i)
+				return err == nil && len(ops) == 1 && string(ops[0].args[1]) == "v9" &&
+					string(ops[0].args[0]) == fmt.Sprint("k", i)
 			})
 			e, err := ReadEntry(last)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if want, err := e.As(tt.codec, tt.bloat, tt.fields); err != nil || e.Codec != tt.codec || e.Bytes != want {
-				t.Errorf("%s in %s's log: %s of %d bytes, want %s of %d (%v)", tt.request, k.conf[n].ID, e.Codec, e.Bytes, tt.codec, want, err)
+				t.Errorf("%s in %s's log: %s of %d bytes, want %s of %d (%v)", tt.request, k.conf[n].ID, e.Codec,
+					e.Bytes, tt.codec, want, err)
 			}
 		}
 	}

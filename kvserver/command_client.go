@@ -145,7 +145,8 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 		w.Text(f.describeClients(cl))
 	case equalsAnyFold(sub, "list") && len(rest) == 0:
 		w.Text(f.describeClients())
-	case equalsAnyFold(sub, "no-evict", "no-touch") && onOff, equalsAnyFold(sub, "reply") && len(rest) == 1 && equalsAnyFold(rest[0], "on"):
+	case equalsAnyFold(sub, "no-evict", "no-touch") && onOff, equalsAnyFold(sub, "reply") && len(rest) == 1 &&
+		equalsAnyFold(rest[0], "on"):
 		w.Word("OK")
 	case equalsAnyFold(sub, "no-evict", "no-touch") && len(rest) == 1:
 		w.Fail("ERR syntax error")
@@ -164,7 +165,8 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 // CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which kvserver
 // does not send.
 func clientTracking(w *resp.Writer, options [][]byte) {
-	optin := len(options) > 1 && !slices.ContainsFunc(options[1:], func(o []byte) bool { return !equalsAnyFold(o, "optin", "noloop") }) &&
+	optin := len(options) > 1 &&
+		!slices.ContainsFunc(options[1:], func(o []byte) bool { return !equalsAnyFold(o, "optin", "noloop") }) &&
 		slices.ContainsFunc(options[1:], func(o []byte) bool { return equalsAnyFold(o, "optin") })
 	switch {
 	case equalsAnyFold(options[0], "off"), equalsAnyFold(options[0], "on") && optin:
@@ -181,7 +183,8 @@ func (f *frontEnd) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 	case !equalsAnyFold(what, "lib-name", "lib-ver"):
 		w.Fail(fmt.Sprintf("ERR Unrecognized option '%.128s'", what))
 	case !isValidClientName(value):
-		w.Fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", strings.ToLower(string(what))))
+		w.Fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.",
+			strings.ToLower(string(what))))
 	default:
 		f.withIdentity(cl, func(me *identity) {
 			if equalsAnyFold(what, "lib-name") {
@@ -213,7 +216,8 @@ func (f *frontEnd) describeClients(clients ...*client) string {
 			version = 3
 		}
 		fmt.Fprintf(&b, "id=%d addr=%s laddr=%s name=%s age=%d flags=N db=0 sub=0 psub=0 user=default resp=%d lib-name=%s lib-ver=%s\n",
-			cl.id, cl.conn.RemoteAddr(), cl.conn.LocalAddr(), me.name, int(time.Since(cl.connectedAt).Seconds()), version, me.lib, me.version)
+			cl.id, cl.conn.RemoteAddr(), cl.conn.LocalAddr(), me.name, int(time.Since(cl.connectedAt).Seconds()),
+			version, me.lib, me.version)
 	}
 	return b.String()
 }

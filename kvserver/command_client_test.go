@@ -50,7 +50,12 @@ func TestConnectionCommands(t *testing.T) {
 			{"CLIENT GETNAME", "$-1\r\n"},
 		}},
 		{"a password is for nothing", [][2]string{
-			{"AUTH x", noPassword}, {"AUTH default x", "+OK\r\n"}, {"AUTH nope x", noUser}, {"AUTH a b c", "-ERR syntax error\r\n"}, {"HELLO 3 AUTH default x SETNAME me", hello3}, {"CLIENT GETNAME", "$2\r\nme\r\n"},
+			{"AUTH x", noPassword},
+			{"AUTH default x", "+OK\r\n"},
+			{"AUTH nope x", noUser},
+			{"AUTH a b c", "-ERR syntax error\r\n"},
+			{"HELLO 3 AUTH default x SETNAME me", hello3},
+			{"CLIENT GETNAME", "$2\r\nme\r\n"},
 		}},
 		{"names", [][2]string{
 			{"CLIENT GETNAME", "$-1\r\n"},
@@ -77,7 +82,10 @@ func TestConnectionCommands(t *testing.T) {
 			{"CLIENT TRACKING ON OPTIN BCAST", "-ERR CLIENT TRACKING is not supported but with OPTIN: clients are not told when a value changes\r\n"},
 		}},
 		{"reset", [][2]string{
-			{"HELLO 3 SETNAME x", hello3}, {"RESET", "+RESET\r\n"}, {"CLIENT GETNAME", "$-1\r\n"}, {"RESET x", "-ERR wrong number of arguments for 'reset' command\r\n"},
+			{"HELLO 3 SETNAME x", hello3},
+			{"RESET", "+RESET\r\n"},
+			{"CLIENT GETNAME", "$-1\r\n"},
+			{"RESET x", "-ERR wrong number of arguments for 'reset' command\r\n"},
 		}},
 		{"one database", [][2]string{{"SELECT 0", "+OK\r\n"}, {"SELECT 99", "-ERR DB index is out of range\r\n"}, {"SELECT x", "-ERR value is not an integer or out of range\r\n"}}},
 		{"quit", [][2]string{{"PING", "+PONG\r\n"}, {"ECHO a", "$1\r\na\r\n"}, {"QUIT", "+OK\r\n"}}},
@@ -107,7 +115,8 @@ func TestClientListShowsAllConnections(t *testing.T) {
 	a, b := k.dial(0), k.dial(0)
 	a.mustReply("OK", "CLIENT", "SETNAME", "first")
 	b.mustReply("OK", "CLIENT", "SETINFO", "LIB-NAME", "second")
-	if got := b.do("CLIENT", "LIST"); !regexp.MustCompile(`^"id=1 addr=.* name=first .* resp=2 .*\\nid=2 .* lib-name=second .*\\n"$`).MatchString(got) {
+	if got := b.do("CLIENT",
+		"LIST"); !regexp.MustCompile(`^"id=1 addr=.* name=first .* resp=2 .*\\nid=2 .* lib-name=second .*\\n"$`).MatchString(got) {
 		t.Errorf("CLIENT LIST = %s, want both connections", got)
 	}
 	if got := b.do("CLIENT", "INFO"); !strings.HasPrefix(got, `"id=2 `) || strings.Count(got, "id=") != 1 {
@@ -132,7 +141,8 @@ func TestWebPageCannotWrite(t *testing.T) {
 	} {
 		c := k.dial(0)
 		io.WriteString(c.conn, head+body)
-		if got, err := io.ReadAll(bufio.NewReader(c.conn)); len(got) > 0 || (err != nil && !errors.Is(err, syscall.ECONNRESET)) {
+		if got, err := io.ReadAll(bufio.NewReader(c.conn)); len(got) > 0 ||
+			(err != nil && !errors.Is(err, syscall.ECONNRESET)) {
 			t.Errorf("%s was answered %q, %v; want the end", name, got, err)
 		}
 		k.dial(0).mustReply("(nil)", "GET", "pwned")

@@ -40,7 +40,8 @@ func TestParseConfigFillsDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if time.Duration(c.Heartbeat) != 300*time.Millisecond || c.Election != c.Heartbeat || c.Lease != c.Heartbeat/2 || c.Log != "wal" || c.Reads != "readindex" {
+	if time.Duration(c.Heartbeat) != 300*time.Millisecond || c.Election != c.Heartbeat || c.Lease != c.Heartbeat/2 ||
+		c.Log != "wal" || c.Reads != "readindex" {
 		t.Errorf("configuration = %+v", c)
 	}
 	if diff := cmp.Diff([]string{"10.0.0.1:6379", "[fd00::1]:6379"}, c.clientAddrs()); diff != "" {
@@ -79,7 +80,8 @@ func TestMainChecksItsConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
-	if err := Main(t.Context(), []string{"--config", path, "--check"}, &out, &errs); err != nil || !strings.Contains(out.String(), "valid") {
+	if err := Main(t.Context(), []string{"--config", path, "--check"}, &out, &errs); err != nil ||
+		!strings.Contains(out.String(), "valid") {
 		t.Errorf("check = %v, %q", err, out.String())
 	}
 	if err := Main(t.Context(), nil, &out, &errs); err == nil || !strings.Contains(err.Error(), "usage") {

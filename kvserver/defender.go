@@ -114,7 +114,8 @@ func (d *defender) handOverIfSlow(ctx context.Context, led []*group) {
 	if !ok || (found.cause == "cpu" && !d.confirmCPUStarvation(ctx, &found)) {
 		return
 	}
-	d.handOverGroups(ctx, led, found.successors, &d.handOvers, "defence: this leader is slow, handing over", "cause", found.cause,
+	d.handOverGroups(ctx, led, found.successors, &d.handOvers, "defence: this leader is slow, handing over", "cause",
+		found.cause,
 		"own", found.own.Round(time.Microsecond), "followers", found.peers.Round(time.Microsecond))
 }
 
@@ -245,7 +246,10 @@ func (g *group) resign(term uint64, successor Peer) {
 	g.reads.resignedTerm.Store(term)
 	g.trans.Mute(term)
 	go func() { // ends with the transport's timeout
-		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term, Pause: time.Duration(g.c.HandOverPause)}
+		req := &transport.HandOverRequest{
+			RPCHeader: g.reads.header, Term: term,
+			Pause: time.Duration(g.c.HandOverPause),
+		}
 		if err := g.trans.HandOver(raft.ServerAddress(successor.Raft), req); err != nil {
 			g.log.Warn("defence: request an election", "to", successor.ID, "error", err)
 		}

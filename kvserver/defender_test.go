@@ -21,7 +21,8 @@ func startClusterWithTestDisks(t *testing.T, tune func(*Config)) *testCluster {
 
 func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 	t.Parallel()
-	k := startClusterWithTestDisks(t, func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
+	k := startClusterWithTestDisks(t,
+		func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
 	old := k.leader()
 	c := k.dial(old)
 	c.mustReply("OK", "SET", "k", "old")

@@ -230,7 +230,8 @@ func (t *writeThrough) run() error {
 				return nil // abandon answers the waiting commands
 			}
 			t.tracer.Note(&stages.Record{
-				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index, B: ds[len(ds)-1].times.index,
+				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index,
+				B: ds[len(ds)-1].times.index,
 				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.tracer.Now()},
 			})
 			// Free the queue first, so that a client that has its answer finds room for its next write.
@@ -307,7 +308,8 @@ func (t *writeThrough) sendOnce(ds []delivery, until time.Time) (err error) {
 		if err != nil {
 			return err
 		}
-		t.conn, t.in, t.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx, func() { conn.Close() })
+		t.conn, t.in, t.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx,
+			func() { conn.Close() })
 	}
 	if err := t.conn.SetDeadline(until); err != nil {
 		return err

@@ -131,7 +131,8 @@ func TestWritesReachCacheBeforeReply(t *testing.T) {
 	}
 	var m Metrics
 	k.admin(0, "GET", "/metrics", "", &m)
-	if d := m.Downstream; d == nil || d.Writes != 8 || d.Failed+d.Dropped+d.Retried != 0 || d.Queued != 0 || d.Wait.Count != 6 {
+	if d := m.Downstream; d == nil || d.Writes != 8 || d.Failed+d.Dropped+d.Retried != 0 || d.Queued != 0 ||
+		d.Wait.Count != 6 {
 		t.Errorf("%+v", d)
 	}
 }
@@ -186,7 +187,8 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 			var m Metrics
 			eventually(t, "end of the delivery", func() bool {
 				k.admin(0, "GET", "/metrics", "", &m)
-				return m.Downstream.Failed == tt.failed && m.Downstream.Retried == tt.retried && m.Downstream.Late == tt.late
+				return m.Downstream.Failed == tt.failed && m.Downstream.Retried == tt.retried &&
+					m.Downstream.Late == tt.late
 			})
 		})
 	}
@@ -221,18 +223,21 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 		t.Errorf("%d entries, %+v", m.Entries, m.Downstream)
 	}
 
-	hung := startClusterWithCache(t, newFakeCache(t, func(int) string { return "…" }), Downstream{Timeout: Duration(time.Minute), OnError: "ignore"}, func(c *Config) { c.MaxQueue = 4 })
+	hung := startClusterWithCache(t, newFakeCache(t, func(int) string { return "…" }),
+		Downstream{Timeout: Duration(time.Minute), OnError: "ignore"}, func(c *Config) { c.MaxQueue = 4 })
 	first := hung.dial(0)
 	if _, err := first.conn.Write(appendCommand(nil, "MSET", "a", "1", "b", "2", "c", "3")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "writes that wait", func() bool { return hung.nodes[0].s.groups[0].writes.writeThrough.queueLength() == 3 })
+	eventually(t, "writes that wait",
+		func() bool { return hung.nodes[0].s.groups[0].writes.writeThrough.queueLength() == 3 })
 	hung.dial(0).mustReply("OK", "MSET", "d", "1", "e", "2")
 	if n := hung.nodes[0].s.downstreamMeter.dropped.Load(); n != 2 {
 		t.Errorf("%d commands dropped, want 2", n)
 	}
 	hung.stop(0) // stop the node while a delivery is in flight
-	if got, err := first.readReply(); err != nil || !strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
+	if got, err := first.readReply(); err != nil ||
+		!strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
 		t.Errorf("%s, %v", got, err)
 	}
 }
@@ -250,7 +255,8 @@ func TestDownstreamSettingsAreValidated(t *testing.T) {
 	} {
 		c, err := ParseConfig([]byte(strings.Replace(goodConfig, "{", `{"downstream":`+tt.d+",", 1)))
 		switch {
-		case tt.want == "" && (err != nil || c.Downstream.Mode != "sync" || c.Downstream.OnError != "fail" || c.Downstream.Timeout == 0):
+		case tt.want == "" && (err != nil || c.Downstream.Mode != "sync" || c.Downstream.OnError != "fail" ||
+			c.Downstream.Timeout == 0):
 			t.Errorf("%s: %v, %+v", tt.d, err, c.Downstream)
 		case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
 			t.Errorf("%s: %v, want %q", tt.d, err, tt.want)

@@ -498,11 +498,14 @@ func (f *frontEnd) traceRun(cl *client, r *commandRun) {
 			continue // histories do not contain this kind of command
 		}
 		cl.traceRecords = append(cl.traceRecords, stages.Record{
-			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer, N: uint32(cl.id),
+			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer,
+			N: uint32(cl.id),
 			A: stages.Hash(o.args[0], value), B: at.index,
 			T: [...]int64{
-				stages.Received: r.received, stages.Parsed: r.parsed, stages.Queued: at.queued, stages.Proposed: at.proposed,
-				stages.Locking: at.locking, stages.Locked: at.locked, stages.Answered: at.answered, stages.Encoding: now, stages.Sent: 0,
+				stages.Received: r.received, stages.Parsed: r.parsed, stages.Queued: at.queued,
+				stages.Proposed: at.proposed,
+				stages.Locking:  at.locking, stages.Locked: at.locked, stages.Answered: at.answered,
+				stages.Encoding: now, stages.Sent: 0,
 			},
 		})
 	}

@@ -92,7 +92,10 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		f.locks.end(&t)
 		f.tracer.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
-			T: [9]int64{stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited, stages.ApplyDone: f.tracer.Now()},
+			T: [9]int64{
+				stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited,
+				stages.ApplyDone: f.tracer.Now(),
+			},
 		})
 	}()
 	first := 0

@@ -95,19 +95,27 @@ func (g *gate) forward(to raft.ServerID, send func() error) error {
 	return err
 }
 
-func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (g *gate) AppendEntries(
+	id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
+) error {
 	return g.forward(id, func() error { return g.peerLink.AppendEntries(id, a, q, r) })
 }
 
-func (g *gate) RequestVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
+func (g *gate) RequestVote(
+	id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
+) error {
 	return g.forward(id, func() error { return g.peerLink.RequestVote(id, a, q, r) })
 }
 
-func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
+func (g *gate) RequestPreVote(
+	id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse,
+) error {
 	return g.forward(id, func() error { return g.peerLink.RequestPreVote(id, a, q, r) })
 }
 
-func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
+func (g *gate) InstallSnapshot(
+	id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	return g.forward(id, func() error { return g.peerLink.InstallSnapshot(id, a, q, r, data) })
 }
 
@@ -139,7 +147,8 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	early := make(chan string, 1)
 	earlyClient := k.dial(old)
 	go func() { early <- earlyClient.do("GET", "k") }()
-	eventually(t, "held answer from both peers, to reads and to Raft's own messages", func() bool { return g[oldID].heldCount() >= 4 })
+	eventually(t, "held answer from both peers, to reads and to Raft's own messages",
+		func() bool { return g[oldID].heldCount() >= 4 })
 
 	// Then the others elect a new leader, which acknowledges a write.
 	g.isolate(oldID)
@@ -252,7 +261,8 @@ func TestRepliesOfPartitionedLeader(t *testing.T) {
 
 	g.heal()
 	want := movedReply("k", k.conf[successor].Client)
-	eventually(t, "redirect from the deposed leader", func() bool { return c.do("SET", "k", "5") == want || k.leader() != successor })
+	eventually(t, "redirect from the deposed leader",
+		func() bool { return c.do("SET", "k", "5") == want || k.leader() != successor })
 	k.dial(k.leader()).mustReply(`"4"`, "GET", "k")
 }
 

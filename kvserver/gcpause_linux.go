@@ -38,7 +38,8 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 		var old uint64
 		all := ^uint64(0) // block all signals; other threads can handle the process's signals
 		const setMask = 2 // SIG_SETMASK
-		unix.RawSyscall6(unix.SYS_RT_SIGPROCMASK, setMask, uintptr(unsafe.Pointer(&all)), uintptr(unsafe.Pointer(&old)), 8, 0, 0)
+		unix.RawSyscall6(unix.SYS_RT_SIGPROCMASK, setMask, uintptr(unsafe.Pointer(&all)),
+			uintptr(unsafe.Pointer(&old)), 8, 0, 0)
 		held.Store(true) // from here to the end of the loop there is no preemption point
 		var now, nap unix.Timespec
 		for {

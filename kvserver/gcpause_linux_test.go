@@ -18,7 +18,8 @@ func TestStopTheWorldWithAnyGOMAXPROCS(t *testing.T) {
 		procs := runtime.GOMAXPROCS(0)
 		took, err := stopTheWorld(requested)
 		if err != nil || took < requested || runtime.GOMAXPROCS(0) != procs {
-			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0), procs, requested)
+			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0),
+				procs, requested)
 		}
 		return
 	}

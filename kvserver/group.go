@@ -176,7 +176,8 @@ func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
 	commit := r.CommitIndex()
 	// As in readConfirmer.leaderTerm: if the term is the same before and after the role is read, the role belongs to
 	// that term.
-	if r.CurrentTerm() == term && r.State() == raft.Leader && r.CurrentTerm() == term && logs[len(logs)-1].Term == term {
+	if r.CurrentTerm() == term && r.State() == raft.Leader && r.CurrentTerm() == term &&
+		logs[len(logs)-1].Term == term {
 		g.trans.SendAhead(logs, commit)
 	}
 }

@@ -84,7 +84,10 @@ func summaryOf(all ...*histogram) Latency {
 		}
 		return maxNS
 	}
-	return Latency{Count: total, SumNS: sum, MeanNS: sum / total, P50NS: quantile(500), P99NS: quantile(990), MaxNS: maxNS}
+	return Latency{
+		Count: total, SumNS: sum, MeanNS: sum / total, P50NS: quantile(500), P99NS: quantile(990),
+		MaxNS: maxNS,
+	}
 }
 
 // A Bucket counts the durations from FromNS up to, but not including, BelowNS.

@@ -61,7 +61,8 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 	ready := make(chan Peer, len(peers))
 	for _, p := range peers {
 		go func() { // ends with ctx, or with the transport's timeout after it
-			for pause := minPollInterval; g.leadsTerm(term) && !g.hasEntry(p, term, last); pause = min(2*pause, maxPollInterval) {
+			for pause := minPollInterval; g.leadsTerm(term) &&
+				!g.hasEntry(p, term, last); pause = min(2*pause, maxPollInterval) {
 				select {
 				case <-ctx.Done():
 					return

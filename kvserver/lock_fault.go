@@ -62,7 +62,8 @@ func (r LockRequest) check(mode string) error {
 			return fmt.Errorf("%w: contenders must be in 0..%d", errBadRequest, maxContenders)
 		case float64(c.HoldNS)*float64(1+c.Contenders) > maxConvoyFraction*float64(c.PeriodNS):
 			return fmt.Errorf("%w: %d tasks that hold the lock for %v each take more than %g %% of a period of %v",
-				errBadRequest, 1+c.Contenders, time.Duration(c.HoldNS), 100*maxConvoyFraction, time.Duration(c.PeriodNS))
+				errBadRequest, 1+c.Contenders, time.Duration(c.HoldNS), 100*maxConvoyFraction,
+				time.Duration(c.PeriodNS))
 		}
 	}
 	return nil

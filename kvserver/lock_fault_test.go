@@ -58,7 +58,8 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 				wantHeld := func(held bool, words ...string) {
 					t.Helper()
 					if !held {
-						eventually(t, words[0]+" without a hold", func() bool { return minLatency(c, 3, words...) < add })
+						eventually(t, words[0]+" without a hold",
+							func() bool { return minLatency(c, 3, words...) < add })
 					} else if got := minLatency(c, 3, words...); got < add {
 						t.Errorf("%s took only %v", words[0], got)
 					}
@@ -67,7 +68,8 @@ func TestLockHoldAddsRequestedLatency(t *testing.T) {
 				wantHeld(tt.read, "GET", "k")
 				var m Metrics
 				k.admin(0, "GET", "/metrics", "", &m)
-				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || (tt.write && m.Locks.ApplyHold.MaxNS < int64(add)) || (tt.read && m.Locks.ReadHold.MaxNS < int64(add)) {
+				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || (tt.write &&
+					m.Locks.ApplyHold.MaxNS < int64(add)) || (tt.read && m.Locks.ReadHold.MaxNS < int64(add)) {
 					t.Errorf("%+v", m.Locks)
 				}
 				if status, why := k.lockFault(LockRequest{}); status != 200 {

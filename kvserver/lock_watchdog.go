@@ -86,7 +86,8 @@ func (w *lockWatchdog) dump(node string, waited time.Duration) error {
 		return err
 	}
 	for n := range maxDumps {
-		f, err := os.OpenFile(filepath.Join(w.dir, fmt.Sprintf("lock-wait-%d.txt", n+1)), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+		f, err := os.OpenFile(filepath.Join(w.dir, fmt.Sprintf("lock-wait-%d.txt", n+1)),
+			os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}

@@ -32,7 +32,8 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 		if _, err := writer.conn.Write(appendCommand(nil, "SET", "k", "w")); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "lock held", func() bool { return !k.nodes[0].s.groups[0].fsm.locks.rw.TryRLock() || releaseReadLock(k) })
+		eventually(t, "lock held",
+			func() bool { return !k.nodes[0].s.groups[0].fsm.locks.rw.TryRLock() || releaseReadLock(k) })
 		reader.do("GET", "k")
 		if _, err := writer.readReply(); err != nil {
 			t.Fatal(err)
@@ -43,7 +44,8 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 		t.Fatalf("%v, want one file", got)
 	}
 	text, err := os.ReadFile(got[0])
-	if err != nil || !bytes.Contains(text, []byte("a request has waited")) || !bytes.Contains(text, []byte("kvserver.pass")) || !bytes.Contains(text, []byte("(*fsm).read")) {
+	if err != nil || !bytes.Contains(text, []byte("a request has waited")) ||
+		!bytes.Contains(text, []byte("kvserver.pass")) || !bytes.Contains(text, []byte("(*fsm).read")) {
 		t.Errorf("%v: %s", err, text)
 	}
 }

@@ -128,7 +128,8 @@ func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 						a, b := res[0].list[0].s, res[0].list[1].s
 						got, _ := strconv.ParseInt(a, 10, 64)
 						later, _ := strconv.ParseInt(res[2].s, 10, 64)
-						if a != b || got < minValue || later < got || later > maxValue || res[1].n%2 != 0 || res[3].n%2 != 0 {
+						if a != b || got < minValue || later < got || later > maxValue || res[1].n%2 != 0 ||
+							res[3].n%2 != 0 {
 							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, minValue, maxValue)
 							return
 						}

@@ -165,7 +165,8 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 	for _, s := range g.servers() {
 		switch old := g.peerOf(s); {
 		case (old.ID == p.ID) != (old.Raft == p.Raft):
-			return fmt.Errorf("%w: %s is a member with the address %s; remove it first", errBadRequest, old.ID, old.Raft)
+			return fmt.Errorf("%w: %s is a member with the address %s; remove it first", errBadRequest,
+				old.ID, old.Raft)
 		case old.ID == p.ID && s.Suffrage == raft.Voter:
 			return nil
 		}

@@ -138,8 +138,9 @@ func (s *server) metrics() Metrics {
 		Clients: s.front.clients.Load(), Commands: s.front.commands.Load(), Failures: s.front.failures.Load(),
 		Codec: s.codec.summary(), Defences: s.defences(),
 		Locks: Locks{
-			Mode: s.c.Lock, Shards: s.c.LockShards, ApplyWait: s.locks.applyWait.summary(), ApplyHold: s.locks.applyHold.summary(),
-			ReadWait: s.locks.readWait.summary(), ReadHold: s.locks.readHold.summary(),
+			Mode: s.c.Lock, Shards: s.c.LockShards, ApplyWait: s.locks.applyWait.summary(),
+			ApplyHold: s.locks.applyHold.summary(),
+			ReadWait:  s.locks.readWait.summary(), ReadHold: s.locks.readHold.summary(),
 		},
 		Raft: s.groups[0].stats(), Runtime: runtimeMetrics(),
 	}
@@ -151,7 +152,10 @@ func (s *server) metrics() Metrics {
 		wait = append(wait, &g.reads.wait)
 		rtt = append(rtt, &g.trans.rtt)
 		ahead, asked := g.trans.SentAhead()
-		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.queueLength()}
+		one := ShardMetrics{
+			Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(),
+			Queued: g.writes.queueLength(),
+		}
 		m.Entries += one.Entries
 		m.EntryCommands += one.EntryCommands
 		m.Queued += one.Queued
@@ -178,7 +182,8 @@ func (s *server) metrics() Metrics {
 	if s.c.Downstream != nil {
 		d := &s.downstreamMeter
 		m.Downstream = &DownstreamMetrics{
-			Writes: d.writes.Load(), Failed: d.failed.Load(), Dropped: d.dropped.Load(), Retried: d.retried.Load(), Late: d.timedOut.Load(),
+			Writes: d.writes.Load(), Failed: d.failed.Load(), Dropped: d.dropped.Load(), Retried: d.retried.Load(),
+			Late: d.timedOut.Load(),
 			Took: d.attemptLatency.summary(), Wait: d.wait.summary(),
 		}
 		for _, g := range s.groups {
@@ -198,7 +203,8 @@ func runtimeMetrics() Runtime {
 	names := []string{
 		"/sched/goroutines:goroutines", "/memory/classes/heap/objects:bytes", "/memory/classes/total:bytes",
 		"/gc/cycles/total:gc-cycles", "/sync/mutex/wait/total:seconds", "/sched/pauses/total/gc:seconds",
-		"/sched/pauses/total/other:seconds", "/sched/latencies:seconds", "/cpu/classes/gc/total:cpu-seconds", "/gc/heap/live:bytes",
+		"/sched/pauses/total/other:seconds", "/sched/latencies:seconds", "/cpu/classes/gc/total:cpu-seconds",
+		"/gc/heap/live:bytes",
 		"/gc/scan/heap:bytes", "/gc/gogc:percent", "/cpu/classes/gc/mark/assist:cpu-seconds", "/gc/heap/allocs:bytes",
 		"/sched/goroutines/runnable:goroutines",
 	}
@@ -228,8 +234,9 @@ func runtimeMetrics() Runtime {
 	return Runtime{
 		Procs:      runtime.GOMAXPROCS(0),
 		Goroutines: count(0), HeapBytes: count(1), TotalBytes: count(2), GCCycles: count(3), MutexWaitNS: seconds(4),
-		GCPauses: spread(5), OtherPauses: spread(6), SchedLatency: spread(7), GCCPUNS: seconds(8), LiveBytes: count(9), ScanBytes: count(10),
-		GOGC: count(11), GCAssistNS: seconds(12), AllocBytes: count(13), Runnable: count(14),
+		GCPauses: spread(5), OtherPauses: spread(6), SchedLatency: spread(7), GCCPUNS: seconds(8), LiveBytes: count(9),
+		ScanBytes: count(10),
+		GOGC:      count(11), GCAssistNS: seconds(12), AllocBytes: count(13), Runnable: count(14),
 	}
 }
 
@@ -276,12 +283,14 @@ func (s *server) infoText() string {
 		}
 	}
 	section("Server", "redis_version", redisVersion, "redis_mode", redisMode, "server_name", "kvserver",
-		"go_version", st.Go, "os", runtime.GOOS, "node_id", st.ID, "uptime_in_seconds", st.UptimeNS/1e9, "server_time_usec", s.clock.now().UnixMicro())
+		"go_version", st.Go, "os", runtime.GOOS, "node_id", st.ID, "uptime_in_seconds", st.UptimeNS/1e9,
+		"server_time_usec", s.clock.now().UnixMicro())
 	section("Clients", "connected_clients", m.Clients, "maxclients", s.c.MaxClients)
 	section("Memory", "used_memory", m.Runtime.HeapBytes, "total_memory", m.Runtime.TotalBytes)
 	section("Persistence", "log_store", st.Log, "snapshot_index", st.Snapshot,
 		"store_p50_us", m.Store.P50NS/1000, "store_p99_us", m.Store.P99NS/1000)
-	section("Stats", "total_connections_received", s.front.accepted.Load(), "rejected_connections", s.front.rejected.Load(),
+	section("Stats", "total_connections_received", s.front.accepted.Load(), "rejected_connections",
+		s.front.rejected.Load(),
 		"total_commands_processed", m.Commands, "total_error_replies", m.Failures,
 		"entries_committed", m.Entries, "commands_committed", m.EntryCommands)
 	section("Replication", "role", s.front.role(), "connected_slaves", max(len(st.Peers)-1, 0))
@@ -290,7 +299,8 @@ func (s *server) infoText() string {
 	raft := []any{
 		"raft_role", st.Role, "leader", st.Leader, "leader_client", st.LeaderClient, "term", st.Term,
 		"commit_index", st.Commit, "applied_index", st.Applied, "last_index", st.LastIndex,
-		"reads", st.Reads, "readable", st.Readable, "heartbeat", s.c.Heartbeat, "election", s.c.Election, "lease", s.c.Lease,
+		"reads", st.Reads, "readable", st.Readable, "heartbeat", s.c.Heartbeat, "election", s.c.Election,
+		"lease", s.c.Lease,
 	}
 	for i, p := range st.Peers {
 		raft = append(raft, fmt.Sprintf("peer%d", i), fmt.Sprintf("id=%s,raft=%s,client=%s", p.ID, p.Raft, p.Client))
@@ -300,8 +310,9 @@ func (s *server) infoText() string {
 	if len(st.Shards) > 0 {
 		var shards []any
 		for i, one := range st.Shards {
-			shards = append(shards, fmt.Sprint("shard", i), fmt.Sprintf("slots=%d-%d,role=%s,leader=%s,term=%d,applied=%d,keys=%d",
-				one.FirstSlot, one.LastSlot, one.Role, one.Leader, one.Term, one.Applied, one.Keys))
+			shards = append(shards, fmt.Sprint("shard", i),
+				fmt.Sprintf("slots=%d-%d,role=%s,leader=%s,term=%d,applied=%d,keys=%d",
+					one.FirstSlot, one.LastSlot, one.Role, one.Leader, one.Term, one.Applied, one.Keys))
 		}
 		section("Shards", shards...)
 	}

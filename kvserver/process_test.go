@@ -54,7 +54,8 @@ func (k *testCluster) spawn(i int) {
 	if err := os.WriteFile(path, data, 0o644); err != nil {
 		k.tb.Fatal(err)
 	}
-	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), k.conf[i].ID+".err"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), k.conf[i].ID+".err"),
+		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		k.tb.Fatal(err)
 	}

@@ -22,7 +22,10 @@ func newReadCache(c Config, restarted bool) *readCache {
 	if c.CacheMiss == 0 || !restarted {
 		return nil
 	}
-	rc := &readCache{missLatency: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout), loadedAt: map[string]time.Time{}}
+	rc := &readCache{
+		missLatency: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout),
+		loadedAt: map[string]time.Time{},
+	}
 	rc.maxWait = 2 * rc.timeout
 	if c.MaxQueueWait > 0 {
 		rc.maxWait = time.Duration(c.MaxQueueWait)

@@ -107,7 +107,10 @@ type peerState struct {
 }
 
 func newReadConfirmer(c Config, r *raft.Raft, t peerLink, redirect func() string) *readConfirmer {
-	f := &readConfirmer{c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock), peersChanged: make(chan struct{}, 1)}
+	f := &readConfirmer{
+		c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock),
+		peersChanged: make(chan struct{}, 1),
+	}
 	f.header = raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax,
 		ID:              []byte(c.ID),
@@ -389,7 +392,8 @@ func (f *readConfirmer) expire(now time.Time) {
 	defer f.mu.Unlock()
 	n := 0
 	for n < len(f.waiting) && f.waiting[n].queuedAt.Before(limit) {
-		f.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " + f.c.Timeout.String()))
+		f.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " +
+			f.c.Timeout.String()))
 		n++
 	}
 	f.removeOldest(n)

@@ -35,7 +35,8 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 			round := 0
 			// run extra rounds on a busy host, which acknowledges few writes
 			for ; round < 4 || (len(acked) < 100 && round < 16); round++ {
-				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond, tt.leader) {
+				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond,
+					tt.leader) {
 					acked[key] = value
 				}
 				for i, cmd := range k.procs {
@@ -146,7 +147,8 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 				t.Errorf("follower caught up without a snapshot, want one installed")
 			}
 			// The sessions restored from the snapshot still deduplicate writes.
-			if code := k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[behind].ID), &ok); code != 200 {
+			if code := k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[behind].ID),
+				&ok); code != 200 {
 				t.Fatalf("POST /transfer = %d", code)
 			}
 			eventually(t, "transfer", func() bool { return k.nodes[behind].s.status().Readable })

@@ -103,7 +103,8 @@ func appendLower(dst, s []byte) []byte {
 // has the same limits.
 func sizeLimitError(o *op) string {
 	for i, a := range o.args {
-		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS || (o.kind == opMSet && i%2 == 1))
+		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS ||
+			(o.kind == opMSet && i%2 == 1))
 		switch {
 		case !isValue && len(a) > maxKeyBytes:
 			return fmt.Sprintf("ERR key exceeds maximum allowed size (%d bytes)", maxKeyBytes)

@@ -113,7 +113,8 @@ func TestPipelineIsAnsweredInOrder(t *testing.T) {
 	got := c.pipeline(
 		[]string{"SET", "k", "1"}, []string{"GET", "k"}, []string{"PING"}, []string{"SET", "k", "2"}, []string{"NOPE"},
 		[]string{"MGET", "k", "none"}, []string{"READONLY"}, []string{"GET", "k"}, []string{"APPEND", "k", "3"},
-		[]string{"GET", "k"}, []string{"READWRITE"}, []string{"GET", "k"}, []string{"DEL", "k"}, []string{"EXISTS", "k"},
+		[]string{"GET", "k"}, []string{"READWRITE"}, []string{"GET", "k"}, []string{"DEL", "k"},
+		[]string{"EXISTS", "k"},
 	)
 	want := []string{
 		"OK", `"1"`, "PONG", "OK", "(error) ERR unknown command 'NOPE', with args beginning with: ",
@@ -147,8 +148,10 @@ func TestRefusedTransactionDoesNothing(t *testing.T) {
 		c.conn.Write(appendCommand(nil, words...))
 	}
 	want := []string{
-		"OK", "(error) ERR " + why, "(error) ERR " + why, "(error) ERR MULTI calls can not be nested", "(error) ERR " + why,
-		"(error) EXECABORT Transaction discarded: " + why, "(error) ERR EXEC without MULTI", "PONG", "OK", "OK", "OK", "RESET", "OK",
+		"OK", "(error) ERR " + why, "(error) ERR " + why, "(error) ERR MULTI calls can not be nested",
+		"(error) ERR " + why,
+		"(error) EXECABORT Transaction discarded: " + why, "(error) ERR EXEC without MULTI", "PONG", "OK", "OK", "OK",
+		"RESET", "OK",
 	}
 	for i, w := range want {
 		if got, err := c.readReply(); got != w || err != nil {

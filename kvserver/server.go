@@ -161,7 +161,8 @@ func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err erro
 	}
 	l.ServeHealth(s.health.report)
 	s.front = &frontEnd{
-		c: c, table: newCommandTable(), groups: s.groups, info: s.infoText, clock: &s.clock, tracer: s.tracer, conns: map[*client]struct{}{},
+		c: c, table: newCommandTable(), groups: s.groups, info: s.infoText, clock: &s.clock, tracer: s.tracer,
+		conns: map[*client]struct{}{},
 		cache: newReadCache(c, !s.groups[0].firstStart),
 	}
 	return s, nil
@@ -195,7 +196,8 @@ func (s *server) listen() error {
 
 // run serves until ctx ends, then closes everything in order.
 func (s *server) run(ctx context.Context) error {
-	s.log.Info("serving", "clients", s.c.Client, "raft", s.c.Raft, "log", s.c.Log, "reads", s.c.Reads, "lock", s.c.Lock, "codec", s.c.Codec, "shards", s.c.Shards,
+	s.log.Info("serving", "clients", s.c.Client, "raft", s.c.Raft, "log", s.c.Log, "reads", s.c.Reads, "lock", s.c.Lock,
+		"codec", s.c.Codec, "shards", s.c.Shards,
 		"after", time.Since(s.started).Round(time.Microsecond))
 	g, ctx := errgroup.WithContext(ctx)
 	// Clients are served a little longer than ctx lasts, so that their pending commands still get replies.

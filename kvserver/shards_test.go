@@ -116,8 +116,10 @@ func TestShardedCluster(t *testing.T) {
 	})
 	t.Run("a pipeline over shards is answered in order", func(t *testing.T) {
 		mine, second, foreign := keyInShard(0, shards, 0), keyInShard(3, shards, 0), keyInShard(1, shards, 0)
-		got := clients[0].pipeline([]string{"SET", mine, "1"}, []string{"SET", second, "2"}, []string{"GET", mine}, []string{"GET", foreign},
-			[]string{"PING"}, []string{"GET", second}, []string{"SET", mine, "3"}, []string{"GET", second}, []string{"GET", mine})
+		got := clients[0].pipeline([]string{"SET", mine, "1"}, []string{"SET", second, "2"}, []string{"GET", mine},
+			[]string{"GET", foreign},
+			[]string{"PING"}, []string{"GET", second}, []string{"SET", mine, "3"}, []string{"GET", second},
+			[]string{"GET", mine})
 		want := []string{"OK", "OK", `"1"`, movedReply(foreign, k.conf[1].Client), "PONG", `"2"`, "OK", `"2"`, `"3"`}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("pipeline = %v, want %v", got, want)
@@ -145,10 +147,12 @@ func TestShardedCluster(t *testing.T) {
 					state[key] = value
 				case 1:
 					state[key] += value
-					commands, want = append(commands, []string{"APPEND", key, value}), append(want, fmt.Sprintf("(integer) %d", len(state[key])))
+					commands, want = append(commands, []string{"APPEND", key, value}), append(want,
+						fmt.Sprintf("(integer) %d", len(state[key])))
 				case 2:
 					_, there := state[key]
-					commands, want = append(commands, []string{"DEL", key}), append(want, map[bool]string{true: "(integer) 1", false: "(integer) 0"}[there])
+					commands, want = append(commands, []string{"DEL", key}), append(want,
+						map[bool]string{true: "(integer) 1", false: "(integer) 0"}[there])
 					delete(state, key)
 				case 3:
 					commands, want = append(commands, []string{"PING", value}), append(want, fmt.Sprintf("%q", value))
@@ -189,7 +193,8 @@ func TestShardedCluster(t *testing.T) {
 			for i := range all {
 				k.admin(i, "GET", "/statehash", "", &all[i])
 			}
-			return len(all[0].Shards) == shards && fmt.Sprint(all[0]) == fmt.Sprint(all[1]) && fmt.Sprint(all[1]) == fmt.Sprint(all[2])
+			return len(all[0].Shards) == shards && fmt.Sprint(all[0]) == fmt.Sprint(all[1]) &&
+				fmt.Sprint(all[1]) == fmt.Sprint(all[2])
 		})
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
@@ -370,11 +375,13 @@ func TestLeaderlessShardsAreStillListed(t *testing.T) {
 		for i := range shards {
 			first, last := slots.Range(i, shards)
 			host, _, _ := strings.Cut(k.conf[2].Client, ":")
-			if want := fmt.Sprintf("[(integer) %d (integer) %d [%q (integer) 6379 %q] ", first, last, host, me); !strings.Contains(all, want) {
+			if want := fmt.Sprintf("[(integer) %d (integer) %d [%q (integer) 6379 %q] ", first, last, host,
+				me); !strings.Contains(all, want) {
 				t.Errorf("CLUSTER SLOTS of %d shards without a leader is %s, want %s in it", shards, all, want)
 			}
 		}
-		if got := c.do("CLUSTER", "NODES"); strings.Count(got, "master") != 1 || !strings.Contains(got, "myself,master - 0 0 3 connected 0-") {
+		if got := c.do("CLUSTER", "NODES"); strings.Count(got, "master") != 1 ||
+			!strings.Contains(got, "myself,master - 0 0 3 connected 0-") {
 			t.Errorf("CLUSTER NODES without a leader is %s, want this node to have all slots", got)
 		}
 		if got := c.do("CLUSTER", "SHARDS"); strings.Count(got, `"role" "master"`) != shards {
@@ -393,7 +400,8 @@ func TestClusterCommands(t *testing.T) {
 	host := func(i int) string { h, _, _ := strings.Cut(k.conf[i].Client, ":"); return h }
 	member := func(i int) string { return fmt.Sprintf("[%q (integer) 6379 %q]", host(i), nodeID(k.conf[i].ID)) }
 	c := k.dial(2)
-	eventually(t, "node that knows all leaders", func() bool { return strings.Contains(c.do("CLUSTER", "INFO"), "cluster_state:ok") })
+	eventually(t, "node that knows all leaders",
+		func() bool { return strings.Contains(c.do("CLUSTER", "INFO"), "cluster_state:ok") })
 	c.mustReply(fmt.Sprintf("[[(integer) 0 (integer) 8191 %s %s %s] [(integer) 8192 (integer) 16383 %s %s %s]]",
 		member(0), member(1), member(2), member(1), member(0), member(2)), "CLUSTER", "SLOTS")
 	c.mustReply("(integer) 12182", "CLUSTER", "KEYSLOT", "foo")
@@ -406,8 +414,10 @@ func TestClusterCommands(t *testing.T) {
 	c.mustReply(fmt.Sprintf("%q", strings.Join(lines, "")), "CLUSTER", "NODES")
 	commands := c.do("COMMAND")
 	for _, want := range []string{
-		`["mset" (integer) -3 [write] (integer) 1 (integer) -1 (integer) 2 [] [] [] []]`, `["get" (integer) 2 [readonly] (integer) 1 (integer) 1 (integer) 1 [] [] [] []]`,
-		`["set" (integer) -3 [write] (integer) 1 (integer) 1 (integer) 1 [] [] [] []]`, `["del" (integer) -2 [write] (integer) 1 (integer) -1 (integer) 1 [] [] [] []]`,
+		`["mset" (integer) -3 [write] (integer) 1 (integer) -1 (integer) 2 [] [] [] []]`,
+		`["get" (integer) 2 [readonly] (integer) 1 (integer) 1 (integer) 1 [] [] [] []]`,
+		`["set" (integer) -3 [write] (integer) 1 (integer) 1 (integer) 1 [] [] [] []]`,
+		`["del" (integer) -2 [write] (integer) 1 (integer) -1 (integer) 1 [] [] [] []]`,
 		`["ping" (integer) -1 [] (integer) 0 (integer) 0 (integer) 0 [] [] [] []]`,
 	} {
 		if !strings.Contains(commands, want) {

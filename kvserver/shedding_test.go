@@ -87,7 +87,8 @@ func TestOnlyQueuedReadsAreShed(t *testing.T) {
 	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} {
 		c := &call{res: make([]result, 1)}
 		calls = append(calls, c)
-		f.waiting, f.seq = append(f.waiting, pendingOp{c: c, gen: c.begin(1), queuedAt: now.Add(-age)}), append(f.seq, uint64(i+1))
+		f.waiting, f.seq = append(f.waiting, pendingOp{c: c, gen: c.begin(1), queuedAt: now.Add(-age)}), append(f.seq,
+			uint64(i+1))
 	}
 	f.shed(now)
 	for i, c := range calls {

@@ -100,12 +100,16 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 	}
 	diskOf := func(p healthReport) time.Duration { return disks[p.ID] }
 	successors := func(fit func(healthReport) bool) []healthReport {
-		return rankSuccessors(o.reports, diskOf, func(p healthReport) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
+		return rankSuccessors(o.reports, diskOf,
+			func(p healthReport) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
 	}
 
 	if peers := nthSmallest(o.reports, o.quorum, diskOf); active {
 		if updateEvidence(&r.diskEvidence, 1, ownDisk, peers, o.stall) {
-			return slowLeaderFinding{"disk", ownDisk, peers, successors(func(p healthReport) bool { return diskOf(p) <= peers })}, true
+			return slowLeaderFinding{
+				"disk", ownDisk, peers,
+				successors(func(p healthReport) bool { return diskOf(p) <= peers }),
+			}, true
 		}
 	}
 
@@ -118,7 +122,10 @@ func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok boo
 		peers := nthSmallest(o.reports, 1, func(p healthReport) time.Duration { return p.Probed })
 		points := min(max(int(o.elapsed/defenceInterval), 1), 3) // a slow link makes rounds longer
 		if updateEvidence(&r.linkEvidence, points, ownLink, peers, o.stall) {
-			found = slowLeaderFinding{"link", ownLink, peers, successors(func(p healthReport) bool { return muchSlower(ownLink, p.Probed) })}
+			found = slowLeaderFinding{
+				"link", ownLink, peers,
+				successors(func(p healthReport) bool { return muchSlower(ownLink, p.Probed) }),
+			}
 			return found, len(found.successors) > 0
 		}
 		if r.linkEvidence == 0 && !muchSlower(ownLink, peers) {
@@ -160,7 +167,9 @@ func muchSlower(own, other time.Duration) bool {
 
 // rankSuccessors returns the followers for which fit is true, best first. A node that has handed over before may still
 // be slow, so it comes after the others, and the most recent one comes last.
-func rankSuccessors(reports []healthReport, disk func(healthReport) time.Duration, fit func(healthReport) bool) []healthReport {
+func rankSuccessors(
+	reports []healthReport, disk func(healthReport) time.Duration, fit func(healthReport) bool,
+) []healthReport {
 	successors := slices.DeleteFunc(slices.Clone(reports), func(p healthReport) bool { return !fit(p) })
 	const never = 1<<63 - 1
 	slices.SortFunc(successors, func(a, b healthReport) int {

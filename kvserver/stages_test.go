@@ -48,7 +48,8 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	eventually(t, "the last write's answers in the leader's notes", func() bool {
 		read(k.conf[lead].ID)
 		own := notes[k.conf[lead].ID]
-		last := slices.IndexFunc(own, func(r stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
+		last := slices.IndexFunc(own,
+			func(r stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
 		if last < 0 {
 			return false
 		}
@@ -86,20 +87,24 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 			}
 		}
 	}
-	put := one(leader, "write", func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
+	put := one(leader, "write",
+		func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
 	index := put.B
 	holds := func(kind stages.Kind) func(*stages.Record) bool {
 		return func(r *stages.Record) bool { return r.Kind == kind && r.A <= index && index <= r.B }
 	}
-	rising("write", put.T[stages.Received], put.T[stages.Parsed], put.T[stages.Queued], put.T[stages.Proposed], put.T[stages.Answered], put.T[stages.Encoding], put.T[stages.Sent])
+	rising("write", put.T[stages.Received], put.T[stages.Parsed], put.T[stages.Queued], put.T[stages.Proposed],
+		put.T[stages.Answered], put.T[stages.Encoding], put.T[stages.Sent])
 	coded := one(leader, "encode", holds(stages.Encode))
 	if coded.T[stages.EncodeBegun] != put.T[stages.Proposed] || coded.N == 0 {
 		t.Errorf("encoded at %v, %d bytes; proposed at %d", coded.T, coded.N, put.T[stages.Proposed])
 	}
 	own := one(leader, "store", holds(stages.Store))
-	rising("leader's log", append([]int64{put.T[stages.Proposed], coded.T[stages.EncodeDone]}, own.T[:stages.StoreDone+1]...)...)
+	rising("leader's log", append([]int64{put.T[stages.Proposed], coded.T[stages.EncodeDone]},
+		own.T[:stages.StoreDone+1]...)...)
 	applied := one(leader, "apply", holds(stages.Apply))
-	rising("apply", own.T[stages.StoreDone], applied.T[stages.ApplyBegun], applied.T[stages.ApplyDecoded], applied.T[stages.ApplyLocked], applied.T[stages.ApplyDone], put.T[stages.Answered])
+	rising("apply", own.T[stages.StoreDone], applied.T[stages.ApplyBegun], applied.T[stages.ApplyDecoded],
+		applied.T[stages.ApplyLocked], applied.T[stages.ApplyDone], put.T[stages.Answered])
 	acked := 0
 	for i, conf := range k.conf {
 		if conf.ID == leader {
@@ -107,14 +112,17 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 		}
 		got := one(conf.ID, "receive", holds(stages.Receive))
 		kept := one(conf.ID, "store", holds(stages.Store))
-		rising(conf.ID+"'s part", got.T[stages.ReceiveBegun], got.T[stages.ReceiveDecoded], kept.T[stages.StoreBegun], kept.T[stages.StoreCoded], kept.T[stages.StoreWritten], kept.T[stages.StoreSynced], kept.T[stages.StoreDone], got.T[stages.ReceiveAnswered])
+		rising(conf.ID+"'s part", got.T[stages.ReceiveBegun], got.T[stages.ReceiveDecoded], kept.T[stages.StoreBegun],
+			kept.T[stages.StoreCoded], kept.T[stages.StoreWritten], kept.T[stages.StoreSynced],
+			kept.T[stages.StoreDone], got.T[stages.ReceiveAnswered])
 		if int(got.Peer) != lead {
 			t.Errorf("%s had it from member %d, want %d", conf.ID, got.Peer, lead)
 		}
 		sent := one(leader, "send to "+conf.ID, func(r *stages.Record) bool {
 			return holds(stages.Send)(r) && int(r.Peer) == i && r.T[stages.SendAcked] != 0
 		})
-		rising("there and back", sent.T[stages.SendBegun], got.T[stages.ReceiveBegun], kept.T[stages.StoreDone], sent.T[stages.SendAcked])
+		rising("there and back", sent.T[stages.SendBegun], got.T[stages.ReceiveBegun], kept.T[stages.StoreDone],
+			sent.T[stages.SendAcked])
 		if sent.T[stages.SendAcked] <= applied.T[stages.ApplyBegun] {
 			acked++
 		}
@@ -122,7 +130,8 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	if acked == 0 {
 		t.Error("applied before any follower had answered")
 	}
-	get := one(leader, "read", func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "") })
+	get := one(leader, "read",
+		func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "") })
 	rising("read", get.T[:stages.Sent+1]...)
 	if get.B != 0 {
 		t.Errorf("a read has entry %d", get.B)

@@ -100,7 +100,8 @@ func (g *group) status() GroupStatus {
 	stats := g.stats()
 	st := GroupStatus{
 		Role: strings.ToLower(stats["state"]), Term: g.raft.CurrentTerm(),
-		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(), Keys: g.fsm.keys.Reader().Size(),
+		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(),
+		Keys: g.fsm.keys.Reader().Size(),
 	}
 	if p, known := g.leader(); known {
 		st.Leader = p.ID

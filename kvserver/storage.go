@@ -22,7 +22,9 @@ type storage struct {
 }
 
 // openStorage opens the kind of storage that c.Log names, below c.Dir. If wrap is not nil, it wraps the log store.
-func openStorage(c Config, log hclog.Logger, tracer *stages.Recorder, wrap func(raft.LogStore) raft.LogStore) (*storage, error) {
+func openStorage(
+	c Config, log hclog.Logger, tracer *stages.Recorder, wrap func(raft.LogStore) raft.LogStore,
+) (*storage, error) {
 	m := &meteredLog{tracer: tracer}
 	mem := raft.NewInmemStore()
 	s := &storage{meter: m, snaps: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
@@ -106,7 +108,8 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	m.bytes.Add(uint64(n))
 	if m.tracer != nil && err == nil && len(logs) > 0 {
 		rec := stages.Record{
-			Kind: stages.Store, Group: m.group, Peer: stages.NoPeer, N: uint32(n), A: logs[0].Index, B: logs[len(logs)-1].Index,
+			Kind: stages.Store, Group: m.group, Peer: stages.NoPeer, N: uint32(n), A: logs[0].Index,
+			B: logs[len(logs)-1].Index,
 			T: [9]int64{stages.StoreBegun: m.tracer.At(start), stages.StoreDone: m.tracer.At(start.Add(took))},
 		}
 		m.disk.Note(&rec, m.tracer)
@@ -114,7 +117,10 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 		for _, l := range logs {
 			if l.Term != m.term {
 				m.term = l.Term
-				m.tracer.Note(&stages.Record{Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index, B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]}})
+				m.tracer.Note(&stages.Record{
+					Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index,
+					B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]},
+				})
 			}
 		}
 	}

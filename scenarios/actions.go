@@ -35,7 +35,8 @@ func actionsSpec(t *Timeline) *spec {
 // commandFields returns the fields of an action kind that hold commands. inTargetActions is true for an entry of
 // target.actions and false for an entry of the timeline. commands returns the value in which the fields are stored.
 func commandFields(kind string, inTargetActions bool, commands func() *plan.Commands) (fields []field) {
-	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact", func() *[]string { return &commands().Run })
+	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact",
+		func() *[]string { return &commands().Run })
 	verify := scriptSpec("command that exits with 0 once the action has taken effect; repeated until it does",
 		"test -s /data/backup", func() *[]string { return &commands().Verify })
 	node := commandSpec("exec, compose: new command line of the node", "./mystore-v2 --data {data}",
@@ -73,7 +74,10 @@ func targetActionsSpec(t *Target) *spec {
 		if sp.rejectedKeys[k.Name] != "" {
 			continue
 		}
-		action := &spec{doc: k.Doc, fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] })}
+		action := &spec{
+			doc:    k.Doc,
+			fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] }),
+		}
 		action.leaf = action.fields[0].spec.leaf
 		action.beforeDecode = func(*yamldoc.Node) {
 			if t.Actions == nil {
@@ -166,7 +170,8 @@ func (s *Scenario) actionProblems() (out []problem) {
 		out = append(out, prefixPaths(path, found)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Actions)) {
-		out = append(out, prefixPaths(joinPath("target.actions", name), s.validateCommands(name, s.Target.Actions[name]))...)
+		out = append(out, prefixPaths(joinPath("target.actions", name),
+			s.validateCommands(name, s.Target.Actions[name]))...)
 	}
 	return out
 }
@@ -183,7 +188,10 @@ func prefixPaths(path string, problems []problem) []problem {
 // relative to the kind's mapping.
 func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	reject := func(name, hint, format string, a ...any) {
-		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"target"}})
+		out = append(out, problem{
+			path: name, msg: fmt.Sprintf(format, a...), hint: hint,
+			dependsOn: []string{"target"},
+		})
 	}
 	t := &s.Target
 	on := cmp.Or(f.On, k.On)

@@ -22,7 +22,8 @@ const execTarget = "kind: exec, command: store, port: 7000, client: redis"
 func TestResolveActions(t *testing.T) {
 	s, err := Parse(scenarioWithActions(`kind: etcd, actions: {store.snapshot: {command: backup, verify: "test -s /data/b"}}`,
 		`{at: 3s, member.add: {}}, {at: 1s, member.add: {}}, {at: 4s, for: 2s, leader.move: {to: n5}}, `+
-			`{at: 0s, node.restart: {config: {version: 3.7, election: 2000ms}}}, {at: 0s, store.snapshot: {}}`), "x.yaml")
+			`{at: 0s, node.restart: {config: {version: 3.7, election: 2000ms}}}, {at: 0s, store.snapshot: {}}`),
+		"x.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +80,8 @@ func TestInvalidActionsAreRejected(t *testing.T) {
 			t.Errorf("%s, %s:\n%v\nwant %q in line 6", tt.target, tt.actions, err, tt.msg)
 		}
 	}
-	_, err := Parse(scenarioWithActions(execTarget+", actions: {store.compact: compact}", "{at: 0s, store.compact: {}}"), "x.yaml")
+	_, err := Parse(scenarioWithActions(execTarget+", actions: {store.compact: compact}",
+		"{at: 0s, store.compact: {}}"), "x.yaml")
 	if err == nil || !strings.Contains(err.Error(), "x.yaml:3:") || !strings.Contains(err.Error(), "cannot verify") {
 		t.Errorf("a mapped compaction without verify: %v", err)
 	}

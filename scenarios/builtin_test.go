@@ -27,7 +27,8 @@ func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 			t.Errorf("%s: %v", e.Name, err)
 			continue
 		}
-		if s.Name != e.Name || s.File != "builtin:"+e.Name || e.Summary == "" || len(e.Summary) > 100 || len(s.Timeline.entries()) == 0 {
+		if s.Name != e.Name || s.File != "builtin:"+e.Name || e.Summary == "" || len(e.Summary) > 100 ||
+			len(s.Timeline.entries()) == 0 {
 			t.Errorf("%s: name %q, file %q, summary %q, kinds %v", e.Name, s.Name, s.File, e.Summary, e.Kinds)
 		}
 		p, err := resolve(s, s.Seed, "v0", noOps)
@@ -69,13 +70,15 @@ func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 	shown := map[string]bool{}
 	for _, e := range List() {
 		s, _, err := Load(e.Name, nil)
-		if err != nil || len(s.Timeline.Faults) == 0 || slices.ContainsFunc(s.Timeline.Faults[1:], func(f Fault) bool { return f.Kind != "process.restart" }) {
+		if err != nil || len(s.Timeline.Faults) == 0 ||
+			slices.ContainsFunc(s.Timeline.Faults[1:], func(f Fault) bool { return f.Kind != "process.restart" }) {
 			continue
 		}
 		f := s.Timeline.Faults[0]
 		shown[f.Kind] = true
 		for _, role := range []string{"leader", "follower"} {
-			if strings.HasSuffix(e.Name, "-"+role) && !strings.Contains(f.On+f.From+f.To+f.Split+f.Params.String("isolate"), role) {
+			if strings.HasSuffix(e.Name, "-"+role) &&
+				!strings.Contains(f.On+f.From+f.To+f.Split+f.Params.String("isolate"), role) {
 				t.Errorf("%s does not hit a %s", e.Name, role)
 			}
 		}

@@ -132,7 +132,8 @@ func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint st
 
 // decodeFailed reports whether path, one of its ancestors or one of its descendants could not be decoded.
 func (d *decoder) decodeFailed(path string) bool {
-	return slices.ContainsFunc(d.failed, func(f string) bool { return f == path || isUnder(f, path) || isUnder(path, f) })
+	return slices.ContainsFunc(d.failed,
+		func(f string) bool { return f == path || isUnder(f, path) || isUnder(path, f) })
 }
 
 // isUnder reports whether path is a descendant of the path top.
@@ -281,13 +282,16 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		}
 		if first, twice := seen[e.Key]; twice {
 			d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
-				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line), "").Code = DuplicateField
+				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line),
+				"").Code = DuplicateField
 			continue
 		}
 		seen[e.Key] = e
-		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.Key }); i >= 0 && slices.Contains(s.oneOf, e.Key) {
+		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.Key }); i >= 0 &&
+			slices.Contains(s.oneOf, e.Key) {
 			d.fail(joinPath(path, e.Key), e.At, len([]rune(e.Key)), fmt.Sprintf(
-				"both %s and %s in one entry; an entry defines one %s", e.Key, s.oneOf[i], s.oneOfNoun), "write two entries")
+				"both %s and %s in one entry; an entry defines one %s", e.Key, s.oneOf[i], s.oneOfNoun),
+				"write two entries")
 			continue
 		}
 		if e.Value.Kind == yamldoc.Null { // the value is absent, so errors point at the key
@@ -308,7 +312,8 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 			d.reportMissingField(n, f, path)
 		}
 	}
-	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) && !d.decodeFailed(path) {
+	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) &&
+		!d.decodeFailed(path) {
 		d.fail(path, n.At, n.Width(), "no "+s.oneOfNoun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
 	}
 }
@@ -349,7 +354,8 @@ func nextName(top, path string) string {
 func (d *decoder) decodeList(n *yamldoc.Node, s *spec, path string) {
 	for i, item := range n.Items {
 		if i == s.maxItems {
-			d.fail(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), lastName(path), s.maxItems),
+			d.fail(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), lastName(path),
+				s.maxItems),
 				"")
 			return
 		}

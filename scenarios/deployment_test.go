@@ -64,7 +64,8 @@ func TestStoredPlanHasMaskedAuthRestartPolicyAndShards(t *testing.T) {
 
 func TestProxyGroupInheritsTheClientProtocol(t *testing.T) {
 	const target = "kind: redis, groups: {db: {nodes: 3}, lb: {replica: false, port: 6379, command: ./lb}}"
-	if _, err := Parse(fmt.Appendf(nil, deploymentTemplate+"workload: {endpoints: lb}", target, killFault), "s.yaml"); err != nil {
+	if _, err := Parse(fmt.Appendf(nil, deploymentTemplate+"workload: {endpoints: lb}", target, killFault),
+		"s.yaml"); err != nil {
 		t.Error(err)
 	}
 }

@@ -112,7 +112,8 @@ func excerpt(lines []string, userLine func(line int) int, line, col, width int) 
 	from := max(0, col-1-excerptWidth*3/4) // show only the part of a long line that is around the carets
 	var b strings.Builder
 	if line > 1 && userLine(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
-		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", userLine(line-1), printableWindow(lines[line-2], from)), " "))
+		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", userLine(line-1),
+			printableWindow(lines[line-2], from)), " "))
 	}
 	text := printableWindow(lines[line-1], from)
 	at := min(col-1-from, len([]rune(text)))

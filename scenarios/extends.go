@@ -150,7 +150,8 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 		base = expandShorthand(base, path)
 		child = expandShorthand(child, path)
 	}
-	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping || slices.Contains(unmergedPaths, stripGroup(path)) {
+	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping ||
+		slices.Contains(unmergedPaths, stripGroup(path)) {
 		return child
 	}
 	out := *child

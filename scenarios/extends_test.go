@@ -154,7 +154,8 @@ func TestErrorPositionsWithExtendsAliasesAndVariables(t *testing.T) {
 		{"x-a: &a 1\n" + editedSmallScenario("{count: 10}", "{<<: *a}"), "x.yaml:6:14  << merges mappings"},
 		{bomb + smallScenario, "aliases expand to more than"},
 	} {
-		chdirWithFiles(t, "x.yaml", tt[0], "lib/small.yaml", smallScenario, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml",
+		chdirWithFiles(t, "x.yaml", tt[0], "lib/small.yaml", smallScenario, "lib/back.yaml", "extends: ../x.yaml",
+			"lib/broken.yaml",
 			"a: 1\nb: 'x",
 			"lib/wrong.yaml", "extends: small.yaml\nname: wrong\ntimeline: {baseline: 4}")
 		if _, _, err := Load("x.yaml", nil); err == nil || !strings.Contains(filepath.ToSlash(err.Error()), tt[1]) {
@@ -172,7 +173,8 @@ func TestInheritedEntriesHaveTheLineOfExtends(t *testing.T) {
 
 func TestVariablesAreNotExpandedInTargetText(t *testing.T) {
 	t.Setenv("X", "1")
-	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader",
+	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}",
+		"on: leader",
 		"on: 'leader of key ${X}'")
 	s, stored, err := parse([]byte(src), "x.yaml", nil)
 	if err != nil || s.Target.Config["conf"] != "a ${X} $${Y" || s.Timeline.Faults[0].On != "leader of key ${X}" ||

@@ -119,7 +119,8 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 	}
 	full := s.withDefaults()
 	for _, p := range full.problems() {
-		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) && !slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
+		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) &&
+			!slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
 			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint})
 		}
 	}

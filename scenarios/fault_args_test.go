@@ -90,8 +90,10 @@ func TestParseFaultErrorsUseArgumentSyntax(t *testing.T) {
 			if err == nil {
 				continue
 			}
-			for _, name := range append([]string{"on", "from", "to", "for", "every", "split", "profile"}, paramNames(k)...) {
-				if regexp.MustCompile(`\b` + name + `:( |$)`).MatchString(strings.ReplaceAll(err.Error(), "fault "+k.Name+": ", "")) {
+			for _, name := range append([]string{"on", "from", "to", "for", "every", "split", "profile"},
+				paramNames(k)...) {
+				if regexp.MustCompile(`\b` + name + `:( |$)`).MatchString(strings.ReplaceAll(err.Error(),
+					"fault "+k.Name+": ", "")) {
 					t.Errorf("fault add %s %q: %v\nhas %s: in the form of a file", k.Name, words, err, name)
 				}
 			}

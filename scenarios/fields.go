@@ -161,7 +161,8 @@ func tagsSpec(tags *[]string) *spec {
 
 func versionSpec() *spec {
 	return &spec{doc: "version of the scenario format", leaf: &leaf{
-		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version, set: func(t string) error {
+		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version,
+		set: func(t string) error {
 			if v, err := strconv.Atoi(t); err != nil || v != Version {
 				return fmt.Errorf("unsupported version %s; this brownout reads version %d", t, Version)
 			}
@@ -193,7 +194,10 @@ func workloadSpec(w *Workload) *spec {
 		{"retry_budget", false, parsedSpec("retries that all clients together may send, as a share of the operations "+
 			"(default: no limit)", "10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
 	}}
-	load.leaf = &leaf{example: "closed", enum: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
+	load.leaf = &leaf{
+		example: "closed", enum: []string{"closed"},
+		set: func(string) error { l.Closed = true; return nil },
+	}
 
 	const changes = "a load that changes belongs in the timeline: write timeline.load: "
 	load.rejectedKeys = map[string]string{
@@ -256,7 +260,10 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 			return p, err
 		})
 	}
-	sp := &spec{ignoreCase: true, doc: doc, otherForms: []*spec{{doc: "http: shares by request name", valueForKey: share}}}
+	sp := &spec{
+		ignoreCase: true, doc: doc,
+		otherForms: []*spec{{doc: "http: shares by request name", valueForKey: share}},
+	}
 	for _, k := range catalog.Ops() {
 		sp.fields = append(sp.fields, field{k, false, share(k)})
 	}

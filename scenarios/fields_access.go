@@ -81,7 +81,8 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	case (c.Cert == "") != (c.Key == ""):
 		reject("tls", "a client certificate needs both cert and key", "add the other, or remove it")
 	case k.Logins != nil && (c.CA == "" || c.Cert == ""):
-		reject("tls", "the nodes of "+k.Name+" need a certificate", "write ca, cert and key; nodes and clients share them")
+		reject("tls", "the nodes of "+k.Name+" need a certificate",
+			"write ca, cert and key; nodes and clients share them")
 	}
 	return out
 }

@@ -225,8 +225,9 @@ func paramExample(p plan.Param) string {
 }
 
 var paramPatterns = map[plan.Type]string{
-	plan.Duration: durationPattern, plan.Percent: percentPattern, plan.BitRate: bitRatePattern, plan.ByteSize: sizePattern,
-	plan.Count: countPattern, plan.ByteRate: byteRatePattern, plan.CPUs: cpusPattern,
+	plan.Duration: durationPattern, plan.Percent: percentPattern, plan.BitRate: bitRatePattern,
+	plan.ByteSize: sizePattern,
+	plan.Count:    countPattern, plan.ByteRate: byteRatePattern, plan.CPUs: cpusPattern,
 	plan.Limit: limitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
 }
 

@@ -73,10 +73,13 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 }
 
 func regionsSpec(n *plan.Network) *spec {
-	return &spec{doc: "regions by name, for delays and for the selectors of faults", valueForKey: func(name string) *spec {
-		return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
-			func(names []string) { topologyOf(n).Regions[name] = names })
-	}}
+	return &spec{
+		doc: "regions by name, for delays and for the selectors of faults",
+		valueForKey: func(name string) *spec {
+			return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
+				func(names []string) { topologyOf(n).Regions[name] = names })
+		},
+	}
 }
 
 func delaysSpec(n *plan.Network) *spec {
@@ -122,7 +125,8 @@ func networkProblems(n plan.Network) (out []problem) {
 	out = append(out, checkTimeRange("network.delay", n.Delay, time.Minute)...)
 	out = append(out, checkTimeRange("network.jitter", n.Jitter, time.Minute)...)
 	if n.Jitter > n.Delay && n.Delay >= 0 {
-		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter), quantity.Duration(n.Delay))
+		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter),
+			quantity.Duration(n.Delay))
 		out[len(out)-1].hint = "write " + durationField("jitter", n.Delay)
 		if n.Jitter <= time.Minute {
 			out[len(out)-1].hint += ", or " + durationField("delay", n.Jitter)

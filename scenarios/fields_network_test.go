@@ -39,7 +39,8 @@ func TestParseNetworkSettings(t *testing.T) {
 				t.Errorf("%s: %+v, want %+v", tt.text, p.Network, tt.want)
 			}
 		}
-		if (err == nil) != (tt.err == "") || (err != nil && (!strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:3"))) {
+		if (err == nil) != (tt.err == "") ||
+			(err != nil && (!strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:3"))) {
 			t.Errorf("%s: %v, want %q", tt.text, err, tt.err)
 		}
 	}

@@ -80,7 +80,8 @@ func parseTrace(text string) ([]plan.Point, error) {
 		case v > 100:
 			return nil, fmt.Errorf("point %d: severity %s is out of range (0%% to 100%%)", i+1, quantity.Percent(v))
 		case i > 0 && t <= out[i-1].At:
-			return nil, fmt.Errorf("point %d: %s is not after %s", i+1, quantity.Duration(t), quantity.Duration(out[i-1].At))
+			return nil, fmt.Errorf("point %d: %s is not after %s", i+1, quantity.Duration(t),
+				quantity.Duration(out[i-1].At))
 		case i == maxProfilePoints:
 			return nil, fmt.Errorf("more than %d points", maxProfilePoints)
 		}

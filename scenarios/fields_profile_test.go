@@ -57,10 +57,12 @@ func TestParseFaultProfiles(t *testing.T) {
 		{`profile: {flap: 2s}, process.pause: {on: leader, length: 20ms}`, nil, "process.pause is instantaneous"},
 	} {
 		t.Run(tt.fault, func(t *testing.T) {
-			src := strings.Replace(smallScenario, "- {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "- {at: 0s, "+tt.fault+"}", 1)
+			src := strings.Replace(smallScenario, "- {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}",
+				"- {at: 0s, "+tt.fault+"}", 1)
 			s, err := Parse([]byte(src), "x.yaml")
 			if tt.err != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:11:") {
+				if err == nil || !strings.Contains(err.Error(), tt.err) ||
+					!strings.Contains(err.Error(), "x.yaml:11:") {
 					t.Fatalf("error %v, want line 11 and %q", err, tt.err)
 				}
 				return

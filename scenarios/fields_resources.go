@@ -11,7 +11,8 @@ import (
 
 // resourcesSpec returns the spec of target.resources, which is stored in m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
-	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m, plan.AllNodes)
+	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m,
+		plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
 		doc:         "resources of single nodes or groups, by name",
 		valueForKey: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },

@@ -74,7 +74,8 @@ func (t *Target) validateShards(k kind.Kind) []problem {
 	case setting:
 		return reject("shards", "shards is a setting of "+k.Name, fmt.Sprintf("write config: {shards: %d}", shards))
 	case !t.queriesRedisRoles():
-		return reject("shards", "shards describes a Redis Cluster, with client: redis and without leader", "remove shards")
+		return reject("shards", "shards describes a Redis Cluster, with client: redis and without leader",
+			"remove shards")
 	case t.Slots[0] != 0 || !slices.IsSorted(t.Slots) || len(slices.Compact(slices.Clone(t.Slots))) < shards:
 		return reject("shards", "the first slots must ascend from 0", "write shards: [0, 5461, 10923]")
 	}

@@ -33,8 +33,9 @@ func toolFields(w *Workload) []field {
 			"(default: JSON lines if it prints any, else the clients' link)",
 		leaf: &leaf{
 			example: plan.OutputJSON,
-			enum:    append([]string{plan.OutputJSON, plan.OutputIgnored}, slices.Sorted(maps.Keys(plan.OutputPresets))...),
-			set:     func(v string) error { t().Output.Format = v; return nil },
+			enum: append([]string{plan.OutputJSON, plan.OutputIgnored},
+				slices.Sorted(maps.Keys(plan.OutputPresets))...),
+			set: func(v string) error { t().Output.Format = v; return nil },
 		},
 		fields: []field{
 			{"regex", false, &spec{

@@ -27,7 +27,10 @@ func fixSpec(fix *Fix) *spec {
 
 // fixOrActionSpec returns the spec of a fix or an action, which has the given time fields and exactly one of kinds.
 func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...field) *spec {
-	sp := &spec{doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: namesOf(kinds), rejectedKeys: map[string]string{}}
+	sp := &spec{
+		doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: namesOf(kinds),
+		rejectedKeys: map[string]string{},
+	}
 	sp.beforeDecode = func(n *yamldoc.Node) { f.Line = n.At.Line }
 	for _, k := range kinds {
 		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, f)})
@@ -58,7 +61,8 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Changes != plan.NoFault:
-		add("fault", true, lowerCased(textSpec("id of the fault to change: f1 is the first in the file", "f1", &f.Fault)))
+		add("fault", true, lowerCased(textSpec("id of the fault to change: f1 is the first in the file",
+			"f1", &f.Fault)))
 	case k.On != "":
 		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
 	case k.Name == plan.MemberAdd:
@@ -86,7 +90,8 @@ func restartConfigSpec(f *Fix) *spec {
 		setting.spec.leaf.example = cmp.Or(setting.spec.leaf.example, "text")
 		if setting.spec.otherForms != nil {
 			*setting.spec = spec{doc: setting.name + " as in target.config", schemaAcceptsAny: true, leaf: &leaf{
-				example: setting.spec.leaf.example, set: func(t string) error { f.Config[setting.name] = t; return nil },
+				example: setting.spec.leaf.example,
+				set:     func(t string) error { f.Config[setting.name] = t; return nil },
 			}}
 		}
 	}
@@ -183,7 +188,10 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 // validateRestart checks the changes that a node.restart makes to nodes that run groupTarget, whose kind is k.
 func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []problem) {
 	reject := func(path, hint, format string, a ...any) {
-		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"target"}})
+		out = append(out, problem{
+			path: path, msg: fmt.Sprintf(format, a...), hint: hint,
+			dependsOn: []string{"target"},
+		})
 	}
 	if (f.Params.Has("gogc") || f.Params.Has("memory_bytes")) && !k.Serves("/collector") {
 		reject("", "use config, or env for a target of kind exec", "the target %s has no gogc or memory", k.Name)
@@ -225,7 +233,10 @@ func withSettings(base, config map[string]string) map[string]string {
 // validateChangedFault checks the fault that a fix heals or whose limit it raises.
 func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) {
 	reject := func(name, hint, format string, a ...any) []problem {
-		return append(out, problem{path: joinPath(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"timeline.faults"}})
+		return append(out, problem{
+			path: joinPath(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint,
+			dependsOn: []string{"timeline.faults"},
+		})
 	}
 	fault := s.faultNamed(f.Fault)
 	switch {
@@ -257,7 +268,8 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 		}
 		return reject("to", hint, "limit of %s: %v", fault.Kind, err)
 	}
-	if old, ok := fault.Params[limit.Key()]; ok && (plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
+	if old, ok := fault.Params[limit.Key()]; ok &&
+		(plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
 		return reject("to", "", "%s is not above the current limit %s of %s",
 			formatParam(limit, to), formatParam(limit, old), f.Fault)
 	}

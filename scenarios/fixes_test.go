@@ -81,7 +81,8 @@ func TestInvalidFixesAreRejected(t *testing.T) {
 			t.Errorf("%s: no error", tt.fix)
 			continue
 		}
-		if first, _, _ := strings.Cut(err.Error(), "\n\n"); !strings.Contains(first, "x.yaml:"+tt.at+" ") || !strings.Contains(err.Error(), tt.msg) {
+		if first, _, _ := strings.Cut(err.Error(), "\n\n"); !strings.Contains(first, "x.yaml:"+tt.at+" ") ||
+			!strings.Contains(err.Error(), tt.msg) {
 			t.Errorf("%s:\n%v\nwant %s at %s", tt.fix, err, tt.msg, tt.at)
 		}
 	}
@@ -89,7 +90,8 @@ func TestInvalidFixesAreRejected(t *testing.T) {
 
 func TestExpectationAboutTheFixedPhaseRequiresAFix(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
-	if _, err := Parse([]byte(text), "x.yaml"); err == nil || !strings.Contains(err.Error(), "the timeline has no fixes") {
+	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||
+		!strings.Contains(err.Error(), "the timeline has no fixes") {
 		t.Errorf("%v; want that there are no fixes", err)
 	}
 }

@@ -109,11 +109,16 @@ type hintVerifier struct {
 
 // verifyHints replaces each hint in errs that would cause a new error. If a working correction also removes other
 // errors, those errors are dropped. check returns the errors of a tree.
-func verifyHints(root *yamldoc.Node, errs Errors, corrections map[string]correctionSet, check func(*yamldoc.Node) Errors) Errors {
+func verifyHints(
+	root *yamldoc.Node, errs Errors, corrections map[string]correctionSet, check func(*yamldoc.Node) Errors,
+) Errors {
 	if len(errs) == 0 {
 		return nil
 	}
-	v := hintVerifier{root: root, check: check, attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.Inline()))}
+	v := hintVerifier{
+		root: root, check: check,
+		attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.Inline())),
+	}
 	for _, e := range errs {
 		v.errs = append(v.errs, new(*e))
 	}

@@ -103,7 +103,8 @@ func (s *spec) movesIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from location
 			continue
 		}
 		to := location{joinPath(from.parent, f.name), e.Key}
-		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name, abbreviateValue(e.Value))
+		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name,
+			abbreviateValue(e.Value))
 		out = append(out, correction{hint: hint, name: to.path(), from: from, to: to})
 	}
 	return out
@@ -243,7 +244,8 @@ func rejectProgramFields(sp *spec, n *yamldoc.Node, kind string) {
 			continue
 		}
 		sp.fields = slices.DeleteFunc(sp.fields, func(o field) bool { return o.name == f.name })
-		sp.rejectedKeys[f.name] = fmt.Sprintf("the target %s is started by brownout; %s is for kind: exec", kind, f.name)
+		sp.rejectedKeys[f.name] = fmt.Sprintf("the target %s is started by brownout; %s is for kind: exec",
+			kind, f.name)
 		exec := correction{hint: "write kind: exec", name: "kind: exec", value: scalarNode(program.Kind.Name)}
 		exec.to.parent = "target.kind"
 		if n.Entry("command") != nil || n.Entry("kind") == nil {

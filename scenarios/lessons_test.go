@@ -35,9 +35,11 @@ func TestLessonsShowACulpritAndItsFix(t *testing.T) {
 			sentences = append(sentences, x.Text)
 		}
 		for what, words := range map[string][2]string{
-			"calm": {"diagnosis in baseline is none", ""}, "slow": {"p50(", " in fault "}, "diagnosed": {"diagnosis during f1 is ", ""}, "fixed": {"", " in fixed "},
+			"calm": {"diagnosis in baseline is none", ""}, "slow": {"p50(", " in fault "},
+			"diagnosed": {"diagnosis during f1 is ", ""}, "fixed": {"", " in fixed "},
 		} {
-			if !slices.ContainsFunc(sentences, func(s string) bool { return strings.HasPrefix(s, words[0]) && strings.Contains(s, words[1]) }) {
+			if !slices.ContainsFunc(sentences,
+				func(s string) bool { return strings.HasPrefix(s, words[0]) && strings.Contains(s, words[1]) }) {
 				t.Errorf("%s does not expect what %s means: %q", e.Name, what, sentences)
 			}
 		}

@@ -248,5 +248,6 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 // sendsOperation reports whether the mix of the workload or of a load entry contains the operation op.
 func (s *Scenario) sendsOperation(op string) bool {
 	return sharesInOrder(s.Workload.Mix, []string{op}) != nil ||
-		slices.ContainsFunc(s.Timeline.Load, func(e LoadEntry) bool { return sharesInOrder(e.Mix, []string{op}) != nil })
+		slices.ContainsFunc(s.Timeline.Load,
+			func(e LoadEntry) bool { return sharesInOrder(e.Mix, []string{op}) != nil })
 }

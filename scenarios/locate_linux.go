@@ -28,7 +28,10 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	if e, ok := errors.AsType[*tool.MissingError](err); ok {
 		if n := doc.root.Find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
 			n = cmp.Or(doc.root.Find(e.Path+".command"), n)
-			return doc.locateError(&Error{Path: e.Path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: e.Err.Error()})
+			return doc.locateError(&Error{
+				Path: e.Path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(),
+				Msg: e.Err.Error(),
+			})
 		}
 	}
 	if field, ok := errors.AsType[*kind.FieldError](err); ok && !errors.As(err, new(*faults.Refusal)) {

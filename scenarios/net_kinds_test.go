@@ -8,8 +8,10 @@ import (
 // TestTheOnlyFollowerHasNoLinkToItself uses two nodes, so that there is exactly one follower.
 func TestTheOnlyFollowerHasNoLinkToItself(t *testing.T) {
 	for _, words := range []string{"from: followers, to: followers", "from: one follower, to: all but leader"} {
-		src := strings.NewReplacer("nodes: 3", "nodes: 2", "disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {"+words+", add: 5ms}").Replace(smallScenario)
-		if _, err := Parse([]byte(src), "x.yaml"); err == nil || !strings.Contains(err.Error(), "one follower, and no link from it to itself") {
+		src := strings.NewReplacer("nodes: 3", "nodes: 2", "disk.delay: {on: leader, op: fsync, add: 20ms}",
+			"net.delay: {"+words+", add: 5ms}").Replace(smallScenario)
+		if _, err := Parse([]byte(src), "x.yaml"); err == nil ||
+			!strings.Contains(err.Error(), "one follower, and no link from it to itself") {
 			t.Errorf("%s: %v", words, err)
 		}
 	}
@@ -54,8 +56,11 @@ func TestValidateNetworkFaults(t *testing.T) {
 		{"net.corrupt: {from: leader, percent: 25%, plane: peers}", "peer, client, both"},
 	} {
 		t.Run(tt.fault, func(t *testing.T) {
-			_, err := Parse([]byte(strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault, 1)), "x.yaml")
-			if (tt.err == "" && err != nil && !strings.Contains(err.Error(), "during")) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:11:"))) {
+			_, err := Parse([]byte(strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}",
+				tt.fault, 1)), "x.yaml")
+			if (tt.err == "" && err != nil && !strings.Contains(err.Error(), "during")) ||
+				(tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err) ||
+					!strings.Contains(err.Error(), "x.yaml:11:"))) {
 				t.Errorf("%v; want %q", err, tt.err)
 			}
 		})

@@ -164,7 +164,10 @@ func (doc *document) findSite(path string) (overrideSite, error) {
 		switch e := t.node.Entry(f.name); {
 		case len(t.missing) == 0 && e == nil && otherFaultKind(t.node, f.name) != "":
 			is := otherFaultKind(t.node, f.name)
-			return t, &hintedError{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
+			return t, &hintedError{
+				fmt.Sprintf("%s is %s, not %s", done, is, f.name),
+				fmt.Sprintf("name a field of %s, or set %s as a whole", is, done),
+			}
 		case len(t.missing) > 0 || (t.node.Kind == yamldoc.Mapping && e == nil):
 			t.missing = append(t.missing, f.name)
 		case t.node.Kind != yamldoc.Mapping:
@@ -204,7 +207,8 @@ func (s *spec) matchField(path string) (*field, string) {
 		return &field{path, false, s.valueForKey(path)}, ""
 	}
 	for i := range s.fields {
-		if after, ok := strings.CutPrefix(path, s.fields[i].name); ok && (after == "" || after[0] == '.' || after[0] == '[') {
+		if after, ok := strings.CutPrefix(path, s.fields[i].name); ok &&
+			(after == "" || after[0] == '.' || after[0] == '[') {
 			return &s.fields[i], after
 		}
 	}

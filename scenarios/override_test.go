@@ -100,7 +100,8 @@ func TestOverridesKeepTheUsersLineNumbers(t *testing.T) {
 		}
 	}
 	_, _, err = parse([]byte(strings.Replace(src, "recovery: 1s", "recovry: 1s", 1)), "x.yaml", []string{"seed=9"})
-	if want := "x.yaml:22:3  unknown field"; err == nil || !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), ">   22 |") {
+	if want := "x.yaml:22:3  unknown field"; err == nil || !strings.HasPrefix(err.Error(), want) ||
+		!strings.Contains(err.Error(), ">   22 |") {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
@@ -142,8 +143,10 @@ func TestInvalidOverridesAreRejected(t *testing.T) {
 // that applying the override again changes nothing.
 func FuzzOverride(f *testing.F) {
 	for _, set := range []string{
-		"target.nodes=5", "name=other", "timeline.faults[1].net.partition.split=n1 | n2", "network.delay=1ms", "workload.mix={put: 100%}",
-		"expect[0]=errors in recovery = 0", "timeline.faults[0]={at: 1s, process.kill: {on: n1, restart: 1s}}", "timeline.faults[0].disk.delay.op=all",
+		"target.nodes=5", "name=other", "timeline.faults[1].net.partition.split=n1 | n2", "network.delay=1ms",
+		"workload.mix={put: 100%}",
+		"expect[0]=errors in recovery = 0", "timeline.faults[0]={at: 1s, process.kill: {on: n1, restart: 1s}}",
+		"timeline.faults[0].disk.delay.op=all",
 		"timeline.faults=[]", "seed=", "workload.keys.dist=zipf 1.1", "[0]=1", "a..b=[{", "timeline.warmup=\"1s\"",
 	} {
 		f.Add(set)

@@ -106,7 +106,8 @@ func TestDefaultsAreFilledIn(t *testing.T) {
 	want := &Scenario{
 		Name: "x", Target: Target{Kind: "kvserver", Nodes: 3}, Timeline: Timeline{Baseline: time.Second},
 		Workload: Workload{
-			Keys: Keys{Count: 100, Dist: "uniform"}, Value: 256, Mix: []plan.Share{{Kind: "get", P: .5}, {Kind: "put", P: .5}},
+			Keys: Keys{Count: 100, Dist: "uniform"}, Value: 256,
+			Mix:  []plan.Share{{Kind: "get", P: .5}, {Kind: "put", P: .5}},
 			Load: Offer{Rate: 500, Clients: 16, MaxClients: 256}, Endpoints: "leader", Timeout: time.Second,
 		},
 		File: "x.yaml", Hash: got.Hash,
@@ -205,7 +206,8 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 		"at is a field of faults[0], at the same level as disk.delay",
 	},
 	{
-		"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, for: 3s}", "for",
+		"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, for: 3s}",
+		"for",
 		"unknown field", "for is a field of faults[0], at the same level as disk.delay",
 	},
 	{
@@ -324,7 +326,8 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, trace: '0s, 0s'}", "'0s, 0s'", "less than 100us", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 3s}", "3s}", "ends after 3s", ""},
 	{
-		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.hang: {on: leader, each: 4s}", "4s", "but the fault ends",
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.hang: {on: leader, each: 4s}", "4s",
+		"but the fault ends",
 		"no each, or for: 10s",
 	},
 	{
@@ -353,7 +356,8 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 		"ends after 3s", "",
 	},
 	{
-		"disk.delay: {on: leader, op: fsync, add: 20ms}", "clock.skew: {on: leader, rate: 100%, direction: back}", "100%",
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "clock.skew: {on: leader, rate: 100%, direction: back}",
+		"100%",
 		"would stop", "rate: 99%",
 	},
 	{
@@ -435,7 +439,8 @@ func TestErrorsPointAtTheInvalidText(t *testing.T) {
 		}
 		line := []rune(strings.Split(src, "\n")[e.Line-1])
 		at := string(line[e.Col-1 : min(len(line), e.Col-1+e.Width)])
-		if (tt.at != "" && at != tt.at && utf8.ValidString(tt.at) && !strings.Contains(tt.at, "\x00") && !strings.HasPrefix(tt.at, at)) || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) {
+		if (tt.at != "" && at != tt.at && utf8.ValidString(tt.at) && !strings.Contains(tt.at, "\x00") &&
+			!strings.HasPrefix(tt.at, at)) || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) {
 			t.Errorf("%q for %q: at %q\n%v\nwant at %q: %s (%s)", tt.new, tt.old, at, e, tt.at, tt.msg, tt.hint)
 		}
 	}
@@ -453,8 +458,10 @@ func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
 		{"disk.full: {on: n1}", "ext4 needs a loop device but f2 disk.full needs slowfs"},
 	} {
 		const own = "{at: 0s, power.loss: {on: n2, restart: 1s, provider: ext4}}"
-		src := strings.Replace(smallScenario, "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", own+"\n    - {at: 0s, for: 3s, "+tt.otherFault+"}", 1)
-		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), "x.yaml:11:60  "+tt.err))) {
+		src := strings.Replace(smallScenario, "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}",
+			own+"\n    - {at: 0s, for: 3s, "+tt.otherFault+"}", 1)
+		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) ||
+			(tt.err != "" && (err == nil || !strings.Contains(err.Error(), "x.yaml:11:60  "+tt.err))) {
 			t.Errorf("%s: %v, want %q", tt.otherFault, err, tt.err)
 		}
 	}
@@ -470,7 +477,8 @@ func TestPlainDiskRejectsFaultsThatNeedSlowFS(t *testing.T) {
 		{"slowfs", "disk.full: {on: leader}", ""},
 		{"plan", "disk.delay: {on: leader, add: 5ms}", `"plan" is not one of slowfs, plain`},
 	} {
-		src := strings.NewReplacer("nodes: 3", "nodes: 3, disk: "+tt.disk, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
+		src := strings.NewReplacer("nodes: 3", "nodes: 3, disk: "+tt.disk,
+			"disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
 		s, err := Parse([]byte(src), "x.yaml")
 		if (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 			t.Errorf("disk: %s, %s: %v, want %q", tt.disk, tt.fault, err, tt.err)
@@ -497,15 +505,18 @@ func TestFaultsThatConflictWithTargetSettingsAreRejected(t *testing.T) {
 		{"codec: json", "codec.switch: {on: leader, codec: json, fields: 10}", ""},
 		{"codec: json", "codec.switch: {on: leader, codec: binary}", ""},
 	} {
-		src := strings.NewReplacer("nodes: 3", "nodes: 3, config: {"+tt.config+"}", "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
-		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
+		src := strings.NewReplacer("nodes: 3", "nodes: 3, config: {"+tt.config+"}",
+			"disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
+		if _, err := Parse([]byte(src), "x.yaml"); (tt.err == "" && err != nil) ||
+			(tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 			t.Errorf("%s with %s: %v, want %q", tt.fault, tt.config, err, tt.err)
 		}
 	}
 }
 
 func TestParseReportsAllErrorsAtOnce(t *testing.T) {
-	src := strings.NewReplacer("recovery: 1s", "recovry: 1s", "add: 20ms", "add: 20", "linearizable", "linearisable", "rate: 100/s", "rat: 100/s").Replace(smallScenario)
+	src := strings.NewReplacer("recovery: 1s", "recovry: 1s", "add: 20ms", "add: 20", "linearizable", "linearisable",
+		"rate: 100/s", "rat: 100/s").Replace(smallScenario)
 	_, err := Parse([]byte(src), "many.yaml")
 	const want = `many.yaml:6:10  unknown field "rat" — did you mean "rate"?
      5 |   keys: {count: 10}
@@ -573,7 +584,8 @@ func TestTracePathIsRelativeToTheScenarioFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	with := func(name string) string {
-		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, trace: '@"+name+"'}", 1)
+		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}",
+			"net.delay: {from: n1, to: n2, trace: '@"+name+"'}", 1)
 	}
 	s, err := Parse([]byte(with("delays.txt")), filepath.Join(dir, "x.yaml"))
 	if err != nil {
@@ -582,7 +594,8 @@ func TestTracePathIsRelativeToTheScenarioFile(t *testing.T) {
 	if got := s.Timeline.Faults[0].Params.String("trace"); got != "5ms, 5ms, 80ms" {
 		t.Errorf("trace = %q", got)
 	}
-	if _, err := Parse([]byte(with("none.txt")), filepath.Join(dir, "x.yaml")); err == nil || !strings.Contains(err.Error(), filepath.Join(dir, "none.txt")) {
+	if _, err := Parse([]byte(with("none.txt")), filepath.Join(dir, "x.yaml")); err == nil ||
+		!strings.Contains(err.Error(), filepath.Join(dir, "none.txt")) {
 		t.Errorf("a file that is not there: %v", err)
 	}
 }

@@ -90,7 +90,8 @@ func (t Timeline) repeatProblems() []problem {
 	}
 	reject := func(field, hint, format string, a ...any) []problem {
 		return []problem{{
-			path: "timeline.repeat" + field, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"timeline"},
+			path: "timeline.repeat" + field, msg: fmt.Sprintf(format,
+				a...), hint: hint, dependsOn: []string{"timeline"},
 		}}
 	}
 	start, end := t.entrySpan()

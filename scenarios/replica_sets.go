@@ -17,7 +17,8 @@ func replicaSetSpec(v *string) *spec {
 // leadersSpec returns the spec of the number of leaders in a program's replica set.
 func leadersSpec(p func() *plan.Program) *spec {
 	var value string
-	sp := textSpec("exec: number of leaders in a replica set (default: one, or as many as leader names)", "many", &value,
+	sp := textSpec("exec: number of leaders in a replica set (default: one, or as many as leader names)",
+		"many", &value,
 		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
 	parse := sp.leaf.set
 	sp.leaf.set = func(t string) error {
@@ -46,8 +47,10 @@ func (t *Target) validateReplicaSets() (out []problem) {
 		switch {
 		case g.Set == "":
 		case !g.Serves:
-			reject("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set", g.Name)
-		case !selector.ValidGroup(set) || slices.Contains(routingKeywords, set) || nodes.Named(set).Where(outside) != nil:
+			reject("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set",
+				g.Name)
+		case !selector.ValidGroup(set) || slices.Contains(routingKeywords, set) ||
+			nodes.Named(set).Where(outside) != nil:
 			reject("set", "use a-z, 0-9, _ and -, and no selector or name of other nodes",
 				"%q cannot name a replica set", set)
 		}

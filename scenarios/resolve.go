@@ -112,7 +112,8 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	withShards := func(words string) string { return keysToShards(words, shards) }
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
-		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split), Plane: f.Plane, Follow: f.Follow,
+		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split),
+		Plane: f.Plane, Follow: f.Follow,
 		Provider: f.Provider, Profile: withDefaultDuty(f.Profile), Params: plan.Params{}, Line: f.Line,
 	}
 	for _, p := range k.Params {

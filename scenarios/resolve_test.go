@@ -72,7 +72,8 @@ func TestPlanDependsOnlyOnScenarioAndSeed(t *testing.T) {
 		t.Errorf("another seed moved the faults:\n%s", diff)
 	}
 	// Field order, comments and spaces must not change the operations.
-	other := mustParse(t, strings.Replace(smallScenario, "load: {rate: 100/s}", "mix: {put: 50%, get: 50%}   # swapped\n  load: {rate: 0.1k/s}", 1))
+	other := mustParse(t, strings.Replace(smallScenario, "load: {rate: 100/s}",
+		"mix: {put: 50%, get: 50%}   # swapped\n  load: {rate: 0.1k/s}", 1))
 	d, err := Resolve(other, 7, "v0")
 	if err != nil {
 		t.Fatal(err)
@@ -120,9 +121,16 @@ func TestResolveComputesPhaseBoundaries(t *testing.T) {
 		{"all four", Timeline{Warmup: s, Baseline: 2 * s, Faults: []Fault{fault(0, s), fault(3*s, 2*s)}, Recovery: 4 * s}, []plan.Phase{{Name: "warmup", End: s}, {Name: "baseline", Start: s, End: 3 * s}, {Name: "fault", Start: 3 * s, End: 8 * s}, {Name: "recovery", Start: 8 * s, End: 12 * s}}},
 		{"the longest fault counts", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{fault(0, 9*s), fault(s, s)}, Recovery: 0}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 10 * s}}},
 		{"no fault", Timeline{Warmup: 0, Baseline: s, Faults: nil, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "recovery", Start: s, End: 2 * s}}},
-		{"from the first fix on", Timeline{Baseline: s, Faults: []Fault{fault(0, 9*s)}, Fixes: []Fix{fix(5 * s), fix(4 * s)}, Recovery: s}, []plan.Phase{
-			{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 5 * s}, {Name: "fixed", Start: 5 * s, End: 10 * s}, {Name: "recovery", Start: 10 * s, End: 11 * s},
-		}},
+		{
+			"from the first fix on",
+			Timeline{Baseline: s, Faults: []Fault{fault(0, 9*s)}, Fixes: []Fix{fix(5 * s), fix(4 * s)}, Recovery: s},
+			[]plan.Phase{
+				{Name: "baseline", End: s},
+				{Name: "fault", Start: s, End: 5 * s},
+				{Name: "fixed", Start: 5 * s, End: 10 * s},
+				{Name: "recovery", Start: 10 * s, End: 11 * s},
+			},
+		},
 		{"a kill lasts until the restart", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{kill}, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 6 * s}, {Name: "recovery", Start: 6 * s, End: 7 * s}}},
 		{"a single pause lasts its length", Timeline{Warmup: 0, Baseline: s, Faults: []Fault{pause}, Recovery: s}, []plan.Phase{{Name: "baseline", End: s}, {Name: "fault", Start: s, End: 2500 * time.Millisecond}, {Name: "recovery", Start: 2500 * time.Millisecond, End: 3500 * time.Millisecond}}},
 	} {

@@ -55,7 +55,9 @@ func TestSchemaRejectsTypos(t *testing.T) {
 		}
 		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
 			strings.Contains(m.msg, "not one of") ||
-			(strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no")) || strings.Contains(m.msg, "unknown unit") || (strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, "."))
+			(strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no")) ||
+			strings.Contains(m.msg, "unknown unit") ||
+			(strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, "."))
 		// the schema cannot express these rules
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
 			form = false

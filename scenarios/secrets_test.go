@@ -39,7 +39,8 @@ func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("JOB", "made-up-3")
-			first, source, err := Load(writeTempScenario(t, scenarioWithSecrets+tt.more), []string{"target.env.URL=db://u:made-up-5@h"})
+			first, source, err := Load(writeTempScenario(t, scenarioWithSecrets+tt.more),
+				[]string{"target.env.URL=db://u:made-up-5@h"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,7 +52,8 @@ func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 			if strings.Contains(stored, "made-up") || !strings.Contains(stored, tt.keeps) {
 				t.Errorf("want no secret, and %s, in:\n%s", tt.keeps, stored)
 			}
-			if _, err := Parse(source, "again"); err == nil || !strings.Contains(err.Error(), "REQUIREPASS is not set") {
+			if _, err := Parse(source, "again"); err == nil ||
+				!strings.Contains(err.Error(), "REQUIREPASS is not set") {
 				t.Errorf("a repeat without the secrets: %v", err)
 			}
 			t.Setenv("REQUIREPASS", "made-up-1")
@@ -59,7 +61,8 @@ func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 			t.Setenv("LICENCE", "made-up-2")
 			t.Setenv("PASSWORD", "made-up-5")
 			again, err := Parse(source, "again")
-			if err != nil || !reflect.DeepEqual(again.Target, first.Target) || !reflect.DeepEqual(again.Checks, first.Checks) {
+			if err != nil || !reflect.DeepEqual(again.Target, first.Target) ||
+				!reflect.DeepEqual(again.Checks, first.Checks) {
 				t.Errorf("a repeat with the secrets differs: %v\n%s", err, source)
 			}
 		})
@@ -79,7 +82,8 @@ func TestErrorsDoNotLeakSecrets(t *testing.T) {
 }
 
 func TestSweepMasksStoredSecretsButRunsWithRealValues(t *testing.T) {
-	sw, err := LoadSweep(writeTempScenario(t, scenarioWithSecrets+"vary:\n  target.command: [a --token made-up-9, b --token made-up-9]\n"), nil)
+	sw, err := LoadSweep(writeTempScenario(t,
+		scenarioWithSecrets+"vary:\n  target.command: [a --token made-up-9, b --token made-up-9]\n"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

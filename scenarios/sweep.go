@@ -173,7 +173,8 @@ func (s *Sweep) decode() Errors {
 	sp := sweepSpec(s)
 	sweepKeys := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
 	d := &decoder{spans: map[string]sourceSpan{}}
-	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys), func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
+	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys),
+		func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
 	s.base = s.file.withoutFields(sweepKeys)
 	d.decode(sweepKeys, sp, "")
 	for i, e := range d.errs {
@@ -193,7 +194,8 @@ func (s *Sweep) decode() Errors {
 func (doc *document) withoutFields(sweepKeys *yamldoc.Node) *document {
 	out := doc.clone()
 	keys := doc.root.Keys
-	out.root.Keys = slices.DeleteFunc(out.root.Keys, func(e yamldoc.Entry) bool { return sweepKeys.Entry(e.Key) != nil })
+	out.root.Keys = slices.DeleteFunc(out.root.Keys,
+		func(e yamldoc.Entry) bool { return sweepKeys.Entry(e.Key) != nil })
 	if len(out.root.Keys) == 0 {
 		return nil
 	}
@@ -227,7 +229,8 @@ func sweepSpec(s *Sweep) *spec {
 		{"vary", true, &spec{
 			doc:          "field paths, each with a list of values; or a list of explicit settings",
 			beforeDecode: func(n *yamldoc.Node) { s.vary = n },
-			valueForKey:  func(string) *spec { return value }, item: func(int) *spec { return value }, maxItems: maxLevels,
+			valueForKey:  func(string) *spec { return value }, item: func(int) *spec { return value },
+			maxItems: maxLevels,
 		}},
 		{"until", false, expression("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
 			&s.Until)},
@@ -373,7 +376,8 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
 		return n.Inline()
 	}
-	if t, err := s.base.findSite(normalizePath(path)); err == nil && t.spec.leaf != nil && t.spec.leaf.normalize != nil {
+	if t, err := s.base.findSite(normalizePath(path)); err == nil && t.spec.leaf != nil &&
+		t.spec.leaf.normalize != nil {
 		return t.spec.leaf.normalize(n.Text)
 	}
 	return n.Text
@@ -384,7 +388,8 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
-		if slices.ContainsFunc(s.Factors, func(f Factor) bool { return f.Path == path || isUnder(f.Path, path) || isUnder(path, f.Path) }) {
+		if slices.ContainsFunc(s.Factors,
+			func(f Factor) bool { return f.Path == path || isUnder(f.Path, path) || isUnder(path, f.Path) }) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
 		}
 	}
@@ -393,7 +398,10 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	}
 	for _, f := range s.Factors {
 		if _, err := s.base.findSite(normalizePath(f.Path)); err != nil {
-			e := &Error{Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
+			e := &Error{
+				Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path),
+				Msg: err.Error(),
+			}
 			if h, ok := errors.AsType[*hintedError](err); ok {
 				e.Msg = h.msg
 				e.Hint = h.hint

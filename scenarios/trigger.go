@@ -81,8 +81,9 @@ func (s *Scenario) triggerProblems() (out []problem) {
 		case badLog != nil:
 			reject("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
 		case t.OnFile() && s.Target.Disk == diskPlain:
-			reject("", "target: {disk: "+diskSlowFS+"}", "a trigger on a file requires slowfs, but the target has disk: "+
-				diskPlain)
+			reject("", "target: {disk: "+diskSlowFS+"}",
+				"a trigger on a file requires slowfs, but the target has disk: "+
+					diskPlain)
 		case t.Op != "" && t.Op != "all" && !slices.Contains(plan.FileOps, t.Op):
 			reject("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
 		}
@@ -103,7 +104,10 @@ func (s *Scenario) triggerProblems() (out []problem) {
 func checkGlob(glob string) error {
 	switch _, err := path.Match(glob, ""); {
 	case err != nil:
-		return &hintedError{fmt.Sprintf("%q is not a valid glob", glob), "use *, ? and [a-z], or a backslash before them"}
+		return &hintedError{
+			fmt.Sprintf("%q is not a valid glob", glob),
+			"use *, ? and [a-z], or a backslash before them",
+		}
 	case len(glob) > maxGlobBytes:
 		return &hintedError{fmt.Sprintf("the glob has more than %d bytes", maxGlobBytes), "match the file's name alone"}
 	case strings.HasPrefix(glob, "/") || slices.Contains(strings.Split(glob, "/"), ".."):
@@ -125,7 +129,8 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 			t.Faults[i].For = cmp.Or(f.For, staysDownLength)
 			continue
 		}
-		if restart, ok := findParam(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
+		if restart, ok := findParam(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) &&
+			f.length() == 0 {
 			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultDowntime)}
 			maps.Copy(t.Faults[i].Params, f.Params)
 		}

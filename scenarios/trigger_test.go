@@ -36,7 +36,8 @@ func TestResolveTriggers(t *testing.T) {
 			continue
 		}
 		f, phase := p.Faults[0], p.Phases[2]
-		if f.When.String() != want.when || f.When.Within != defaultTriggerTimeout || f.Start != phase.Start+want.start ||
+		if f.When.String() != want.when || f.When.Within != defaultTriggerTimeout ||
+			f.Start != phase.Start+want.start ||
 			f.End != f.Start+want.length || phase.End <= f.End {
 			t.Errorf("%s: when %s within %v, from %v to %v in %+v", entry, f.When, f.When.Within, f.Start, f.End, phase)
 		}

@@ -190,10 +190,17 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 		out = append(out, checkTimeRange("timeline."+p.name, p.d, maxRunLength)...)
 	}
 	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0 {
-		out = append(out, problem{path: "timeline", msg: "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults", hint: "add baseline: 6s", dependsOn: []string{"timeline"}})
+		out = append(out, problem{
+			path: "timeline",
+			msg:  "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults",
+			hint: "add baseline: 6s", dependsOn: []string{"timeline"},
+		})
 	}
 	if len(t.Faults) > maxFaults {
-		out = append(out, problem{path: "timeline.faults", msg: fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults)})
+		out = append(out, problem{
+			path: "timeline.faults",
+			msg:  fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults),
+		})
 	}
 	out = append(out, t.repeatProblems()...)
 	out = append(out, t.validateDisks()...)

@@ -53,7 +53,8 @@ func (t *Timeline) validateDisks() (out []problem) {
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
 				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
 					f.Provider, faultID(other), t.Faults[other].Kind),
-				hint: "use two scenarios", remedies: remediesOf("provider: fuse"), dependsOn: []string{"timeline.faults"},
+				hint: "use two scenarios", remedies: remediesOf("provider: fuse"),
+				dependsOn: []string{"timeline.faults"},
 			})
 		}
 	}

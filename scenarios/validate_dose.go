@@ -17,16 +17,22 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 	p := f.Params
 	configured := cmp.Or(config["codec"], "binary")
 	switch log := cmp.Or(config["log"], "wal"); {
-	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" && p.String("which") != "apply":
+	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" &&
+		p.String("which") != "apply":
 		return []problem{{
-			path: joinPath(f.Kind, "which"),
-			msg:  "readers hold no lock where target.config.lock is lockfree-read", remedies: remediesOf("which: apply"),
+			path:      joinPath(f.Kind, "which"),
+			msg:       "readers hold no lock where target.config.lock is lockfree-read",
+			remedies:  remediesOf("which: apply"),
 			dependsOn: []string{"target.config"},
 		}}
 	case f.Kind == "codec.switch" && log != "wal":
-		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but "+
-			"target.config.log is %s", log), hint: "write log: wal in target.config", dependsOn: []string{"target.config"}}}
-	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
+		return []problem{{
+			path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but "+
+				"target.config.log is %s", log), hint: "write log: wal in target.config",
+			dependsOn: []string{"target.config"},
+		}}
+	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 &&
+		p.Float("fields") == 0:
 		return []problem{{
 			path:     joinPath(f.Kind, "codec"),
 			msg:      fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured),
@@ -59,7 +65,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 	case "cpu.steal":
 		percent := p.Float("percent")
 		burst := p.Duration("burst")
-		if limit := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); limit >= cgroup.MinQuota && burst > limit {
+		if limit := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); limit >= cgroup.MinQuota &&
+			burst > limit {
 			reject("burst", remediesOf(durationField("burst", limit.Truncate(time.Millisecond))),
 				"a burst of %s at %s needs a period above the kernel's maximum of %s", d(burst),
 				quantity.Percent(percent), d(cgroup.MaxPeriod))
@@ -76,7 +83,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		// Packets that are in flight when the fault ends are released early, so they show less than the full delay.
 		if add := p.Duration("add"); activeFor > 0 && add >= activeFor/2 && add+delayVerifyMargin > activeFor {
 			reject("add", []remedy{
-				{longerFor(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {durationField("add", activeFor/4)},
+				{longerFor(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))},
+				{durationField("add", activeFor/4)},
 			},
 				"the fault is too short to verify: packets take %s and the fault ends after %s", d(add), d(activeFor))
 		}
@@ -111,7 +119,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		mustOutlast("down", "a node is down for")
 	case "clock.skew":
 		if rate := p.Float("rate"); p.String("direction") == "back" && rate >= 100 {
-			reject("rate", remediesOf("rate: 99%"), "a clock that loses %s would stop or run backwards", quantity.Percent(rate))
+			reject("rate", remediesOf("rate: 99%"), "a clock that loses %s would stop or run backwards",
+				quantity.Percent(rate))
 		}
 	case "lock.convoy":
 		period := 100 * time.Millisecond
@@ -129,7 +138,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		}
 		mustOutlast("period", "the tasks run every")
 	case "codec.switch":
-		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0 {
+		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 &&
+			p.Float("fields") == 0 {
 			out = append(out, problem{
 				path: f.Kind, msg: "codec.switch changes nothing",
 				remedies: []remedy{switchCodecRemedy, {"bloat: 1KiB"}, {"fields: 10"}}, dependsOn: []string{f.Kind},

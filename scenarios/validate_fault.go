@@ -31,7 +31,11 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	out = append(out, f.validateFeasibility()...)
 	out = append(out, f.validateFiles()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
-		out = append(out, problem{path: joinPath(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
+		out = append(out, problem{
+			path: joinPath(k.Name, "provider"),
+			msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider,
+				strings.Join(names, ", ")),
+		})
 	}
 	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
 		path := joinPath(k.Name, r.Param)
@@ -104,7 +108,8 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	case len(k.OneOf) > 0 && len(given) == 0:
 		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
 			k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", dependsOn: []string{k.Name}})
-	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := findParam(k, name); return f.Params.Has(p.Key()) }):
+	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf,
+		func(name string) bool { p, _ := findParam(k, name); return f.Params.Has(p.Key()) }):
 		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
 			k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", dependsOn: []string{k.Name}})
 	case len(given) > 1:
@@ -248,7 +253,10 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
-				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{longerFor(2 * every), {"no every"}},
+				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{
+				longerFor(2 * every),
+				{"no every"},
+			},
 		})
 	case restart != 0 && f.For != 0 && f.For < restart:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",

@@ -20,7 +20,8 @@ var routingKeywords = []string{"leader", plan.RouteAny, "nearest", selector.Clie
 // isRoutingKeyword reports whether a value of workload.endpoints is a routing mode, as opposed to a node or a group.
 // For compatibility, a group may be called round_robin, and the value then refers to that group.
 func (t *Target) isRoutingKeyword(endpoints string) bool {
-	return slices.Contains(routingKeywords, endpoints) || (endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
+	return slices.Contains(routingKeywords, endpoints) ||
+		(endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
 }
 
 // validateGroups checks the groups, their programs and the setup steps.
@@ -47,7 +48,8 @@ func (t *Target) validateGroups() (out []problem) {
 				"the replicas run %s, so the group %s cannot run %s", t.Kind, g.Name, groupTarget.Kind)
 		case g.Program != nil && g.Program.Container != nil:
 		case g.Program != nil && groupTarget.Kind != plan.ExecKind:
-			reject("kind", "remove kind", "%s is started by brownout; command and port are for kind: exec", groupTarget.Kind)
+			reject("kind", "remove kind", "%s is started by brownout; command and port are for kind: exec",
+				groupTarget.Kind)
 		default:
 			out = append(out, t.validateGroup(g, groupTarget, places)...)
 		}
@@ -74,7 +76,8 @@ func (t *Target) validateGroups() (out []problem) {
 	if out == nil {
 		out = t.validateReplicaSets()
 	}
-	out = slices.Concat(out, t.validateSetup(places), checkTimeRange("target.start_timeout", t.StartTimeout, maxRunLength))
+	out = slices.Concat(out, t.validateSetup(places),
+		checkTimeRange("target.start_timeout", t.StartTimeout, maxRunLength))
 	seen := map[string]bool{} // remove duplicates, because several groups can inherit the same mistake
 	return slices.DeleteFunc(out, func(p problem) bool {
 		defer func() { seen[p.path+p.msg] = true }()
@@ -237,4 +240,7 @@ func (s *Scenario) validateEndpoints() []problem {
 func (t Target) selectorCluster() selector.Cluster { return t.toPlan().Cluster() }
 
 // clusterPaths are the fields that determine the result of [Target.selectorCluster].
-var clusterPaths = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream", "target.leader"}
+var clusterPaths = []string{
+	"target.nodes", "target.groups", "target.config.shards", "target.downstream",
+	"target.leader",
+}

@@ -90,7 +90,8 @@ func overlapProblem(entries []int, rate quantity.Rate) []problem {
 		return loadEntryProblem(last, "rate", hint, "%s %s; at most %s",
 			subject, quantity.PerSecond(rate.PerS), quantity.PerSecond(maxRate))
 	}
-	return loadEntryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax), maxPercentOfMax)
+	return loadEntryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax),
+		maxPercentOfMax)
 }
 
 // zipfProblems limits the total size of the load generator's zipf tables. Each distinct exponent needs a table with one

@@ -60,7 +60,8 @@ func TestComposeRejectsCyclesAndUnboundedInput(t *testing.T) {
 		if err := os.WriteFile("c.yaml", []byte("\n"+text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Parse([]byte("version: 1\nname: a\ntarget: {kind: compose, file: c.yaml}\ntimeline: {baseline: 1s}"), "a")
+		_, err := Parse([]byte("version: 1\nname: a\ntarget: {kind: compose, file: c.yaml}\ntimeline: {baseline: 1s}"),
+			"a")
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "c.yaml:2:") || !strings.Contains(got, want) {
 			t.Errorf("%s: %v, want %q at line 2", text, err, want)
 		}

@@ -127,7 +127,8 @@ func (s *Scenario) topologyProblems() (out []problem) {
 			})
 		case len(out) == before && !applies[i]:
 			out = append(out, problem{
-				path: path, msg: "the entry applies to no link", dependsOn: append([]string{"network"}, clusterPaths...),
+				path: path, msg: "the entry applies to no link", dependsOn: append([]string{"network"},
+					clusterPaths...),
 				hint: "name two different endpoints; a later entry replaces an earlier one, so put general ones first",
 			})
 		}

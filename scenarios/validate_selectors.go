@@ -48,7 +48,10 @@ func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []probl
 // mayNameRole reports whether any of the fault's selectors depends on the nodes' roles. An invalid selector counts as
 // one that does.
 func (f *Fault) mayNameRole() bool {
-	return slices.ContainsFunc([]string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}, func(words string) bool {
+	return slices.ContainsFunc([]string{
+		f.On, f.From, f.To, f.Split, f.Params.String("isolate"),
+		f.Params.String("bridge"),
+	}, func(words string) bool {
 		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
 			return w.Kind == selector.Role || (w.Kind == selector.Unknown && w.Text != "")
 		})
@@ -114,12 +117,16 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	}
 	from, to := senders.Sole(in.Replicas()), receivers.Sole(in.Replicas())
 	switch {
-	case f.Plane == "client" && (f.From == "" || from.Name == selector.Client) && (f.To == "" || to.Name == selector.Client):
+	case f.Plane == "client" && (f.From == "" || from.Name == selector.Client) &&
+		(f.To == "" || to.Name == selector.Client):
 		path := "to"
 		if f.To == "" {
 			path = "from"
 		}
-		out = append(out, problem{path: path, msg: "there is no link from client to client", hint: "name the nodes: client is the other end on this plane"})
+		out = append(out, problem{
+			path: path, msg: "there is no link from client to client",
+			hint: "name the nodes: client is the other end on this plane",
+		})
 	case f.Plane == "client":
 		// On the client plane, f.From selects the nodes that send to clients and f.To selects the nodes that receive
 		// from clients, so the two may be equal.
@@ -127,7 +134,11 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
 	case from.Kind == selector.Role:
-		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), dependsOn: []string{"target.nodes"}})
+		out = append(out, problem{
+			path: "to",
+			msg: fmt.Sprintf("there is one %s, and no link from it to itself",
+				from.Name), dependsOn: []string{"target.nodes"},
+		})
 	default:
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}

@@ -34,7 +34,10 @@ func (t *Target) problems() (out []problem) {
 	out = append(out, t.validateGroups()...)
 	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestarts(), t.validateShards(k))
 	if t.Downstream != nil && k.Cache == nil {
-		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", dependsOn: []string{"target.kind"}})
+		return append(out, problem{
+			path: "target.downstream", msg: k.Name + " cannot write through to a cache",
+			dependsOn: []string{"target.kind"},
+		})
 	}
 	return append(out, mistakesToProblems("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
 }
@@ -46,7 +49,8 @@ func (t *Target) validateProgram() []problem {
 			return nil // validateGroups checks the program of each group
 		}
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
-		return mistakesToProblems("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
+		return mistakesToProblems("target.",
+			program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
 	if t.Program == nil || slices.ContainsFunc(t.Groups, isService) {
 		return nil

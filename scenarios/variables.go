@@ -52,7 +52,10 @@ func expandSelected(text string, wanted func(reference string) bool) (out string
 		case strings.HasPrefix(whole, "$${"):
 			return whole[1:]
 		case name == "":
-			err = &hintedError{"invalid variable reference", "write ${NAME} or ${NAME:-default}, or $${ for a literal ${"}
+			err = &hintedError{
+				"invalid variable reference",
+				"write ${NAME} or ${NAME:-default}, or $${ for a literal ${",
+			}
 		case set && (value != "" || !strings.HasPrefix(operator, ":")):
 			return use(value)
 		case strings.HasSuffix(operator, "-"):

@@ -207,7 +207,8 @@ func (w *Workload) httpProblems() (out []problem) {
 		}
 		return []problem{{
 			path: "workload", msg: "requests, headers, port and scheme apply only to an HTTP load",
-			hint: "remove them, or write workload.kind: http without workload.command", dependsOn: []string{"workload.kind"},
+			hint:      "remove them, or write workload.kind: http without workload.command",
+			dependsOn: []string{"workload.kind"},
 		}}
 	}
 	h := cmp.Or(w.HTTP, &HTTP{})
@@ -223,7 +224,8 @@ func (w *Workload) httpProblems() (out []problem) {
 		out = append(out, mistakesToProblems(path, httpload.Check(p))...)
 		switch {
 		case !validEntryName().MatchString(p.Name):
-			add("name", "write name: checkout", "invalid name %q; use a letter and at most 31 of a-z, 0-9, _ and -", p.Name)
+			add("name", "write name: checkout", "invalid name %q; use a letter and at most 31 of a-z, 0-9, _ and -",
+				p.Name)
 		case isReservedOperation(history.Kind(p.Name)):
 			add("name", "write name: http_"+p.Name, "%s has a meaning of its own in metrics", p.Name)
 		case slices.Contains(names, p.Name):
@@ -259,7 +261,8 @@ func (s *Scenario) httpEndpointProblems(groupTarget plan.Target) []problem {
 	case s.Workload.Endpoints == selector.Client:
 		p.msg = "endpoints: client needs a client program"
 		p.hint = "use leader, any, nearest, a node or a group"
-	case load.Port == 0 && groupTarget.Program != nil && groupTarget.Program.Port == 0 && !s.Target.isRoutingKeyword(s.Workload.Endpoints):
+	case load.Port == 0 && groupTarget.Program != nil && groupTarget.Program.Port == 0 &&
+		!s.Target.isRoutingKeyword(s.Workload.Endpoints):
 		p.msg = s.Workload.Endpoints + " has no client port"
 		p.hint = "write workload.port: 8080"
 	case load.Scheme == "https" && s.Target.toPlan().TLS == nil:

@@ -93,7 +93,8 @@ func (s *Scenario) workloadKindProblems() (out []problem) {
 		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
-				hint: supportedByHint(func(d target.Def) []string { return d.Operations }, op), dependsOn: []string{"target"},
+				hint: supportedByHint(func(d target.Def) []string { return d.Operations },
+					op), dependsOn: []string{"target"},
 			})
 		}
 	}

@@ -49,10 +49,12 @@ func Counter(ops []CounterOp) checker.Finding {
 				reads++
 			}
 			if lowerBound := certain.positive + possible.negative; op.Value < lowerBound {
-				found.Add("counter too low", op.explain(op.Key, "a read found %d instead of at least %d", op.Value, lowerBound))
+				found.Add("counter too low", op.explain(op.Key, "a read found %d instead of at least %d", op.Value,
+					lowerBound))
 			}
 			if upperBound := possible.positive + certain.negative; op.Value > upperBound {
-				found.Add("counter too high", op.explain(op.Key, "a read found %d instead of at most %d", op.Value, upperBound))
+				found.Add("counter too high", op.explain(op.Key, "a read found %d instead of at most %d", op.Value,
+					upperBound))
 			}
 		}
 	}

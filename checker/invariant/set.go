@@ -75,7 +75,8 @@ func (c *setCheck) findLost(ops []SetOp) {
 		for _, e := range op.Elements {
 			if !settled[e] {
 				settled[e] = true
-				c.found.Add("lost element", last.explain(op.Key, "the last read lacks %s, which op %d %s", e, op.ID, verb))
+				c.found.Add("lost element", last.explain(op.Key, "the last read lacks %s, which op %d %s", e,
+					op.ID, verb))
 			}
 		}
 	}
@@ -104,7 +105,8 @@ func (c *setCheck) findUnexpected(ops []SetOp) {
 		for _, e := range op.Elements {
 			seen[e]++
 			if adds[e] == 0 || first[e] > op.Return {
-				c.found.Add("unexpected element", op.explain(op.Key, "a read found %s, whose add failed or was not sent", e))
+				c.found.Add("unexpected element",
+					op.explain(op.Key, "a read found %s, whose add failed or was not sent", e))
 			} else if seen[e] > adds[e] {
 				c.found.Add("duplicate element", op.explain(op.Key, "a read found %s more often than it was added", e))
 			}

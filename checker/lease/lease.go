@@ -169,7 +169,8 @@ func (c *leaseChecker) Add(op *history.Op) {
 		if l.ttl > 0 && !l.refused {
 			c.reject(op, "reuses the holder "+l.name+"; give each lease a name of its own")
 		}
-		l.acquire, l.acquired, l.lastRequestEnd = anomaly.RefOf(op), isTrue("acquired"), max(l.lastRequestEnd, op.Return)
+		l.acquire, l.acquired, l.lastRequestEnd = anomaly.RefOf(op), isTrue("acquired"), max(l.lastRequestEnd,
+			op.Return)
 		l.refused = !l.acquired && op.Outcome != history.Unknown
 		l.ttl = int64(payload.GrantedTTL(payload.Raw(op.Data)))
 		l.token = reply.Field("token").Number(-1)

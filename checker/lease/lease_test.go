@@ -177,7 +177,8 @@ func TestLeaseAnomalies(t *testing.T) {
 			s.acquire(0, "a", 5)
 			s.inspect(2, 2, "a")
 			tt.rest(&s)
-			if report, got := checktest.Judge(t, s, New(*cmp.Or(tt.events, &Options{Monitored: true}))); got != tt.want {
+			if report, got := checktest.Judge(t, s,
+				New(*cmp.Or(tt.events, &Options{Monitored: true}))); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
@@ -220,7 +221,8 @@ func TestGeneratedLeaseHistoriesGetTheRightVerdict(t *testing.T) {
 				continue
 			}
 			s := lockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)
-			if report, got := checktest.Judge(t, s, newMonitoredChecker()); (got == "") != correct || got == "undecided" {
+			if report, got := checktest.Judge(t, s, newMonitoredChecker()); (got == "") != correct ||
+				got == "undecided" {
 				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report)
 			}
 		}

@@ -61,7 +61,8 @@ func (t *tally) checkDeliveries(q *queueLog) {
 			})
 		}
 		switch {
-		case m.lastDelivery != nil && (m.lastDelivery.nacked || (m.lastDelivery.consumer != d.consumer && m.lastDelivery.abandonedBefore(d.Returned))):
+		case m.lastDelivery != nil && (m.lastDelivery.nacked ||
+			(m.lastDelivery.consumer != d.consumer && m.lastDelivery.abandonedBefore(d.Returned))):
 			t.afterNack++
 		case m.lastDelivery != nil:
 			d.isRedelivery = true

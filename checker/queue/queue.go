@@ -109,7 +109,10 @@ func (*queueChecker) Close() {}
 func (c *queueChecker) Add(op *history.Op) {
 	q := c.queues[op.Key]
 	if q == nil {
-		q = &queueLog{key: strings.Clone(op.Key), byValue: map[string]*message{}, deliveriesByID: map[deliveryKey]*delivery{}}
+		q = &queueLog{
+			key: strings.Clone(op.Key), byValue: map[string]*message{},
+			deliveriesByID: map[deliveryKey]*delivery{},
+		}
 		c.queues[q.key] = q
 	}
 	var problem string
@@ -172,7 +175,10 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 		if item.Field("value") == "" {
 			return anomaly.BadReply(op, want)
 		}
-		d := &delivery{Ref: q.lastDequeue.Ref, message: q.message(unquote(item.Field("value"))), client: op.Client, inDrain: drain}
+		d := &delivery{
+			Ref: q.lastDequeue.Ref, message: q.message(unquote(item.Field("value"))), client: op.Client,
+			inDrain: drain,
+		}
 		d.consumer = c.consumers[op.Client]
 		q.deliveries = append(q.deliveries, d)
 		id := item.Field("id")

@@ -80,7 +80,8 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 		marker := byValueID[number]
 		switch {
 		case !marked:
-			behind := slices.ContainsFunc(s.messages, func(m publishedMessage) bool { return !m.lost && m.expectedFrom(cur.next) })
+			behind := slices.ContainsFunc(s.messages,
+				func(m publishedMessage) bool { return !m.lost && m.expectedFrom(cur.next) })
 			if behind && !cur.final && s.cursor(cur.client, true) != nil {
 				c.behindReason = cmp.Or(c.behindReason, text)
 			}
@@ -93,7 +94,8 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 		case cur.lastRequest.Stalled(max(since, marker.Returned)):
 			c.decidedCursors++
 			c.stalled.Add("stalled consumer", func() (string, []checker.Step) {
-				return text, marker.steps(cur.lastAdvance.Step(since, "client %d reached offset %d", cur.client, cur.next),
+				return text, marker.steps(cur.lastAdvance.Step(since, "client %d reached offset %d",
+					cur.client, cur.next),
 					cur.lastRequest.Step(cur.lastRequest.Returned, "client %d still received nothing new", cur.client))
 			})
 		case !cur.final: // for an unfinished final read, the loss check is undecided instead
@@ -131,7 +133,8 @@ func (s *streamLog) yieldLags(yield func(*history.Op) bool) bool {
 		received := s.markReceived(cur, byValueID)
 		for i := range s.messages {
 			m := &s.messages[i]
-			if m.lastBatch != received && m.expectedFrom(cur.first) && !emit(m, cur.client, cur.lastRequest.Ref, history.Unknown) {
+			if m.lastBatch != received && m.expectedFrom(cur.first) &&
+				!emit(m, cur.client, cur.lastRequest.Ref, history.Unknown) {
 				return false
 			}
 		}

@@ -113,7 +113,10 @@ func (c *streamChecker) Add(op *history.Op) {
 	final := op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
-		m := publishedMessage{Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), offset: -1, outcome: history.Unknown}
+		m := publishedMessage{
+			Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), offset: -1,
+			outcome: history.Unknown,
+		}
 		m.isMarker = final || op.Phase == history.Preload
 		if m.valueID < 0 {
 			m.text = new(c.texts[^m.valueID])
@@ -263,7 +266,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 			switch {
 			case m == nil:
 				c.phantom.Add("phantom message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.formatValue(d),
+					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key,
+						c.formatValue(d),
 						d.offset), []checker.Step{b.deliveryStep(c.formatValue(d), d.offset)}
 				})
 				continue
@@ -274,7 +278,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 				})
 			case b.Returned < m.Sent:
 				c.phantom.Add("phantom message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s had %s before it was published", s.key, m), m.steps(b.deliveryStep(m, d.offset))
+					return fmt.Sprintf("%s had %s before it was published", s.key,
+						m), m.steps(b.deliveryStep(m, d.offset))
 				})
 			}
 			switch {
@@ -284,7 +289,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 			case m.deliveredOffset != d.offset && !m.duplicated:
 				m.duplicated = true
 				c.duplicate.Add("duplicate message", func() (string, []checker.Step) {
-					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m, m.deliveredOffset,
+					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m,
+						m.deliveredOffset,
 						d.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset), b.deliveryStep(m, d.offset))
 				})
 			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.from):
@@ -317,7 +323,8 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*publishedMessage) 
 		}
 		if m.firstBatch != nil && !m.duplicated && m.deliveredOffset != m.position() {
 			c.misordered.Add("changed offset", func() (string, []checker.Step) {
-				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m, m.deliveredOffset,
+				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m,
+					m.deliveredOffset,
 					m.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
 			})
 		}
@@ -362,9 +369,11 @@ func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMe
 		decided = c.checkFinalRead(s, byValueID, reads[client]) || decided
 	}
 	if len(reads) == 0 && !c.opt.FinalReads {
-		i := slices.IndexFunc(s.messages, func(m publishedMessage) bool { return m.outcome == history.OK && m.firstBatch == nil })
+		i := slices.IndexFunc(s.messages,
+			func(m publishedMessage) bool { return m.outcome == history.OK && m.firstBatch == nil })
 		if i >= 0 {
-			c.unreadReason = cmp.Or(c.unreadReason, fmt.Sprintf("no consumer of %s read as far as %s", s.key, &s.messages[i]))
+			c.unreadReason = cmp.Or(c.unreadReason,
+				fmt.Sprintf("no consumer of %s read as far as %s", s.key, &s.messages[i]))
 		}
 		return
 	}
@@ -380,7 +389,9 @@ func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMe
 // checkFinalRead finds the messages that a final read skipped: the read went beyond their offset, or reached a marker
 // that was published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read
 // shows for every message whether it was kept or lost.
-func (c *streamChecker) checkFinalRead(s *streamLog, byValueID map[int64]*publishedMessage, read []*fetchedBatch) (decided bool) {
+func (c *streamChecker) checkFinalRead(
+	s *streamLog, byValueID map[int64]*publishedMessage, read []*fetchedBatch,
+) (decided bool) {
 	firstBatch := read[0]
 	reached := int64(-1)
 	for _, b := range read {
@@ -400,7 +411,8 @@ func (c *streamChecker) checkFinalRead(s *streamLog, byValueID map[int64]*publis
 		if m.outcome == history.OK {
 			verb = "acknowledged"
 		}
-		earlier := (m.outcome == history.OK && m.Returned <= began) || (m.firstBatch != nil && m.firstBatch.Returned <= began)
+		earlier := (m.outcome == history.OK && m.Returned <= began) ||
+			(m.firstBatch != nil && m.firstBatch.Returned <= began)
 		passed := m.position() >= 0 && m.position() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
 		case m.lastBatch == firstBatch || m.lost || (!earlier && !passed):

@@ -38,7 +38,8 @@ func (a *analysis) formatList(k *key, at int32, relevant ...int64) string {
 	const maxUnabridged, tailLength, maxShown = 5, 2, 12
 	var words []string
 	for v := range k.backwards(at) {
-		if k.versions[at].length <= maxUnabridged || len(words) < tailLength || (len(words) < maxShown && slices.Contains(relevant, v.value)) {
+		if k.versions[at].length <= maxUnabridged || len(words) < tailLength ||
+			(len(words) < maxShown && slices.Contains(relevant, v.value)) {
 			words = append(words, a.formatValue(v.value))
 		} else if words[len(words)-1] != "..." {
 			words = append(words, "...")
@@ -105,7 +106,8 @@ func (a *analysis) recordFork(anomaly anomalyClass, k *key, x, y *version) {
 	reads := []access{k.accesses[x.reader], k.accesses[y.reader]}
 	a.recordAnomaly(anomaly, reads, func() checker.Conflict {
 		c := a.explainSteps(k, "%s and %s", reads, x.value, y.value)
-		c.Text += fmt.Sprintf(", which have %s and %s at position %d", a.formatValue(x.value), a.formatValue(y.value), x.length)
+		c.Text += fmt.Sprintf(", which have %s and %s at position %d", a.formatValue(x.value),
+			a.formatValue(y.value), x.length)
 		c.Text += cmp.Or(a.explainUndoneCommit(k, x), a.explainUndoneCommit(k, y))
 		return c
 	})
@@ -191,7 +193,8 @@ func (a *analysis) describeEdge(e edge) string {
 			case e.kind == wr && x.write && !y.write && y.version != 0 && k.versions[y.version].value == x.value:
 				return fmt.Sprintf("%s, and %s read it", a.describeAccess(k, x), second)
 			case e.kind == rw && !x.write && y.write && !k.contains(x.version, y.value):
-				return fmt.Sprintf("%s, without the %s that %s appended", a.describeAccess(k, x), a.formatValue(y.value), second)
+				return fmt.Sprintf("%s, without the %s that %s appended", a.describeAccess(k, x),
+					a.formatValue(y.value), second)
 			}
 		}
 	}

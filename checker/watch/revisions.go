@@ -51,7 +51,10 @@ type operation struct {
 }
 
 func newRevisionChecker(opt Options) *revisionChecker {
-	return &revisionChecker{consecutive: opt.Consecutive, writesByRevision: map[int64]*operation{}, keys: map[string]*keyState{}}
+	return &revisionChecker{
+		consecutive: opt.Consecutive, writesByRevision: map[int64]*operation{},
+		keys: map[string]*keyState{},
+	}
 }
 
 // decode parses an operation's payloads, and records the first payload that is malformed.

@@ -70,7 +70,8 @@ func (r *revisionChecker) recordWrite(c *operation) {
 		}
 		k.completeFrom = cmp.Or(k.completeFrom, e.Revision)
 		k.versions = slices.Insert(k.versions, k.countUpTo(e.Revision), version{e, c})
-		for len(k.versions) > maxKeptVersions || (len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention) {
+		for len(k.versions) > maxKeptVersions ||
+			(len(k.versions) > 1 && k.versions[1].write.end < c.start-versionRetention) {
 			k.completeFrom = max(k.completeFrom, k.versions[0].Revision+1)
 			k.versions = k.versions[1:]
 		}
@@ -91,7 +92,8 @@ func (r *revisionChecker) checkSnapshot(c *operation) {
 	entries := c.read.entries
 	q := c.read.query
 	for i, e := range entries {
-		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || (i > 0 && e.Key <= entries[i-1].Key)) {
+		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End ||
+			(i > 0 && e.Key <= entries[i-1].Key)) {
 			r.reportWrongRead(c, nil, e.Key+" out of order or outside the range")
 		}
 		r.checkPresent(c, e)

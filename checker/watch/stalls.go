@@ -82,7 +82,8 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 		w.idle.Length(since), quantity.At(since))
 	switch cut := c.explainingCut(w, pending); {
 	case cut != nil:
-		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(), text, cut.Fault))
+		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(),
+			text, cut.Fault))
 	case proven && c.opt.AllCuts:
 		c.report("stalled watch", w, text, w.lastAdvance(), pending.write.step(), c.marker.step(),
 			w.idle.Step(w.idle.Returned, "client %d still received no event", w.client))

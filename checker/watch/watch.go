@@ -100,8 +100,9 @@ type Options struct {
 // New returns an empty checker for watch histories. It is also a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &watchChecker{
-		revisionChecker: newRevisionChecker(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
-		watchers: map[int]*watcher{}, otherKeys: map[string]bool{},
+		revisionChecker: newRevisionChecker(opt), opt: opt, current: map[int]*openWatch{},
+		compactions: map[int64]int64{},
+		watchers:    map[int]*watcher{}, otherKeys: map[string]bool{},
 	}
 }
 
@@ -204,7 +205,8 @@ func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 			e.Key = strings.Clone(e.Key)
 			e.Value = strings.Clone(e.Value)
 			*kept = e
-			c.distinctEvents = appendDoubling(c.distinctEvents, receivedEvent{&a.Events[len(events)], w, len(w.responses)})
+			c.distinctEvents = appendDoubling(c.distinctEvents,
+				receivedEvent{&a.Events[len(events)], w, len(w.responses)})
 		}
 		events = append(events, *kept)
 	}
@@ -248,7 +250,8 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	}
 	c.log = c.changeLog()
 	c.indexUnplaced()
-	c.hasExternalEvents = slices.ContainsFunc(c.distinctEvents, func(r receivedEvent) bool { return c.isExternalKey(r.Key) })
+	c.hasExternalEvents = slices.ContainsFunc(c.distinctEvents,
+		func(r receivedEvent) bool { return c.isExternalKey(r.Key) })
 	if i := slices.IndexFunc(c.log, func(ch change) bool { return ch.write.final }); i >= 0 {
 		c.targetRevision = max(c.targetRevision, c.log[i].Revision)
 	}

@@ -56,7 +56,8 @@ func blindtestCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&opt.Faults, "cases", 120, "number of cases with injected faults")
 	f.IntVar(&opt.Causes, "causes", 60, "number of cases with other causes")
-	f.StringSliceVar(&opt.Targets, "target", blindtest.Targets, "targets to alternate between; postgresql is an exec target")
+	f.StringSliceVar(&opt.Targets, "target", blindtest.Targets,
+		"targets to alternate between; postgresql is an exec target")
 	f.IntVar(&opt.PerRun, "per-run", 8, "number of injected cases per cluster")
 	f.Float64Var(&opt.Pairs, "pairs", 0.1, "share of cases with two culprits at once")
 	f.Uint64Var(&opt.Seed, "seed", 0, "random seed (default: random)")
@@ -75,7 +76,8 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 // recordBlindRuns runs the generated cases and returns the run directories.
 func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
-		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) && (!ok || name == program.Kind.Name) {
+		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) &&
+			(!ok || name == program.Kind.Name) {
 			return nil, fmt.Errorf("--target %s: want postgresql or a built-in target, such as etcd", name)
 		}
 	}

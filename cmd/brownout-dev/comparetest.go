@@ -161,7 +161,10 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 		len(all), opt.Pairs, float64(used)/float64(len(all)))
 	for i, q := range all[0] {
 		fmt.Fprintf(w, "  %s:", q.Question)
-		for _, f := range []compare.Finding{compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept, compare.Broken} {
+		for _, f := range []compare.Finding{
+			compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept,
+			compare.Broken,
+		} {
 			var n stats.Ratio
 			for _, answers := range all {
 				n.Add(answers[i].Finding == f)

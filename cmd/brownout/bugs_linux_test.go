@@ -83,7 +83,8 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			res, took := runBugScenario(t, bug.name)
 			got := failureLabels(res)
-			caught := slices.ContainsFunc(got, func(l string) bool { return slices.Contains(bug.labels, l) }) && (res.ExitCode == 3 || res.ExitCode == 1)
+			caught := slices.ContainsFunc(got, func(l string) bool { return slices.Contains(bug.labels, l) }) &&
+				(res.ExitCode == 3 || res.ExitCode == 1)
 			if !caught {
 				t.Errorf("%s: %s %v, want one of %v: %s", bug.name, res.Verdict, got, bug.labels, res.Why)
 			}
@@ -95,7 +96,8 @@ func TestPlantedBugs(t *testing.T) {
 					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, failureLabels(res), res.Why)
 				}
 			}
-			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name, map[bool]string{true: "yes", false: "no"}[caught],
+			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name,
+				map[bool]string{true: "yes", false: "no"}[caught],
 				strings.Join(got, ", "), detectionTime(res), took.Seconds(), passed, runsWithoutBug)
 		})
 	}
@@ -116,7 +118,8 @@ func detectionTime(res run.Result) string {
 func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()
-	stdout, stderr, _ := brownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"}, args...)...)
+	stdout, stderr, _ := brownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
+		args...)...)
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)

@@ -126,7 +126,8 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		if explainRoot != "" && len(sources) > 1 { // each input gets its own subdirectory
 			opt.explainDir = filepath.Join(explainRoot, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		result, err := callInterruptibly(ctx, interruptGrace, func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
+		result, err := callInterruptibly(ctx, interruptGrace,
+			func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
@@ -256,7 +257,8 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 		defer f.Close()
 		result, err := checkHistory(ctx, o, f, arg, opt)
 		if err != nil && isYAML(arg) {
-			err = fmt.Errorf("%s: this is a scenario; validate it with: %s", arg, suggestedCommand("run", arg, "--dry-run"))
+			err = fmt.Errorf("%s: this is a scenario; validate it with: %s", arg,
+				suggestedCommand("run", arg, "--dry-run"))
 		}
 		return result, err
 	}

@@ -34,7 +34,8 @@ func compareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare DIR",
 		Short: "Compare two configurations (root) or stored runs for regressions",
-		Long: `Compare two targets, a and b, on a scenario (default: ` + scenarios.Steady + `, which has no faults). The two runs of
+		Long: `Compare two targets, a and b, on a scenario (default: ` + scenarios.Steady +
+			`, which has no faults). The two runs of
 a pair share this host and alternate their load. For each metric the result is a change with its
 confidence interval, no significant difference, or inconclusive. One comparison in 500 gives a
 false result (--risk).

@@ -32,7 +32,8 @@ func TestCompareRunsPairsAndStoresResults(t *testing.T) {
 	}
 	for _, p := range e.Pairs {
 		for _, arm := range []compare.Arm{p.A, p.B} {
-			if out, stderr, code := brownoutIn(t, dir, "check", filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
+			if out, stderr, code := brownoutIn(t, dir, "check",
+				filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
 				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, stderr)
 			}
 		}

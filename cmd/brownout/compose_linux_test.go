@@ -108,7 +108,8 @@ func TestExternalComposeExample(t *testing.T) {
 func TestInitCompose(t *testing.T) {
 	t.Parallel()
 	dir := composeExample(t, nil)
-	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose", "compose.yaml"); code != 0 {
+	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose",
+		"compose.yaml"); code != 0 {
 		t.Fatal(stderr)
 	}
 	stdout, stderr, code := brownoutWithImageCache(t, dir, "run", "sub/new.yaml", "--dry-run", "-o", "text")
@@ -123,7 +124,8 @@ func TestInitCompose(t *testing.T) {
 	if code != 0 {
 		t.Errorf("a disk fault without a volume exits with %d:\n%s", code, stderr)
 	}
-	stdout, _, _ = brownoutWithImageCache(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images", "absent.tar")
+	stdout, _, _ = brownoutWithImageCache(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images",
+		"absent.tar")
 	if !strings.Contains(stdout, "docker save -o absent.tar etcd:v3.6.0") {
 		t.Errorf("init without images prints:\n%s", stdout)
 	}

@@ -74,7 +74,8 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	}
 	for _, r := range shownRows {
 		mark := map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict]
-		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, formatAccuracy(r), doctorNote(r))
+		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, formatAccuracy(r),
+			doctorNote(r))
 	}
 	if noiseKnown {
 		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", noise, os.TempDir())

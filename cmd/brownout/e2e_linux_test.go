@@ -92,7 +92,8 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	slower := 0
 	for _, s := range got.Summary {
 		if s.Explained < 0.5 {
-			t.Errorf("%s in %s: %.1f %% of the median response time explained, want most", s.Class, s.Phase, 100*s.Explained)
+			t.Errorf("%s in %s: %.1f %% of the median response time explained, want most", s.Class, s.Phase,
+				100*s.Explained)
 		}
 		if s.Class != trace.Writes || s.Phase != "fault f1 disk.delay" {
 			continue
@@ -104,9 +105,11 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 		case inc == nil:
 			t.Errorf("writes took no longer with a slow disk: %+v", s)
 		case inc.Explained < 0.5 || inc.NS < 10e6:
-			t.Errorf("%.1f %% of an increase of %.1f ms explained, want most of 10 or more", 100*inc.Explained, inc.NS/1e6)
+			t.Errorf("%.1f %% of an increase of %.1f ms explained, want most of 10 or more",
+				100*inc.Explained, inc.NS/1e6)
 		case inc.Stages[0].Stage != "leader's log: fsync" && inc.Stages[0].Stage != "proposal queue":
-			t.Errorf("most of the increase is in %s, want the leader's fsync or the queue before it", inc.Stages[0].Stage)
+			t.Errorf("most of the increase is in %s, want the leader's fsync or the queue before it",
+				inc.Stages[0].Stage)
 		}
 	}
 	if slower != 1 {

@@ -36,7 +36,8 @@ stacks, for go tool pprof and flame graph tools).`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 	}
 	f := cmd.Flags()
-	f.StringVar(&format, "format", string(export.Parquet), "file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
+	f.StringVar(&format, "format", string(export.Parquet),
+		"file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
 	f.StringVar(&outDir, "out", "", "output directory; an earlier export in it is replaced")
 	return withOutput(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
 		if outDir == "" {

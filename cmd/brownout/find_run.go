@@ -28,7 +28,8 @@ func findRun(word string) (string, error) {
 	case isFile(word):
 		return "", usageErrorWithHint(word+" is a file; want a run", suggestedCommand("ls"))
 	case len(ids) == 0 && listErr == nil && strings.HasPrefix(word, "latest"):
-		return "", usageErrorWithHint("no runs in ./"+run.StoreDir+" yet", "sudo "+suggestedCommand("run", exampleScenario()))
+		return "", usageErrorWithHint("no runs in ./"+run.StoreDir+" yet",
+			"sudo "+suggestedCommand("run", exampleScenario()))
 	}
 	return "", err
 }
@@ -36,7 +37,8 @@ func findRun(word string) (string, error) {
 func latestRunOf(scenario string, ids []string) (string, error) {
 	sc, _, err := scenarios.Load(scenario, nil)
 	if err != nil {
-		return "", usageErrorWithHint(scenario+" is neither a run nor a valid scenario; want a run", suggestedCommand("ls"))
+		return "", usageErrorWithHint(scenario+" is neither a run nor a valid scenario; want a run",
+			suggestedCommand("ls"))
 	}
 	for _, id := range slices.Backward(ids) {
 		m, err := run.ReadManifest(run.FS(filepath.Join(run.StoreDir, id)))
@@ -45,7 +47,8 @@ func latestRunOf(scenario string, ids []string) (string, error) {
 			return run.Find(run.StoreDir, id)
 		}
 	}
-	return "", usageErrorWithHint(scenario+" is a scenario that has not run here; want a run", "sudo "+suggestedCommand("run", scenario))
+	return "", usageErrorWithHint(scenario+" is a scenario that has not run here; want a run",
+		"sudo "+suggestedCommand("run", scenario))
 }
 
 func isRegular(name string) bool {

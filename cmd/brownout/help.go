@@ -123,12 +123,14 @@ func showHelp(root *cobra.Command, args []string) error {
 		return nil
 	}
 	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {
-		return usageErrorWithHint(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), suggestedCommand("init"))
+		return usageErrorWithHint(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic),
+			suggestedCommand("init"))
 	}
 	next := "all"
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
 	next = cmp.Or(nearest.Word(topic, helpTopics(root)), next)
-	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), suggestedCommand("help", next))
+	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
+		suggestedCommand("help", next))
 }

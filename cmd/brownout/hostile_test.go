@@ -136,7 +136,8 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 	}
 	event := run.Event{Type: run.TestbedFailed, Text: hostileText}
 	newProgress(o, "").event(event)
-	checkEscaped("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""), ciWorkflowCommand)
+	checkEscaped("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""),
+		ciWorkflowCommand)
 	if strings.Contains(b.String(), "\n# heading") {
 		t.Errorf("a line of quoted text looks like one of brownout's:\n%s", &b)
 	}

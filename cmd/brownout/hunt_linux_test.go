@@ -52,10 +52,12 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 func TestLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set", "workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
-		"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")
+	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set",
+		"workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
+			"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")
 	var res run.Result
-	if err := json.Unmarshal([]byte(stdout), &res); err != nil || res.Replicas.Verdict != "ok" || res.Faults[1].End == 0 {
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil || res.Replicas.Verdict != "ok" ||
+		res.Faults[1].End == 0 {
 		t.Errorf("%v: %s\n%s", err, res.Why, stderr)
 	}
 }

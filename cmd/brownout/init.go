@@ -110,7 +110,8 @@ func initScenario(file string, opt initOptions) error {
 		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
 	}
 	file = asScenarioFile(file)
-	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"), rootCommandLine("run", file))
+	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"),
+		rootCommandLine("run", file))
 	return nil
 }
 

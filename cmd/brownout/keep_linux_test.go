@@ -23,7 +23,8 @@ func TestViolationStopsRunAndNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep", "--no-stacks")
+	stdout, stderr, code := brownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep",
+		"--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
@@ -34,7 +35,8 @@ func TestViolationStopsRunAndNodes(t *testing.T) {
 	if d := time.Duration(res.Stopped.StoppedIn); d <= 0 {
 		t.Errorf("stopped %v after operation %d returned", d, res.Stopped.Op)
 	}
-	t.Logf("stopped %v after the return, found %v after it", time.Duration(res.Stopped.StoppedIn), time.Duration(res.Stopped.Found))
+	t.Logf("stopped %v after the return, found %v after it", time.Duration(res.Stopped.StoppedIn),
+		time.Duration(res.Stopped.Found))
 	if res.Durability.Verdict == "unknown" {
 		t.Errorf("no final reads: %s", res.Durability.Why)
 	}
@@ -72,7 +74,8 @@ func TestKeepLeavesNodesRunningUntilDown(t *testing.T) {
 	if m, err := run.ReadManifest(os.DirFS(filepath.Join(dir, "r"))); err == nil {
 		id = runner.ShortID(m.Run)
 	}
-	if stdout, stderr, code := brownoutIn(t, dir, "enter", "-c", id, "n2", "--", "hostname"); code != 0 || stdout != "n2\n" {
+	if stdout, stderr, code := brownoutIn(t, dir, "enter", "-c", id, "n2", "--", "hostname"); code != 0 ||
+		stdout != "n2\n" {
 		t.Errorf("enter n2: exit %d, %q\n%s", code, stdout, stderr)
 	}
 	if _, stderr, code := brownoutIn(t, dir, "down", "-c", id); code != 0 {

@@ -83,7 +83,8 @@ func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, erro
 			slices.Sort(known)
 			known = slices.Compact(known)
 			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
-			return nil, usageErrorWithHint(problem, suggestedCommand("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
+			return nil, usageErrorWithHint(problem,
+				suggestedCommand("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
 		}
 		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
 	}

@@ -36,7 +36,8 @@ func manCommand() *cobra.Command {
 			}
 			page, rest, err := root.Find(args)
 			if err != nil || len(rest) > 0 {
-				return usageErrorWithHint(fmt.Sprintf("man: no command %q", strings.Join(args, " ")), suggestedCommand("help", "all"))
+				return usageErrorWithHint(fmt.Sprintf("man: no command %q", strings.Join(args, " ")),
+					suggestedCommand("help", "all"))
 			}
 			return doc.GenMan(page, head, stdout)
 		},

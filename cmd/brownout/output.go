@@ -51,7 +51,9 @@ func newOutput(format string) (*output, error) {
 
 // withOutput adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
 // describes what -o json prints, if that differs from the text.
-func withOutput(cmd *cobra.Command, jsonNote string, run func(context.Context, *output, []string) error) *cobra.Command {
+func withOutput(
+	cmd *cobra.Command, jsonNote string, run func(context.Context, *output, []string) error,
+) *cobra.Command {
 	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonNote))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, err := newOutput(*format)
@@ -65,7 +67,8 @@ func withOutput(cmd *cobra.Command, jsonNote string, run func(context.Context, *
 
 // allowFullScreen enables the full-screen live view if the process runs in the foreground of an interactive terminal.
 func (o *output) allowFullScreen() {
-	o.fullScreen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) && isForeground(os.Stdin)
+	o.fullScreen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) &&
+		isForeground(os.Stdin)
 }
 
 // quoteLog masks secrets in text and prefixes each line after the first with "|". In a run's errors and events, those

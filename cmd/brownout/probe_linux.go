@@ -31,7 +31,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	for _, p := range paths {
 		if p.Sent > p.Lost {
 			fmt.Fprintf(o.out, "%s to %s  one way: min %s  p50 %s  p90 %s  p99 %s  max %s  sd %s  (UDP, n=%d)\n",
-				p.From, p.To, short(p.Min), short(p.P50), short(p.P90), short(p.P99), short(p.Max), short(p.Deviation), p.Sent-p.Lost)
+				p.From, p.To, short(p.Min), short(p.P50), short(p.P90), short(p.P99), short(p.Max), short(p.Deviation),
+				p.Sent-p.Lost)
 		}
 		if p.Sent > 0 {
 			fmt.Fprintf(o.out, "%s to %s  lost %d of %d (%.3g %%), %d duplicated, %d reordered, %d corrupted\n",

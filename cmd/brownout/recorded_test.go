@@ -39,7 +39,8 @@ func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
 	var seen bytes.Buffer
 	o := &output{out: &seen, diag: &seen}
 	for name, code := range want {
-		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)), checkOptions{budget: judge.Options{}})
+		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)),
+			checkOptions{budget: judge.Options{}})
 		if err != nil || got.code != code {
 			t.Errorf("check %s = %d, %v; want %d", name, got.code, err, code)
 		}

@@ -17,7 +17,9 @@ func TestReplicaSetsAreJudgedSeparately(t *testing.T) {
 		"workload={endpoints: any, load: {rate: 50/s}}", "expect=[linearizable]",
 		"timeline={baseline: 1s, faults: [{at: 0s, process.kill: {on: leader of west, restart: 500ms}}], recovery: 1s}")
 	wantPass(t, res)
-	if res.Consistency.Verdict != "ok" || res.Replicas.Verdict != "ok" || !slices.Equal(res.Faults[0].Nodes, []string{"n2"}) {
-		t.Errorf("consistency %s, replicas %+v, fault on %v", res.Consistency.Verdict, res.Replicas, res.Faults[0].Nodes)
+	if res.Consistency.Verdict != "ok" || res.Replicas.Verdict != "ok" ||
+		!slices.Equal(res.Faults[0].Nodes, []string{"n2"}) {
+		t.Errorf("consistency %s, replicas %+v, fault on %v", res.Consistency.Verdict, res.Replicas,
+			res.Faults[0].Nodes)
 	}
 }

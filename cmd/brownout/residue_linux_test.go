@@ -113,7 +113,8 @@ func hostFootprint(t *testing.T) footprint {
 	for _, dir := range []string{"/run", "/dev/shm", "/tmp", "/var/tmp", "/var/lib", "/etc"} {
 		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
-			if (isBrownoutName(e.Name()) && dir != "/tmp") || (dir == "/tmp" && strings.Contains(e.Name(), "brownout")) {
+			if (isBrownoutName(e.Name()) && dir != "/tmp") ||
+				(dir == "/tmp" && strings.Contains(e.Name(), "brownout")) {
 				f["file "+filepath.Join(dir, e.Name())] = true
 			}
 		}
@@ -203,7 +204,8 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 		_ = cmd.Wait()
 		timer.Stop()
 		if left := awaitClean(t, before); len(left) > 0 {
-			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), combined.String())
+			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at,
+				strings.Join(left, "\n  "), combined.String())
 			out, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
 			t.Logf("brownout clean: %v\n%s", err, out)
 			if left := awaitClean(t, before); len(left) > 0 {
@@ -260,7 +262,8 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 		printed, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
 		t.Logf("brownout clean: %v\n%s", err, printed)
 	}
-	if printed, err := cliCommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil || !bytes.Contains(printed, []byte("fsync")) {
+	if printed, err := cliCommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil ||
+		!bytes.Contains(printed, []byte("fsync")) {
 		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, printed)
 	}
 }

@@ -323,8 +323,9 @@ func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool
 	lines := newProgress(o, label)
 	var printed *run.Result
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.stopOnViolation, KeepData: keep, NoStacks: l.noStacks,
-		Event: lines.event, Status: lines.load, Locate: scenarios.Locate,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.stopOnViolation, KeepData: keep,
+		NoStacks: l.noStacks,
+		Event:    lines.event, Status: lines.load, Locate: scenarios.Locate,
 		Ended: func() {
 			keepingNodes.Store(false)
 			lines.done()

@@ -101,7 +101,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		},
 		{
 			"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
-			"6s", midFault, saboteur.keepNodeThawed, "undone .*n1 used|did not take effect as requested.*above the quota of 5%",
+			"6s", midFault, saboteur.keepNodeThawed,
+			"undone .*n1 used|did not take effect as requested.*above the quota of 5%",
 		},
 		{
 			"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}",
@@ -128,7 +129,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		},
 		{
 			"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", beforeFault,
-			func(p saboteur) error { return p.mountTmpfs("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal",
+			func(p saboteur) error { return p.mountTmpfs("/data/wal") },
+			"undone .*another mount: tmpfs .* at /data/wal",
 		},
 		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
 		{
@@ -149,7 +151,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"undone .*helper process [0-9]+ is stopped",
 		},
 		{
-			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified, saboteur.keepMemoryUnlimited,
+			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified,
+			saboteur.keepMemoryUnlimited,
 			"undone .*no allocation stall in",
 		},
 		{
@@ -158,7 +161,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"did not take effect as requested: n1: no full stop of at least half the requested 2s",
 		},
 		{
-			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified, saboteur.hideAdminSocket,
+			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified,
+			saboteur.hideAdminSocket,
 			"undone .*n1 did not pause for|did not take effect as requested.*no admin socket",
 		},
 		{
@@ -179,7 +183,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			return p.postAdmin("/fault/clock", "{}")
 		}, "did not take effect as requested.*clock offset .*requested"},
 		{
-			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault, saboteur.killAndRestartNode,
+			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault,
+			saboteur.killAndRestartNode,
 			"n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h",
 		},
 		{
@@ -203,7 +208,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			if strings.HasPrefix(tt.name, "memory") {
 				value, rate = "64KiB", 200
 			}
-			res := runAndSabotage(t, fmt.Sprintf(sabotageScenario, value, rate, cmp.Or(tt.duration, "2500ms"), tt.fault), tt.when, tt.do)
+			res := runAndSabotage(t, fmt.Sprintf(sabotageScenario, value, rate, cmp.Or(tt.duration, "2500ms"),
+				tt.fault), tt.when, tt.do)
 			kind := regexp.MustCompile(`[a-z]+\.[a-z]+`).FindString(tt.fault)
 			if !strings.Contains(res.Why, "f1 "+kind) || !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want f1 %s and %q", res.Why, kind, tt.why)
@@ -230,19 +236,27 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 		// The emulator's lateness matters only if it can change the result of an expectation, so in this case all
 		// writes pass through the emulator. The reason names the longest disturbance, which may come from the host. If
 		// the host delays this test, the emulator stays stopped for so long that the probe rejects the fault.
-		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {
-			return p.pauseLinkEmulator(func() error { time.Sleep(200 * time.Millisecond); return nil })
-		}, 100 * time.Millisecond, `the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`},
+		{
+			"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}",
+			"expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {
+				return p.pauseLinkEmulator(func() error { time.Sleep(200 * time.Millisecond); return nil })
+			}, 100 * time.Millisecond,
+			`the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`,
+		},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p saboteur) error {
 			return p.pauseLinkEmulator(func() error { return p.flood(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
-		{"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}", "expect:\n", func(p saboteur) error {
-			return p.kill("_wire")
-		}, 0, "the testbed failed: the wire ended"},
+		{
+			"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
+			"expect:\n", func(p saboteur) error {
+				return p.kill("_wire")
+			}, 0, "the testbed failed: the wire ended",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			scenario := strings.Replace(fmt.Sprintf(sabotageScenario, "64B", 60, "4s", tt.fault), "expect:\n", tt.expect, 1)
+			scenario := strings.Replace(fmt.Sprintf(sabotageScenario, "64B", 60, "4s", tt.fault), "expect:\n",
+				tt.expect, 1)
 			res := runAndSabotage(t, scenario, earlyInFault, tt.do)
 			if !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want %q", res.Why, tt.why)

@@ -282,7 +282,8 @@ func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	const tries, minUptime = 5, 300 * time.Millisecond
 	for range tries { // an attempt may be killed by the cleanup of the previous process's leftovers
-		restart := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, parentPID, uid, exe}, argv[1:]...)...)
+		restart := exec.Command("bash",
+			append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, parentPID, uid, exe}, argv[1:]...)...)
 		restart.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
 		restart.Env = append(restart.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
 		if err := restart.Start(); err != nil {

@@ -119,7 +119,8 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	s := &search{base: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p), Files: possibleRelativePaths(base),
+		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p),
+		Files:  possibleRelativePaths(base),
 		Status: live.status, Usage: hostUsage(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
 			live.done()

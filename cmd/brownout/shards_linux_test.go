@@ -52,14 +52,16 @@ func TestFaultsHitShardLeadersAndShardsStayConsistent(t *testing.T) {
 		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, stderr)
 	}
 	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 500 || res.Durability.Verdict != "ok" {
-		t.Errorf("consistency %s over %d operations, durability %s", res.Consistency.Verdict, res.Consistency.Ops, res.Durability.Verdict)
+		t.Errorf("consistency %s over %d operations, durability %s", res.Consistency.Verdict, res.Consistency.Ops,
+			res.Durability.Verdict)
 	}
 	// A busy host makes the verdict on a latency inconclusive, but cannot make the slow shard fast.
 	if slow := res.Expectations[2]; slow.Observed == nil || *slow.Observed <= *slow.Limit {
 		t.Errorf("%s: %s", slow.Text, slow.Why)
 	}
 	if res.Progress.Verdict != "ok" || res.Replicas.Verdict != "ok" || len(res.Replicas.States) != 9 {
-		t.Errorf("progress %+v, replicas %s (%s) of %d states, want 9", res.Progress, res.Replicas.Verdict, res.Replicas.Why, len(res.Replicas.States))
+		t.Errorf("progress %+v, replicas %s (%s) of %d states, want 9", res.Progress, res.Replicas.Verdict,
+			res.Replicas.Why, len(res.Replicas.States))
 	}
 
 	events, err := run.ReadEvents(os.DirFS(filepath.Join(dir, "r")))
@@ -99,6 +101,7 @@ func TestFaultsHitShardLeadersAndShardsStayConsistent(t *testing.T) {
 		}
 	}
 	if len(aimed) != 2 || len(changed) == 0 {
-		t.Errorf("faults hit %v, and shards %v changed leaders; want two faults and at least one change", aimed, changed)
+		t.Errorf("faults hit %v, and shards %v changed leaders; want two faults and at least one change",
+			aimed, changed)
 	}
 }

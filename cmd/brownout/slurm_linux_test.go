@@ -80,7 +80,8 @@ func TestSlurm(t *testing.T) {
 		}
 	}
 	for name, text := range map[string]string{
-		"slurm.conf": fmt.Sprintf(slurmConf, dir), "job/sweep.yaml": slurmSweep, "munge.key": strings.Repeat("no secret: all is on loopback; ", 8),
+		"slurm.conf": fmt.Sprintf(slurmConf, dir), "job/sweep.yaml": slurmSweep,
+		"munge.key": strings.Repeat("no secret: all is on loopback; ", 8),
 	} {
 		if err := os.WriteFile(path(name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -41,7 +41,8 @@ func (r sqlRun) test(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.check, res.Verdict, res.Why, res.Checks)
+	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.check, res.Verdict,
+		res.Why, res.Checks)
 }
 
 // The scenarios have no expectations, so each database is judged by the isolation level that it documents.

@@ -42,7 +42,8 @@ func kvserverPIDs(t *testing.T, pid int) (found []int) {
 		return nil // the process has exited
 	}
 	for _, child := range children {
-		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); err == nil && bytes.Contains(line, []byte("kvserver")) {
+		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); err == nil &&
+			bytes.Contains(line, []byte("kvserver")) {
 			found = append(found, child)
 		}
 		found = append(found, kvserverPIDs(t, child)...)
@@ -89,7 +90,8 @@ func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
 	}
 	// The reason names the longest disturbance, which may come from the host.
 	const want = "were stopped for"
-	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || (!strings.Contains(e.Why, want) && !hostWasBusy(res)) {
+	if e := res.Expectations[0]; e.Verdict != run.Inconclusive ||
+		(!strings.Contains(e.Why, want) && !hostWasBusy(res)) {
 		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)
 	}
 }

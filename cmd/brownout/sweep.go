@@ -158,7 +158,8 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 		for _, l := range r.LeftOut {
 			fmt.Fprintf(o.out, "excluded %d: %s\n", l.N, escape.Line(l.Why))
 		}
-		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File), filepath.Join(dir, "runs.parquet"))
+		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File),
+			filepath.Join(dir, "runs.parquet"))
 	}
 	switch {
 	case len(r.Violations) > 0:

@@ -57,16 +57,19 @@ expect:
 		}
 		codes = append(codes, res.ExitCode)
 		if !slices.ContainsFunc(lines, func(l string) bool {
-			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") && strings.Contains(l, res.Why)
+			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") &&
+				strings.Contains(l, res.Why)
 		}) {
 			t.Errorf("no line says that %s is a %s:\n%s", name, res.Verdict, out.String())
 		}
 	}
 	worst := worstCode(codes...)
-	if code := cmd.ProcessState.ExitCode(); code != worst || !strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
+	if code := cmd.ProcessState.ExitCode(); code != worst ||
+		!strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
 		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())
 	}
-	if want := map[int]string{1: "error", 4: "warning"}[codes[1]] + " file=missed.yaml,line=7,title="; !strings.Contains(out.String(), "\n::"+want) {
+	if want := map[int]string{1: "error", 4: "warning"}[codes[1]] +
+		" file=missed.yaml,line=7,title="; !strings.Contains(out.String(), "\n::"+want) {
 		t.Errorf("no annotation %q in\n%s", want, out.String())
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "page.md"))

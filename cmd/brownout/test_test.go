@@ -90,10 +90,13 @@ func TestShuffleOrderDependsOnlyOnSeed(t *testing.T) {
 }
 
 func TestFormatOutcome(t *testing.T) {
-	missed := run.Result{Schema: run.ResultSchema, Verdict: run.Fail, Why: "p99 < 1ms: 3ms", Expectations: []run.Expectation{
-		{Text: "linearizable", File: "a.yaml", Line: 9, Verdict: run.Pass},
-		{Text: "p99 < 1ms", File: "a.yaml", Line: 11, Verdict: run.Fail},
-	}}
+	missed := run.Result{
+		Schema: run.ResultSchema, Verdict: run.Fail, Why: "p99 < 1ms: 3ms",
+		Expectations: []run.Expectation{
+			{Text: "linearizable", File: "a.yaml", Line: 9, Verdict: run.Pass},
+			{Text: "p99 < 1ms", File: "a.yaml", Line: 11, Verdict: run.Fail},
+		},
+	}
 	passed := run.Result{Schema: run.ResultSchema, Verdict: run.Pass, Why: "all well"}
 	for _, tt := range []struct {
 		one  text.Outcome

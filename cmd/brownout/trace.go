@@ -114,7 +114,9 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 }
 
 // print prints or sends the traces of operations in the requested format.
-func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes *trace.Notes, traces []*trace.Story) error {
+func (opt traceOptions) print(
+	ctx context.Context, o *output, dir string, notes *trace.Notes, traces []*trace.Story,
+) error {
 	if opt.collectorURL != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
 		if rough {

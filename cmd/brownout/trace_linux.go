@@ -51,7 +51,8 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	for _, f := range active {
 		events = append(events, run.Event{Fault: f.ID, Kind: f.Kind, Nodes: f.Nodes})
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout, fmt.Errorf("no response within %v", liveCommandTimeout))
+	bounded, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout,
+		fmt.Errorf("no response within %v", liveCommandTimeout))
 	defer cancel()
 	answer, node, err := standing.Ask(bounded, info, words)
 	if err != nil {
@@ -111,7 +112,10 @@ func parseLiveCommand(text string) (words []string, op history.Op, err error) {
 	forms := map[string]struct {
 		kind  history.Kind
 		words int
-	}{"SET": {history.Put, 3}, "GET": {history.Get, 2}, "DEL": {history.Delete, 2}, "APPEND": {history.Append, 3}, "CAS": {history.CAS, 4}}
+	}{
+		"SET": {history.Put, 3}, "GET": {history.Get, 2}, "DEL": {history.Delete, 2}, "APPEND": {history.Append, 3},
+		"CAS": {history.CAS, 4},
+	}
 	if len(words) > 0 {
 		words[0] = strings.ToUpper(words[0])
 		if f, ok := forms[words[0]]; ok && len(words) == f.words {
@@ -125,7 +129,8 @@ func parseLiveCommand(text string) (words []string, op history.Op, err error) {
 			return words, op, nil
 		}
 	}
-	return nil, op, fmt.Errorf("--live %q: want SET key value, GET key, DEL key, APPEND key value or CAS key old new", text)
+	return nil, op, fmt.Errorf("--live %q: want SET key value, GET key, DEL key, APPEND key value or CAS key old new",
+		text)
 }
 
 // splitQuoted splits a command at spaces and tabs outside of quotes. 'a b' and "a b" are each one word.

@@ -161,7 +161,8 @@ func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
 			t.Errorf("%s to %s: %d of %d probes lost", p.From, p.To, p.Lost, p.Sent)
 		}
 		if slow := p.Min >= (20 * time.Millisecond).Nanoseconds(); slow != (p.To == "cache") {
-			t.Errorf("%s to %s takes %v at least; only the way to the cache has 20ms", p.From, p.To, time.Duration(p.Min))
+			t.Errorf("%s to %s takes %v at least; only the way to the cache has 20ms", p.From, p.To,
+				time.Duration(p.Min))
 		}
 	}
 	file := filepath.Join(c.dir, "x.pcapng")

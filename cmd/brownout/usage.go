@@ -191,7 +191,8 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 		case "run", "try", "whatif":
 			return usageErrorWithHint("which scenario?", suggestedCommand(cmd.Name(), exampleScenario()))
 		case "rm":
-			return usageErrorWithHint("which fault? It needs the ID from the list of active faults", suggestedCommand("fault", "ls"))
+			return usageErrorWithHint("which fault? It needs the ID from the list of active faults",
+				suggestedCommand("fault", "ls"))
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
 		return usageErrorWithHint(strings.Join(path, " ")+" needs "+wanted, firstExample(cmd))

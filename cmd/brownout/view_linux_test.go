@@ -86,7 +86,8 @@ func (s *terminalUser) await(t *testing.T, from int, text string) int {
 
 func resizeTerminal(t *testing.T, terminal *os.File, width, height uint16) {
 	t.Helper()
-	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: width, Row: height}); err != nil {
+	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ,
+		&unix.Winsize{Col: width, Row: height}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -202,7 +203,8 @@ func TestViewKeysHealFaultsAndInterruptRun(t *testing.T) {
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir, file := writeScenario(t, shortScenario)
-	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set", "timeline.faults[0].for=60s")
+	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set",
+		"timeline.faults[0].for=60s")
 	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, "h")
 	awaitRunEvent(t, dir, run.FaultRemoved)
@@ -282,7 +284,8 @@ func TestPlainOutputHasNoEscapeSequences(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ env, flag string }{{"TERM=dumb", "--plain=false"}, {"TERM=xterm", "--plain"}} {
 		dir, file := writeScenario(t, shortScenario)
-		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set", "timeline.baseline=5m")
+		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set",
+			"timeline.baseline=5m")
 		person.await(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C
 		if code := end(); code != exitInterrupted {

@@ -54,7 +54,8 @@ func TestRecordTheView(t *testing.T) {
 		}
 	}()
 	one := runner.Run(t.Context(), runner.Options{
-		Plan: l.plan, Source: l.source, Dir: filepath.Join(t.TempDir(), "r"), ID: runner.NewID(l.plan.Scenario), Watch: true,
+		Plan: l.plan, Source: l.source, Dir: filepath.Join(t.TempDir(), "r"), ID: runner.NewID(l.plan.Scenario),
+		Watch:  true,
 		Event:  func(e run.Event) { m.Event(e, time.Now()) },
 		Status: func(p workload.Progress) { m.Load(p, time.Now()) },
 		Sample: m.Sample,
@@ -110,7 +111,8 @@ func drawLine(b *bytes.Buffer, line string, y int) {
 		x += len(part) - len(text)
 		n := utf8.RuneCountInString(text)
 		if shown := strings.TrimRight(text, " "); shown != "" {
-			fmt.Fprintf(b, `<text x="%.0f" y="%d" textLength="%.0f"`, float64(x)*cellWidth, y, float64(utf8.RuneCountInString(shown))*cellWidth)
+			fmt.Fprintf(b, `<text x="%.0f" y="%d" textLength="%.0f"`, float64(x)*cellWidth, y,
+				float64(utf8.RuneCountInString(shown))*cellWidth)
 			if class != "" {
 				fmt.Fprintf(b, ` class="%s"`, class)
 			}

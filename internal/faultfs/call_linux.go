@@ -116,6 +116,7 @@ func currentWriteSize(tid int) (size int) {
 // readWriteSyscalls are the system calls that the kernel adds to a thread's I/O accounting when they complete.
 var readWriteSyscalls = map[int]bool{
 	unix.SYS_READ: true, unix.SYS_PREAD64: true, unix.SYS_READV: true, unix.SYS_PREADV: true, unix.SYS_PREADV2: true,
-	unix.SYS_WRITE: true, unix.SYS_PWRITE64: true, unix.SYS_WRITEV: true, unix.SYS_PWRITEV: true, unix.SYS_PWRITEV2: true,
+	unix.SYS_WRITE: true, unix.SYS_PWRITE64: true, unix.SYS_WRITEV: true, unix.SYS_PWRITEV: true,
+	unix.SYS_PWRITEV2: true,
 	unix.SYS_SENDFILE: true, unix.SYS_COPY_FILE_RANGE: true,
 }

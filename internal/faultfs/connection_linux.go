@@ -217,7 +217,8 @@ func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
 	var event [1]unix.EpollEvent
 	ready := uintptr(0)
 	if l.inRawPoll.CompareAndSwap(false, true) {
-		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epollFD), uintptr(unsafe.Pointer(&event[0])), 1, uintptr(rawPollTimeout.Milliseconds()), 0, 0)
+		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epollFD), uintptr(unsafe.Pointer(&event[0])),
+			1, uintptr(rawPollTimeout.Milliseconds()), 0, 0)
 		l.inRawPoll.Store(false)
 		if errno != 0 {
 			return 0, errno // on EINTR the runtime wants to preempt this goroutine, and does so at the next call
@@ -229,7 +230,8 @@ func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
 			return 0, errno
 		}
 	}
-	n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(l.fd), uintptr(unsafe.Pointer(&l.buffer[0])), uintptr(len(l.buffer)))
+	n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(l.fd), uintptr(unsafe.Pointer(&l.buffer[0])),
+		uintptr(len(l.buffer)))
 	return int(n), errno
 }
 
@@ -240,7 +242,10 @@ func (l *listener) handleRequest(size int) {
 	n, status := l.protocol.HandleRequest([][]byte{in}, [][]byte{out})
 	if !status.Ok() { // go-fuse could not parse the request and built no reply, so its caller would hang
 		header := (*fuse.OutHeader)(unsafe.Pointer(&out[0]))
-		*header = fuse.OutHeader{Length: uint32(unsafe.Sizeof(*header)), Status: -int32(status), Unique: (*fuse.InHeader)(unsafe.Pointer(&in[0])).Unique}
+		*header = fuse.OutHeader{
+			Length: uint32(unsafe.Sizeof(*header)), Status: -int32(status),
+			Unique: (*fuse.InHeader)(unsafe.Pointer(&in[0])).Unique,
+		}
 		n = int(header.Length)
 	}
 	if n > 0 {

@@ -37,7 +37,8 @@ func TestLimitSpacesOperationsEvenly(t *testing.T) {
 		}
 		// An idle disk accumulates no credit for a later burst.
 		now := time.Hour
-		if first, second := e.Decide(tt.op, tt.bytes, now).Until, e.Decide(tt.op, tt.bytes, now).Until; first != 0 || (second != 0 && second != now+tt.want) {
+		if first, second := e.Decide(tt.op, tt.bytes, now).Until, e.Decide(tt.op, tt.bytes, now).Until; first != 0 ||
+			(second != 0 && second != now+tt.want) {
 			t.Errorf("%s: after a rest %v, then %v", tt.name, first, second)
 		}
 	}
@@ -87,7 +88,8 @@ func TestFaultKeepsItsCountersWhenRulesChange(t *testing.T) {
 	if e.Take(60) || !e.Take(40) || e.Take(1) || e.Free() != 0 {
 		t.Errorf("of 100 bytes 60 were taken, and then not just 40; %d are free", e.Free())
 	}
-	if e := mustNewEngine(t, Rules{Error: []Error{{ID: 9, Op: Write, Errno: syscall.EIO, After: 3}}}, e); e.Decide(Write, 1, 0).Errno != 0 {
+	if e := mustNewEngine(t, Rules{Error: []Error{{ID: 9, Op: Write, Errno: syscall.EIO, After: 3}}},
+		e); e.Decide(Write, 1, 0).Errno != 0 {
 		t.Error("another fault counts what this one had seen")
 	}
 }

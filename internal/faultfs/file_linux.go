@@ -146,7 +146,10 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 
 func (h *file) newChange(off, end int64, write bool) change {
 	durable := (h.openedByShell && h.n.s.provisioning.Load()) || h.n.s.isLayerProvisioning(h.openedPath)
-	return change{ino: h.n.ino(), path: procFD(h.fd), nodeOwned: h.nodeOwned, durable: durable, off: off, end: end, isWrite: write}
+	return change{
+		ino: h.n.ino(), path: procFD(h.fd), nodeOwned: h.nodeOwned, durable: durable, off: off, end: end,
+		isWrite: write,
+	}
 }
 
 // reserveSpace deducts from the simulated free space what a file needs to grow to size. It returns ENOSPC if there is

@@ -98,7 +98,8 @@ func TestTallyBoundsAndSpacesRepeatTimes(t *testing.T) {
 	for at := int64(0); at < 100*minRepeatGap; at += minRepeatGap / 5 {
 		tally.add(at)
 	}
-	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGap || tally.Again[n-1] != maxRepeats*minRepeatGap {
+	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGap ||
+		tally.Again[n-1] != maxRepeats*minRepeatGap {
 		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeats, minRepeatGap)
 	}
 }

@@ -72,7 +72,9 @@ func callOn(name, file string) Call {
 }
 
 // handleMetadataCall is [Server.handleCall] for an operation that transfers no data.
-func (s *Server) handleMetadataCall(ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
+func (s *Server) handleMetadataCall(
+	ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno),
+) syscall.Errno {
 	if !call.Own {
 		call.exempt = IOPS | Bandwidth
 	}
@@ -215,7 +217,9 @@ func (s *Server) openBelow(path string, flags int) (int, error) {
 	}
 }
 
-func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
+func (n *node) Create(
+	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
 		var h fs.FileHandle
 		var errno syscall.Errno
@@ -325,12 +329,15 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 	return fh, ff, 0
 }
 
-func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
+func (n *node) Rename(
+	ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32,
+) syscall.Errno {
 	call := callOn("rename", n.childPath(name))
 	call.To = to.(*node).childPath(newName)
 	return n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		if j, into := n.journalOf(name), to.(*node); j != nil {
-			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.childPath(name), into.childPath(newName), uint(flags)))
+			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.childPath(name), into.childPath(newName),
+				uint(flags)))
 		}
 		return 0, n.LoopbackNode.Rename(ctx, name, to, newName, flags)
 	})
@@ -355,7 +362,9 @@ func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 }
 
 // createChild calls f to create an entry in the directory, and records the entry in the journal.
-func (n *node) createChild(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)) (child *fs.Inode, errno syscall.Errno) {
+func (n *node) createChild(
+	name string, isDir bool, f func() (*fs.Inode, syscall.Errno),
+) (child *fs.Inode, errno syscall.Errno) {
 	create := func() (uint64, syscall.Errno) {
 		if child, errno = f(); errno != 0 {
 			return 0, errno
@@ -370,12 +379,15 @@ func (n *node) createChild(name string, isDir bool, f func() (*fs.Inode, syscall
 	return child, errno
 }
 
-func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (n *node) Mkdir(
+	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.handleMetadataCall(ctx, callOn("mkdir", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, inherited := n.ownerContext(ctx)
 		mode |= inherited
 		var errno syscall.Errno
-		child, errno = n.createChild(name, true, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
+		child, errno = n.createChild(name, true,
+			func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
 		if errno == 0 && unix.Chmod(filepath.Join(n.backingPath(), name), mode&0o7777) == nil {
 			out.Mode = out.Mode&^0o7777 | mode&0o7777
 		}
@@ -384,11 +396,14 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 	return child, errno
 }
 
-func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (n *node) Mknod(
+	ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut,
+) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
-		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
+		child, errno = n.createChild(name, false,
+			func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
 		if errno == 0 && unix.Chmod(filepath.Join(n.backingPath(), name), mode&0o7777) == nil {
 			out.Mode = out.Mode&^0o7777 | mode&0o7777
 		}
@@ -397,7 +412,9 @@ func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fu
 	return child, errno
 }
 
-func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (n *node) Link(
+	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
+) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) {
@@ -405,7 +422,8 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 			if !nameless {
 				return n.LoopbackNode.Link(ctx, target, name, out)
 			}
-			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.childPath(name), unix.AT_SYMLINK_FOLLOW)
+			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.childPath(name),
+				unix.AT_SYMLINK_FOLLOW)
 			if err != nil {
 				return nil, fs.ToErrno(err)
 			}
@@ -416,11 +434,14 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 	return child, errno
 }
 
-func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (n *node) Symlink(
+	ctx context.Context, target, name string, out *fuse.EntryOut,
+) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
-		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
+		child, errno = n.createChild(name, false,
+			func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
 		return 0, errno
 	})
 	return child, errno
@@ -506,6 +527,8 @@ func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 }
 
 // CopyFileRange is not supported, so that the kernel falls back to reads and writes, to which the rules apply.
-func (n *node) CopyFileRange(context.Context, fs.FileHandle, uint64, *fs.Inode, fs.FileHandle, uint64, uint64, uint64) (uint32, syscall.Errno) {
+func (n *node) CopyFileRange(
+	context.Context, fs.FileHandle, uint64, *fs.Inode, fs.FileHandle, uint64, uint64, uint64,
+) (uint32, syscall.Errno) {
 	return 0, syscall.ENOSYS
 }

@@ -342,7 +342,8 @@ func TestDelayRuleDelaysEachOperationOfItsClassOnce(t *testing.T) {
 	}
 	s := m.stats()
 	fs := s.Ops[Fsync]
-	if fs.Delayed < 60 || fs.N < fs.Delayed || fs.Delay < 60*5*time.Millisecond || fs.MaxDelay < 20*time.Millisecond || fs.Backing == 0 || len(fs.Delays) == 0 || len(fs.Backings) == 0 {
+	if fs.Delayed < 60 || fs.N < fs.Delayed || fs.Delay < 60*5*time.Millisecond || fs.MaxDelay < 20*time.Millisecond ||
+		fs.Backing == 0 || len(fs.Delays) == 0 || len(fs.Backings) == 0 {
 		t.Errorf("fsyncs counted: %+v", fs)
 	}
 	if s.Ops[Write].Bytes == 0 || s.Ops[Read].Bytes == 0 || s.Panics != 0 || s.Waiting != 0 {
@@ -532,7 +533,8 @@ func TestPermissionsApplyToUnprivilegedUsers(t *testing.T) {
 			}
 		}
 	}
-	if err := errors.Join(os.Mkdir(m.path("theirs"), 0o700), os.Chown(m.path("theirs"), unprivilegedUID, unprivilegedUID), os.WriteFile(m.path("secret"), []byte("s"), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(m.path("theirs"), 0o700), os.Chown(m.path("theirs"), unprivilegedUID,
+		unprivilegedUID), os.WriteFile(m.path("secret"), []byte("s"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	exe, err := os.Executable()
@@ -618,7 +620,8 @@ func timeWALAppends(t testing.TB, dir string, n int) []time.Duration {
 	w, closeWAL = open()
 	defer closeWAL()
 	var l raft.Log
-	if last, err := w.LastIndex(); err != nil || last != first+uint64(n) || w.GetLog(last, &l) != nil || len(l.Data) != 1024 {
+	if last, err := w.LastIndex(); err != nil || last != first+uint64(n) || w.GetLog(last, &l) != nil ||
+		len(l.Data) != 1024 {
 		t.Errorf("after reopening the last index is %d, %v; want %d", last, err, first+uint64(n))
 	}
 	return ds
@@ -636,7 +639,8 @@ func TestBoltAndRaftWALRunOnSlowfs(t *testing.T) {
 				t.Errorf("with slow fsyncs the shortest put took %v, the shortest append %v", bolt[0], logs[0])
 			}
 			s := m.stats()
-			t.Logf("put %v then %v, append %v then %v; %d writes seen, %d files passed through", median(before), median(bolt), median(beforeWal), median(logs), s.Ops[Write].N, s.Passthrough)
+			t.Logf("put %v then %v, append %v then %v; %d writes seen, %d files passed through", median(before),
+				median(bolt), median(beforeWal), median(logs), s.Ops[Write].N, s.Passthrough)
 			if s.Panics != 0 {
 				t.Errorf("%d panics", s.Panics)
 			}
@@ -863,7 +867,8 @@ func TestProbeReportsMissingFUSESupport(t *testing.T) {
 	}
 	defer unix.Unmount("/dev", unix.MNT_DETACH)
 	err := Probe()
-	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "/dev/fuse does not exist (modprobe fuse; in a container: --device /dev/fuse") {
+	if !errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), "/dev/fuse does not exist (modprobe fuse; in a container: --device /dev/fuse") {
 		t.Errorf("without /dev/fuse: %v", err)
 	}
 	if _, err := Mount(t.TempDir(), t.TempDir(), Options{}); !errors.Is(err, errors.ErrUnsupported) {

@@ -218,7 +218,8 @@ func (j *journal) expire() {
 			break
 		}
 	}
-	for (len(j.nameChanges) > maxNameChanges || j.trashBytes > maxTrashBytes) && j.nameChanges[0].seq <= j.committedSeq {
+	for (len(j.nameChanges) > maxNameChanges || j.trashBytes > maxTrashBytes) &&
+		j.nameChanges[0].seq <= j.committedSeq {
 		j.writtenBackBytes.Add(uint64(j.nameChanges[0].trashBytes))
 		j.makeNamesDurable(j.nameChanges[0].seq)
 	}

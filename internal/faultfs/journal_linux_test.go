@@ -108,7 +108,8 @@ func TestPowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
 			}
 			n, minSize, maxSize := int64(len(b)), record*synced[w].Load(), record*syncing[w].Load()
 			if n != minSize && n != maxSize {
-				t.Fatalf("point %d: %s has %d bytes; %d were synced, an fsync of %d was on", point, name, n, minSize, maxSize)
+				t.Fatalf("point %d: %s has %d bytes; %d were synced, an fsync of %d was on", point, name, n,
+					minSize, maxSize)
 			}
 			for i := range n / record {
 				r := b[i*record : (i+1)*record]

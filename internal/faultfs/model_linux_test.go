@@ -76,7 +76,8 @@ func isAtOrBelow(p, dir string) bool         { return dir == "" || p == dir || s
 
 // pick returns a random path for which fits is true, and its inode.
 func (m *model) pick(fits func(string, *inode) bool) (string, *inode) {
-	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(m.current())), func(p string) bool { return !fits(p, m.current()[p]) })
+	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(m.current())),
+		func(p string) bool { return !fits(p, m.current()[p]) })
 	if len(paths) == 0 {
 		return "", nil
 	}
@@ -133,7 +134,8 @@ func (in *inode) resize(size int) {
 
 // sync records an fsync, or an fdatasync.
 func (m *model) sync(in *inode, dataOnly bool) {
-	commits := in.lastNameChange > m.committedIndex || in.allocChanged || (!dataOnly && (in.written || m.dirtyMtimes[in]))
+	commits := in.lastNameChange > m.committedIndex || in.allocChanged ||
+		(!dataOnly && (in.written || m.dirtyMtimes[in]))
 	if commits {
 		m.commitAll()
 	}

@@ -55,7 +55,9 @@ func newEdit(dir uint64, name string, before, after uint64) edit {
 // The methods create, remove and rename each make a change and record how to roll it back. Paths are below the root.
 
 // create calls f, which adds a name for an inode, and records the change.
-func (j *journal) create(dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno)) syscall.Errno {
+func (j *journal) create(
+	dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno),
+) syscall.Errno {
 	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -47,7 +47,8 @@ func TestNamesSurvivingPowerLossInEachModel(t *testing.T) {
 					d.sync(dir)
 				}
 				tt.do(d)
-				if l := m.roundTrip(request{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 && !slices.Equal(tt.ordered, tt.synced) {
+				if l := m.roundTrip(request{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 &&
+					!slices.Equal(tt.ordered, tt.synced) {
 					t.Errorf("loss = %+v", l)
 				}
 				want := map[string]string{}

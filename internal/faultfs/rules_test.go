@@ -22,7 +22,8 @@ func TestDecide(t *testing.T) {
 		{"one class", `{"delay":{"fsync":[{"add_ns":5000000}]}}`, map[Op]time.Duration{Fsync: 5 * ms}},
 		{"all classes", `{"delay":{"all":[{"add_ns":1000000}]}}`, map[Op]time.Duration{Read: ms, Write: ms, Fsync: ms, Open: ms, Rename: ms, Meta: ms}},
 		{
-			"a class of its own beside all", `{"delay":{"all":[{"add_ns":1000000}],"read":[{"add_ns":0}],"write":[{"add_ns":3000000}]}}`,
+			"a class of its own beside all",
+			`{"delay":{"all":[{"add_ns":1000000}],"read":[{"add_ns":0}],"write":[{"add_ns":3000000}]}}`,
 			map[Op]time.Duration{Write: 3 * ms, Fsync: ms, Open: ms, Rename: ms, Meta: ms},
 		},
 		{"constant by name", `{"delay":{"rename":[{"add_ns":1000000,"dist":"constant"}]}}`, map[Op]time.Duration{Rename: ms}},

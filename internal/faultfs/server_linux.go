@@ -88,9 +88,11 @@ func Probe() error {
 	case err == nil:
 		defer f.Close()
 	case errors.Is(err, os.ErrNotExist):
-		return unsupportedError("/dev/fuse does not exist", "modprobe fuse; in a container: --device /dev/fuse or --privileged")
+		return unsupportedError("/dev/fuse does not exist",
+			"modprobe fuse; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, os.ErrPermission): // EACCES from the device's mode, or EPERM from the devices cgroup
-		return unsupportedError(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
+		return unsupportedError(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err),
+			"run as root; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, unix.ENODEV), errors.Is(err, unix.ENXIO):
 		return unsupportedError("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
 	default:
@@ -103,7 +105,8 @@ func Probe() error {
 		return fmt.Errorf("probe FUSE: %w", err)
 	}
 	if data[0].Effective&(1<<sysAdmin) == 0 {
-		return unsupportedError("mounting needs CAP_SYS_ADMIN", "run as root; in a container: --privileged or --cap-add SYS_ADMIN")
+		return unsupportedError("mounting needs CAP_SYS_ADMIN",
+			"run as root; in a container: --privileged or --cap-add SYS_ADMIN")
 	}
 	return nil
 }
@@ -399,7 +402,8 @@ func (s *Server) Lost() bool { return s.powerLost.Load() }
 func (s *Server) Unmount() error {
 	err := unix.Unmount(s.mountPoint, 0)
 	if errors.Is(err, unix.EBUSY) {
-		err = errors.Join(fmt.Errorf("unmount %s: files are open: %w", s.mountPoint, err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
+		err = errors.Join(fmt.Errorf("unmount %s: files are open: %w", s.mountPoint, err),
+			unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 		return err
 	}
 	if err != nil {

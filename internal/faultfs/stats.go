@@ -244,8 +244,9 @@ func (c *OwnCounts) Stats() Own {
 func (c *counters) stats(now time.Duration) OpStats {
 	return OpStats{
 		N: c.n.Load(), Errors: c.errors.Load(), Bytes: c.bytes.Load(),
-		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()), MaxDelay: time.Duration(c.delays.max.Load()),
-		Backing: time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
+		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()),
+		MaxDelay: time.Duration(c.delays.max.Load()),
+		Backing:  time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
 		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.own.Stats(),
 		OwnTook: c.ownTotalTime.total(now), OwnTooks: c.ownLatencies.histogram(),
 	}

@@ -42,9 +42,10 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 				return inode(path), 0
 			})
 		case op < 3:
-			_, err = j.applyChange(change{ino: inode(path), path: path, nodeOwned: true, end: 1, isWrite: true}, func() (int, error) {
-				return 1, os.WriteFile(path, []byte{byte('a' + i)}, 0)
-			})
+			_, err = j.applyChange(change{ino: inode(path), path: path, nodeOwned: true, end: 1, isWrite: true},
+				func() (int, error) {
+					return 1, os.WriteFile(path, []byte{byte('a' + i)}, 0)
+				})
 		case op < 6:
 			j.sync(inode(path), true, true, func(bool) syscall.Errno { return 0 })
 		case op == 6:

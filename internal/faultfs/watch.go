@@ -55,7 +55,8 @@ const (
 func (t *Tally) add(now int64) {
 	t.Count++
 	t.Last = now
-	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGap && (n == 0 || now-t.Again[n-1] >= minRepeatGap) {
+	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGap &&
+		(n == 0 || now-t.Again[n-1] >= minRepeatGap) {
 		t.Again = append(t.Again, now)
 	}
 }

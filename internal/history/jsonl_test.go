@@ -135,7 +135,8 @@ func TestDecodeRejectsMalformedLines(t *testing.T) {
 		{"a missing node", change(`,"node":"n1"`, ``), `field "node" is missing`},
 		{"an ok get without result", change(`"result":null,`, ``), `field "result" is missing`},
 		{
-			"a result of an unknown get", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`, `"result":"v"`, 1),
+			"a result of an unknown get", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`,
+				`"result":"v"`, 1),
 			`field "result" is not allowed in a get with outcome unknown`,
 		},
 		{"a get with a value", change(`"op":1`, `"op":1,"value":"x"`), `field "value" is not allowed`},
@@ -225,7 +226,8 @@ func TestReadErrorsIncludeLineNumber(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := 0
 			_, got := Each(bufio.NewReader(strings.NewReader(tt.in)), 0, func(*Op) { n++ })
-			if n != tt.n || (got == nil) != (tt.want == "") || (got != nil && !strings.HasPrefix(got.Error(), tt.want)) {
+			if n != tt.n || (got == nil) != (tt.want == "") ||
+				(got != nil && !strings.HasPrefix(got.Error(), tt.want)) {
 				t.Errorf("read %d operations, %v; want %d, %q", n, got, tt.n, tt.want)
 			}
 			var le *LineError

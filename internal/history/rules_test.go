@@ -83,8 +83,10 @@ func FuzzForms(f *testing.F) {
 		if d := cmp.Diff(line, spool); d != "" {
 			t.Fatalf("as a line and in a spool: %s", d)
 		}
-		if !strings.Contains(" get put cas append delete ", " "+string(line.Kind)+" ") || !strings.Contains(" ok fail unknown ", " "+string(line.Outcome)+" ") ||
-			line.Call < 0 || line.Return < line.Call || line.Client < 0 || (line.Value == nil && line.Kind != Get && line.Kind != Delete) {
+		if !strings.Contains(" get put cas append delete ", " "+string(line.Kind)+" ") ||
+			!strings.Contains(" ok fail unknown ", " "+string(line.Outcome)+" ") ||
+			line.Call < 0 || line.Return < line.Call || line.Client < 0 ||
+			(line.Value == nil && line.Kind != Get && line.Kind != Delete) {
 			t.Fatalf("taken: %+v", line)
 		}
 	})

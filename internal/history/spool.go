@@ -386,7 +386,8 @@ func (r *spoolReader) next(op *Op) bool {
 		op.Value = r.value(op.ID)
 	case head&hasValue != 0 && !r.skipStrings:
 		var buf [32]byte
-		op.Value = r.pool.pointerTo(r.pool.copy(strconv.AppendInt(append(buf[:0], spoolTokens[tokenOf(op.Kind)]...), op.ID, 10)))
+		op.Value = r.pool.pointerTo(r.pool.copy(strconv.AppendInt(append(buf[:0], spoolTokens[tokenOf(op.Kind)]...),
+			op.ID, 10)))
 	}
 	if head&hasExpect != 0 {
 		op.Expect = r.value(op.ID)

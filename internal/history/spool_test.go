@@ -185,7 +185,8 @@ func TestFlushRepeatsItsFirstError(t *testing.T) {
 }
 
 func FuzzSpoolRoundTrip(f *testing.F) {
-	f.Add(int64(17), int64(4), "k7", "put", "v17", "x3", "v1+a2", "ok", int64(1), int64(2), int64(3), "n2", "final", "why", byte(7))
+	f.Add(int64(17), int64(4), "k7", "put", "v17", "x3", "v1+a2", "ok", int64(1), int64(2), int64(3), "n2", "final",
+		"why", byte(7))
 	f.Fuzz(func(t *testing.T, id, client int64, key, kind, value, expect, result, outcome string, due, call, ret int64, node, phase, why string, bits byte) {
 		op := Op{
 			ID: id, Client: int(client), Key: key, Kind: Kind(kind), Outcome: Outcome(outcome),
@@ -253,7 +254,9 @@ func benchOps() []Op {
 		case 0, 1, 2, 3, 4:
 			op.Kind, op.Result = Get, stringPtr(fmt.Sprintf("v%d", max(1, id-id%20_000)))
 		case 9:
-			op.Kind, op.Value, op.Expect, op.Result, op.Swapped = CAS, stringPtr(fmt.Sprintf("v%d", id)), stringPtr(fmt.Sprintf("v%d", max(1, id-900))), stringPtr(fmt.Sprintf("v%d+a%d", max(1, id-900), id-10)), false
+			op.Kind, op.Value, op.Expect, op.Result, op.Swapped = CAS, stringPtr(fmt.Sprintf("v%d",
+				id)), stringPtr(fmt.Sprintf("v%d", max(1, id-900))), stringPtr(fmt.Sprintf("v%d+a%d", max(1, id-900),
+				id-10)), false
 		case 8:
 			op.Kind, op.Value = Append, stringPtr(fmt.Sprintf("+a%d", id))
 		default:

@@ -77,7 +77,8 @@ func checkParts(t *testing.T, parts []*Part, maxOps int) {
 	for _, p := range parts {
 		horizon := int64(math.MinInt64)
 		for o, next := range p.Ops() {
-			if was := owner[o.Key]; (was != nil && was != p) || (p.Len() > maxOps && o.Key != p.Key()) || o.Call < horizon {
+			if was := owner[o.Key]; (was != nil && was != p) || (p.Len() > maxOps && o.Key != p.Key()) ||
+				o.Call < horizon {
 				t.Fatalf("%+v is in the wrong part (%d operations), or before the horizon %d", o, p.Len(), horizon)
 			}
 			owner[o.Key], horizon = p, next

@@ -39,8 +39,9 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		return nil, err
 	}
 	threads, openErr := tracepoint.OpenThreads(len(processes))
-	if !in.noteMissing(openErr, "Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
-		"the tasks that took the CPU are unknown") {
+	if !in.noteMissing(openErr,
+		"Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
+			"the tasks that took the CPU are unknown") {
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
 	tcp, openErr := tracepoint.OpenTCP()

@@ -160,6 +160,7 @@ func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	}
 	slices.Sort(lowerBounds)
 	if slices.Max(upperBounds) < float64(pause) || lowerBounds[0] > float64(pause)/2 {
-		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", lowerBounds, upperBounds)
+		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", lowerBounds,
+			upperBounds)
 	}
 }

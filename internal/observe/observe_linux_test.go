@@ -63,7 +63,8 @@ func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 }
 
 func TestSampleWorksOnProcessWithoutCgroup(t *testing.T) {
-	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: onlyPid(startBusyProcess(t))}, run.SchedSource, run.SchedRun)
+	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: onlyPid(startBusyProcess(t))}, run.SchedSource,
+		run.SchedRun)
 }
 
 func TestStacksWorksOnProcessWithoutCgroup(t *testing.T) {

@@ -43,7 +43,10 @@ type pacer struct {
 
 func newPacer(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *pacer {
 	now := time.Now()
-	return &pacer{threads: threads, tcp: tcp, totals: make([]tracepoint.Totals, groups), totalsReadAt: now, lastWait: now}
+	return &pacer{
+		threads: threads, tcp: tcp, totals: make([]tracepoint.Totals, groups), totalsReadAt: now,
+		lastWait: now,
+	}
 }
 
 // wait blocks until the sockets should be read again, and returns with the meters attached. segments is the total

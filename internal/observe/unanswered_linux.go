@@ -65,7 +65,8 @@ func awaitsReply(c tcpdiag.Conn) bool {
 	if c.Segments == 0 {
 		return false
 	}
-	return c.SegmentsIn == 0 || c.LastSent < c.LastReceived || (c.LastSent == c.LastReceived && c.Segments > c.SegmentsIn)
+	return c.SegmentsIn == 0 || c.LastSent < c.LastReceived ||
+		(c.LastSent == c.LastReceived && c.Segments > c.SegmentsIn)
 }
 
 // pairWithCalls pairs requests with outgoing calls of about the same age, and returns the requests, the oldest first.

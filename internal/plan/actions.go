@@ -111,7 +111,8 @@ func (p *Plan) Operations() []Fix { return slices.Concat(p.Actions, p.Fixes) }
 
 // ChangesMembers reports whether the plan adds or removes a member.
 func (p *Plan) ChangesMembers() bool {
-	return slices.ContainsFunc(p.Operations(), func(f Fix) bool { return f.Kind == MemberAdd || f.Kind == MemberRemove })
+	return slices.ContainsFunc(p.Operations(),
+		func(f Fix) bool { return f.Kind == MemberAdd || f.Kind == MemberRemove })
 }
 
 // Requested returns the parameters, settings and commands of an action or fix, in the form in which events and results

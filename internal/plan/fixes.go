@@ -74,14 +74,19 @@ var mitigations = []FixKind{
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
 		Probe:     "the codec that each node reports",
 		Example:   "{codec: binary}", On: "all", Params: []Param{
-			{Name: "codec", Type: Word, Required: true, Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"}, Doc: "codec of new entries; the nodes can read all of them"},
+			{
+				Name: "codec", Type: Word, Required: true,
+				Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
+				Doc:   "codec of new entries; the nodes can read all of them",
+			},
 		},
 	},
 	{
 		Name: "collector.set", Asks: "/collector", Doc: "change the nodes' GC settings, without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "the settings that each node's runtime reports",
-		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogcParam, goMemLimitParam}, AnyOf: []string{"gogc", "memory"},
+		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogcParam, goMemLimitParam},
+		AnyOf: []string{"gogc", "memory"},
 	},
 	{
 		Name: "load.thin", Doc: "shed load for the rest of the run",
@@ -114,7 +119,10 @@ func FixNamed(name string) (FixKind, bool) {
 }
 
 // limitParams maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
-var limitParams = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
+var limitParams = map[string]string{
+	"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit",
+	"disk.iops": "limit", "memory.limit": "limit",
+}
 
 // LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
 func LimitOf(kind string) (Param, bool) {

@@ -16,7 +16,10 @@ var clockKinds = []Kind{
 				Name: "add", Type: Duration, Required: true, Min: "1ms", Max: "876000h", Worse: Higher,
 				Doc: "clock offset; with direction: back at most the host's uptime",
 			},
-			{Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"}, Doc: "forward sets the clocks ahead, back sets them behind"},
+			{
+				Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"},
+				Doc: "forward sets the clocks ahead, back sets them behind",
+			},
 		},
 	},
 	{
@@ -41,7 +44,10 @@ var clockKinds = []Kind{
 				Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%",
 				Worse: Higher, Doc: "drift, as a share of elapsed time; with direction: back below 100%",
 			},
-			{Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"}, Doc: "back sets the clock back, or makes it run slow"},
+			{
+				Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"},
+				Doc: "back sets the clock back, or makes it run slow",
+			},
 		},
 	},
 }

@@ -11,7 +11,10 @@ var cpuKinds = []Kind{
 		Probe: "the CPU time of a busy loop in the node's cgroup over a few periods, " +
 			"and the kernel's count of periods in which the node itself was throttled",
 		Where: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
-			{Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: Lower, Doc: "CPU time that the node may use, 100% being one CPU"},
+			{
+				Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: Lower,
+				Doc: "CPU time that the node may use, 100% being one CPU",
+			},
 			{
 				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
 				Worse: Lower, Doc: "quota relative to baseline CPU usage; values near 100% reveal most",
@@ -74,7 +77,10 @@ var cpuKinds = []Kind{
 		Mechanism: "the cpuset of the node's cgroup (v2 or v1); on hosts without one, the affinity of each of the node's threads",
 		Probe:     "the CPUs on which the node's threads and busy loops in its cgroup run, and their CPU time",
 		Where:     OnNodes, Params: []Param{
-			{Name: "cpus", Type: CPUs, Required: true, Doc: "numbers as in /proc/cpuinfo; at least one of the host's CPUs must be left out"},
+			{
+				Name: "cpus", Type: CPUs, Required: true,
+				Doc: "numbers as in /proc/cpuinfo; at least one of the host's CPUs must be left out",
+			},
 		},
 	},
 }

@@ -77,7 +77,11 @@ var diskKinds = []Kind{
 				Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher,
 				Doc: "variation of the delay around add; see dist",
 			},
-			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average"},
+			{
+				Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform",
+				Words: []string{"uniform", "normal", "pareto"},
+				Doc:   "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average",
+			},
 			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per " +
 				"operation, replayed in a loop; @FILE reads them from a file"},
 			fileParam, percentParam,
@@ -110,8 +114,14 @@ var diskKinds = []Kind{
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
-			{Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower, Doc: "bytes per second"},
-			{Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"}, Doc: "operations that count; all: reads and writes share one limit"},
+			{
+				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower,
+				Doc: "bytes per second",
+			},
+			{
+				Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"},
+				Doc: "operations that count; all: reads and writes share one limit",
+			},
 			fileParam,
 		},
 	},
@@ -123,7 +133,10 @@ var diskKinds = []Kind{
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
-			{Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: Lower, Doc: "operations per second"},
+			{
+				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: Lower,
+				Doc: "operations per second",
+			},
 			{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
 				Doc: "operation class that counts; all: all classes share one limit",
@@ -134,17 +147,27 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
-		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote + ". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
-		Probe:     "the share of operations that fail with this error, " + diskProbe,
-		Met:       "an operation of the target fails",
-		Where:     OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
+		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote +
+			". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
+		Probe: "the share of operations that fail with this error, " + diskProbe,
+		Met:   "an operation of the target fails",
+		Where: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
 				Doc: "operation class; fsync includes fdatasync",
 			},
-			{Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"}, Doc: "error that the operations return"},
-			{Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that an operation fails"},
-			{Name: "after", Type: Count, Min: "0", Max: "1M", Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too"},
+			{
+				Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"},
+				Doc: "error that the operations return",
+			},
+			{
+				Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher,
+				Doc: "probability that an operation fails",
+			},
+			{
+				Name: "after", Type: Count, Min: "0", Max: "1M",
+				Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too",
+			},
 			fileParam,
 		},
 	},
@@ -173,7 +196,10 @@ var diskKinds = []Kind{
 		Probe: "a canary file in the node's data directory, read back afterwards" + silenceProbe,
 		Met:   "the target has written data that it has not fsynced",
 		Where: OnNodes, Instant: true, Params: []Param{
-			{Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%", Doc: "share of the last write that survives, in whole sectors of 512 bytes"},
+			{
+				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
+				Doc: "share of the last write that survives, in whole sectors of 512 bytes",
+			},
 			tailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
@@ -223,7 +249,8 @@ var diskKinds = []Kind{
 		Name: "power.loss", Doc: "cut a node's power: the node is killed, and its disk loses what is not durable yet",
 		Providers: []string{"fuse", "ext4"},
 		Mechanism: slowfsNote + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
-			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" + silenceNote + ".\n" +
+			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" +
+			silenceNote + ".\n" +
 			"- **Data** (fuse): a file's bytes and size return to what they were at its last fsync, fdatasync, " +
 			"msync(MS_SYNC), write with O_SYNC, O_DSYNC or RWF_DSYNC, or at the node's last syncfs or sync. " +
 			"Each of these covers the whole file, even where Linux syncs only a range. close, O_DIRECT, " +

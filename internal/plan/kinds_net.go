@@ -18,8 +18,15 @@ var netKinds = []Kind{
 				Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher,
 				Doc: "variation of the delay around add; see dist",
 			},
-			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add and nothing below add - 0.58 times jitter"},
-			{Name: "corr", With: []string{"jitter"}, Type: Percent, Max: "99%", Doc: "correlation of a packet's jitter with the next one's"},
+			{
+				Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform",
+				Words: []string{"uniform", "normal", "pareto"},
+				Doc:   "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add and nothing below add - 0.58 times jitter",
+			},
+			{
+				Name: "corr", With: []string{"jitter"}, Type: Percent, Max: "99%",
+				Doc: "correlation of a packet's jitter with the next one's",
+			},
 			{
 				Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"},
 				Doc: "free: jitter may reorder packets; keep: packets stay in order",
@@ -38,9 +45,18 @@ var netKinds = []Kind{
 				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
 				Worse: Higher, Doc: "mean loss rate; losses are independent unless burst is set",
 			},
-			{Name: "burst", With: []string{"percent"}, Type: Count, Min: "2", Max: "10k", Doc: "mean number of packets lost in a row (Gilbert model)"},
-			{Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: Higher, Doc: "Gilbert-Elliott model: probability that the link goes from its good to its bad state before a packet"},
-			{Name: "to_good", With: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%", Doc: "probability that the link goes from its bad to its good state before a packet"},
+			{
+				Name: "burst", With: []string{"percent"}, Type: Count, Min: "2", Max: "10k",
+				Doc: "mean number of packets lost in a row (Gilbert model)",
+			},
+			{
+				Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: Higher,
+				Doc: "Gilbert-Elliott model: probability that the link goes from its good to its bad state before a packet",
+			},
+			{
+				Name: "to_good", With: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%",
+				Doc: "probability that the link goes from its bad to its good state before a packet",
+			},
 			{
 				Name: "bad", With: []string{"to_bad"}, Type: Percent, Max: "100%",
 				Doc: "loss rate in the bad state; default: 100%",
@@ -59,7 +75,10 @@ var netKinds = []Kind{
 		Mechanism: "the wire sends a copy directly after the packet" + netemNote,
 		Probe:     "duplication rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: Higher, Doc: "share of packets duplicated"},
+			{
+				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: Higher,
+				Doc: "share of packets duplicated",
+			},
 		},
 	},
 	{
@@ -119,7 +138,10 @@ var netKinds = []Kind{
 		Probe: "probes of size must arrive, and none that is one byte larger",
 		Met:   "the target sends a larger packet",
 		Where: Links, Params: []Param{
-			{Name: "size", Type: ByteSize, Required: true, Min: "576B", Max: "8999B", Doc: "largest IP packet that passes"},
+			{
+				Name: "size", Type: ByteSize, Required: true, Min: "576B", Max: "8999B",
+				Doc: "largest IP packet that passes",
+			},
 			{
 				Name: "icmp", Type: Flag, Default: "false",
 				Doc: "reply with ICMP \"fragmentation needed\", as a healthy router does",
@@ -132,9 +154,15 @@ var netKinds = []Kind{
 		Mechanism: "an eBPF program at the switch port drops every frame of the link",
 		Probe:     "UDP probes: all must be lost on partitioned links, and all must arrive on the others",
 		Where:     Cut, Params: []Param{
-			{Name: "one_way", Type: Flag, Default: "false", Doc: "cut only the direction from→to; with split, only the links from each group to the groups named after it"},
+			{
+				Name: "one_way", Type: Flag, Default: "false",
+				Doc: "cut only the direction from→to; with split, only the links from each group to the groups named after it",
+			},
 			{Name: "isolate", Type: Selector, Doc: "nodes to isolate from all others, instead of split"},
-			{Name: "bridge", Type: Selector, Doc: "nodes that keep their links to all groups of a split; without split, the other nodes are divided into two halves"},
+			{
+				Name: "bridge", Type: Selector,
+				Doc: "nodes that keep their links to all groups of a split; without split, the other nodes are divided into two halves",
+			},
 		},
 	},
 }

@@ -15,9 +15,18 @@ var serverKinds = []Kind{
 				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: Higher,
 				Doc: "lock hold time added to each batch",
 			},
-			{Name: "which", Type: Word, Default: "apply", Words: []string{"apply", "read", "both"}, Doc: "kind of batch; reads hold no lock if the target's lock is lockfree-read"},
-			{Name: "share", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Doc: "share of the batches that are slowed down, evenly spread"},
-			{Name: "busy", Type: Flag, Default: "false", Doc: "true: the goroutine computes for the added time; false: it sleeps, as code that does I/O under a lock"},
+			{
+				Name: "which", Type: Word, Default: "apply", Words: []string{"apply", "read", "both"},
+				Doc: "kind of batch; reads hold no lock if the target's lock is lockfree-read",
+			},
+			{
+				Name: "share", Type: Percent, Default: "100%", Min: "1%", Max: "100%",
+				Doc: "share of the batches that are slowed down, evenly spread",
+			},
+			{
+				Name: "busy", Type: Flag, Default: "false",
+				Doc: "true: the goroutine computes for the added time; false: it sleeps, as code that does I/O under a lock",
+			},
 		},
 	},
 	{
@@ -39,8 +48,14 @@ var serverKinds = []Kind{
 				Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m",
 				Doc: "interval between convoys; the tasks may hold the lock for at most 90% of it",
 			},
-			{Name: "contenders", Type: Count, Default: "0", Max: "256", Doc: "number of tasks that queue behind the first"},
-			{Name: "busy", Type: Flag, Default: "false", Doc: "true: the tasks compute while they hold the lock; false: they sleep"},
+			{
+				Name: "contenders", Type: Count, Default: "0", Max: "256",
+				Doc: "number of tasks that queue behind the first",
+			},
+			{
+				Name: "busy", Type: Flag, Default: "false",
+				Doc: "true: the tasks compute while they hold the lock; false: they sleep",
+			},
 		},
 	},
 	{
@@ -52,9 +67,19 @@ var serverKinds = []Kind{
 		Probe: "the entry sizes in the nodes' log files (log: wal), which must match the requested codec, " +
 			"padding and fields. Encode and decode times are those that the target reports",
 		Where: OnNodes, Params: []Param{
-			{Name: "codec", Type: Word, Default: "same", Words: []string{"same", "binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"}, Doc: "codec of the entries; same keeps the target's own"},
-			{Name: "bloat", Type: ByteSize, Default: "0B", Max: "1MiB", Worse: Higher, Doc: "padding in each command, on top of the target's codec_bloat"},
-			{Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: Higher, Doc: "fields of about 40 bytes in each command, on top of the target's codec_fields"},
+			{
+				Name: "codec", Type: Word, Default: "same",
+				Words: []string{"same", "binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
+				Doc:   "codec of the entries; same keeps the target's own",
+			},
+			{
+				Name: "bloat", Type: ByteSize, Default: "0B", Max: "1MiB", Worse: Higher,
+				Doc: "padding in each command, on top of the target's codec_bloat",
+			},
+			{
+				Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: Higher,
+				Doc: "fields of about 40 bytes in each command, on top of the target's codec_fields",
+			},
 		},
 	},
 }

@@ -5,7 +5,8 @@ import "testing"
 func TestFixKindsAreUniqueAndDocumented(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
-		if _, fault := KindNamed(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" || k.Example == "" {
+		if _, fault := KindNamed(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" ||
+			k.Example == "" {
 			t.Errorf("fix %s: twice, named like a fault, or without words", k.Name)
 		}
 		seen[k.Name] = true
@@ -42,7 +43,8 @@ func TestParamsAccessorsAcceptIntegersAndJSONFloats(t *testing.T) {
 	p := Params{"add_ns": int64(20e6), "percent": 12.5, "op": "fsync", "one_way": true}
 	q := Params{"add_ns": 20e6, "percent": 12.5, "op": "fsync", "one_way": true}
 	for _, x := range []Params{p, q} {
-		if x.Duration("add") != 20e6 || x.Float("percent") != 12.5 || x.String("op") != "fsync" || !x.Bool("one_way") || x.Has("jitter") {
+		if x.Duration("add") != 20e6 || x.Float("percent") != 12.5 || x.String("op") != "fsync" || !x.Bool("one_way") ||
+			x.Has("jitter") {
 			t.Errorf("%v does not read back", x)
 		}
 	}

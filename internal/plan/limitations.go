@@ -23,10 +23,19 @@ type limitation struct {
 // running cluster.
 var limitations = map[string]map[string][]limitation{
 	"disk.rate": {"io.max": blockDeviceLimitations, "blkio.throttle": blockDeviceLimitations},
-	"disk.iops": {"io.max": slices.Concat(blockDeviceLimitations, blockIOPSLimitations), "blkio.throttle": slices.Concat(blockDeviceLimitations, blockIOPSLimitations)},
+	"disk.iops": {
+		"io.max":         slices.Concat(blockDeviceLimitations, blockIOPSLimitations),
+		"blkio.throttle": slices.Concat(blockDeviceLimitations, blockIOPSLimitations),
+	},
 	"disk.delay": {"dm-delay": {
-		{Refusal{"trace", "dm-delay has one constant delay", useFuseRemedy}, func(p Params) bool { return p.Has("trace") }},
-		{Refusal{"jitter", "dm-delay has one constant delay", useFuseRemedy}, func(p Params) bool { return p.Duration("jitter") > 0 }},
+		{
+			Refusal{"trace", "dm-delay has one constant delay", useFuseRemedy},
+			func(p Params) bool { return p.Has("trace") },
+		},
+		{
+			Refusal{"jitter", "dm-delay has one constant delay", useFuseRemedy},
+			func(p Params) bool { return p.Duration("jitter") > 0 },
+		},
 		{
 			Refusal{"add", "dm-delay delays by whole milliseconds", "add: 1ms, or provider: fuse"},
 			func(p Params) bool { return p.Duration("add")%time.Millisecond != 0 },
@@ -42,7 +51,10 @@ var limitations = map[string]map[string][]limitation{
 			Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"},
 			notIn("errno", "", "EIO"),
 		},
-		{Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"}, func(p Params) bool { return p.Float("percent") != 100 }},
+		{
+			Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"},
+			func(p Params) bool { return p.Float("percent") != 100 },
+		},
 	}},
 	"cpu.quota": {"freezer2": {
 		{
@@ -60,12 +72,18 @@ var limitations = map[string]map[string][]limitation{
 	"process.pause": {"freezer2": freezerLimitations, "freezer1": freezerLimitations},
 	"memory.stall": {"cgroup2": {
 		{
-			Refusal{"length", "cgroup v2 can only stall in steps of 2s (memory.high)", "length: 2s, or provider: cgroup1"},
+			Refusal{
+				"length", "cgroup v2 can only stall in steps of 2s (memory.high)",
+				"length: 2s, or provider: cgroup1",
+			},
 			func(p Params) bool { return !HighStall(p.Duration("length")) },
 		},
 	}},
 	"net.delay": {"netem": {
-		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", useWireRemedy}, func(p Params) bool { return p.Has("trace") }},
+		{
+			Refusal{"trace", "netem draws random delays and cannot replay recorded ones", useWireRemedy},
+			func(p Params) bool { return p.Has("trace") },
+		},
 		{
 			Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"},
 			func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 },

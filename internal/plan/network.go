@@ -90,11 +90,13 @@ var NetworkProfiles = []NetworkProfile{
 		Source: "median round trips of 216 and 268 µs within and between pods: C. Guo et al., Pingmesh, SIGCOMM 2015",
 	},
 	{
-		Name: "az", Doc: "nodes in three availability zones of a region", Delay: 500 * time.Microsecond, Jitter: 50 * time.Microsecond,
+		Name: "az", Doc: "nodes in three availability zones of a region", Delay: 500 * time.Microsecond,
+		Jitter: 50 * time.Microsecond,
 		Source: "round trips of 0.3 to 1.5 ms between zones: measured for all pairs of AWS zones by bitsand.cloud (2023) and FlashGrid (2023)",
 	},
 	{
-		Name: "wan", Doc: "nodes on two coasts of a continent", Delay: 33 * time.Millisecond, Jitter: 500 * time.Microsecond,
+		Name: "wan", Doc: "nodes on two coasts of a continent", Delay: 33 * time.Millisecond,
+		Jitter: 500 * time.Microsecond,
 		Source: "round trips of 60 to 70 ms between US East and US West: the latency tables that cloud providers publish",
 	},
 }

@@ -96,7 +96,8 @@ func ParseByteRate(s string) (int64, error) {
 		return 0, err
 	case d.unitText == "":
 		return 0, noUnitError(d.num, "MiB/s", "KiB/s", "B/s")
-	case d.isRate && (d.spells("byte") || d.base == "B" || (d.base == "b" && d.unitText == strings.ToLower(d.unitText))):
+	case d.isRate && (d.spells("byte") || d.base == "B" ||
+		(d.base == "b" && d.unitText == strings.ToLower(d.unitText))):
 		return d.value("byte rate")
 	}
 	return 0, ambiguousError(s, d.withBase("B/s"), d.withBase("bit/s"))
@@ -108,7 +109,8 @@ func ByteRate(v int64) string { return formatExact(v, byteRateUnits) }
 // AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
 func AsBitRate(s string) string {
 	d, _ := parseData(s, "", "")
-	clearlyBytes := d.spells("byte") || (d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2))
+	clearlyBytes := d.spells("byte") ||
+		(d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2))
 	if v, err := ParseByteRate(s); err == nil && clearlyBytes && v <= math.MaxInt64/8 {
 		return BitRate(8 * v)
 	}

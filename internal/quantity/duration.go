@@ -55,7 +55,8 @@ func ParseDuration(s string) (time.Duration, error) {
 		case after == "M" && first:
 			return 0, ambiguousError(s, num+"m for minutes", "a number of days for months, such as 30d")
 		case i < 0:
-			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, unitNames(durationUnits))
+			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name,
+				unitNames(durationUnits))
 		case i >= prevUnit:
 			return 0, fmt.Errorf("%q is not a duration: %s after a smaller unit or itself", s, name)
 		}

@@ -54,7 +54,10 @@ func formatMeasured(v float64, units []unit) string {
 var unitsBySuffix = []struct {
 	suffix string
 	units  []unit
-}{{"_ns", measuredTimeUnits}, {"_bytes_per_s", byteRateUnits}, {"_bits_per_s", bitRateUnits}, {"_bytes", measuredSizeUnits}}
+}{{"_ns", measuredTimeUnits}, {"_bytes_per_s", byteRateUnits}, {"_bits_per_s", bitRateUnits}, {
+	"_bytes",
+	measuredSizeUnits,
+}}
 
 // Field formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
 // 20e6 becomes "add 20ms".

@@ -59,7 +59,8 @@ func TestParseDuration(t *testing.T) {
 				t.Errorf("ParseDuration(%q) = %v, %v; want error %q", tt.in, got, err, tt.err)
 			}
 		case err != nil || got != tt.want || Duration(got) != tt.prints:
-			t.Errorf("ParseDuration(%q) = %v (prints %s), %v; want %v (%s)", tt.in, got, Duration(got), err, tt.want, tt.prints)
+			t.Errorf("ParseDuration(%q) = %v (prints %s), %v; want %v (%s)", tt.in, got, Duration(got), err,
+				tt.want, tt.prints)
 		}
 	}
 }
@@ -181,7 +182,8 @@ func TestParseAndFormatEachQuantityType(t *testing.T) {
 				continue
 			}
 			got, err := l.again(tt.in)
-			if (tt.err == "" && (err != nil || got != tt.prints)) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
+			if (tt.err == "" && (err != nil || got != tt.prints)) ||
+				(tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 				t.Errorf("%s %q prints as %q, %v; want %q, %q", tt.law, tt.in, got, err, tt.prints, tt.err)
 			}
 		}

@@ -17,16 +17,19 @@ var eventDataTypes = map[EventType]reflect.Type{
 	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	TrialStarted: reflect.TypeFor[TrialData](),
 
-	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](), FaultChanged: reflect.TypeFor[ChangeData](),
-	FixApplied: reflect.TypeFor[FixData](), StoreFailed: reflect.TypeFor[FailureData](),
-	LeaderChanged: reflect.TypeFor[LeaderData](), NodeExited: reflect.TypeFor[ExitData](), NodeStood: reflect.TypeFor[StoodData](),
+	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](),
+	FaultChanged: reflect.TypeFor[ChangeData](),
+	FixApplied:   reflect.TypeFor[FixData](), StoreFailed: reflect.TypeFor[FailureData](),
+	LeaderChanged: reflect.TypeFor[LeaderData](), NodeExited: reflect.TypeFor[ExitData](),
+	NodeStood:  reflect.TypeFor[StoodData](),
 	ToolExited: reflect.TypeFor[ToolExitData](), ToolReport: reflect.TypeFor[Tool](),
 	CheckRan:     reflect.TypeFor[CheckData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
 	OverheadReport: reflect.TypeFor[Overhead](),
 	TriggerFired:   reflect.TypeFor[Trigger](), TriggerExpired: reflect.TypeFor[Trigger](),
 	FaultHealed: reflect.TypeFor[HealData](),
-	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
+	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](),
+	WireReport: reflect.TypeFor[WireData](),
 }
 
 // Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.

@@ -114,8 +114,10 @@ func WriteDocument(path string, v any) error {
 // eventTypes lists the event types that [ReadEvents] accepts.
 var eventTypes = []EventType{
 	SliceStarted, TrialStarted,
-	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed, FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
-	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual, NodesNotBack, StoreFailed,
+	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed,
+	FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
+	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual,
+	NodesNotBack, StoreFailed,
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,

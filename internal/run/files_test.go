@@ -15,7 +15,8 @@ import (
 func fsWithFile(name, text string) fs.FS { return fstest.MapFS{name: {Data: []byte(text)}} }
 
 func TestReadEvents(t *testing.T) {
-	good := `{"t_ns":-5,"type":"node.started","node":"n1"}` + "\n" + `{"t_ns":7,"type":"fault.measured","fault":"f1","measured":{"p50_ns":20100000},"bit":"yes"}` + "\n"
+	good := `{"t_ns":-5,"type":"node.started","node":"n1"}` + "\n" +
+		`{"t_ns":7,"type":"fault.measured","fault":"f1","measured":{"p50_ns":20100000},"bit":"yes"}` + "\n"
 	for _, tt := range []struct{ name, in, want string }{
 		{"two events", good, ""},
 		{"none", "", ""},
@@ -35,7 +36,8 @@ func TestReadEvents(t *testing.T) {
 			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Fatalf("ReadEvents = %v, want %q", err, tt.want)
 			}
-			if tt.name == "two events" && (len(events) != 2 || events[1].Bit != BitYes || events[1].Measured["p50_ns"] != 20.1e6 || events[0].T != -5) {
+			if tt.name == "two events" && (len(events) != 2 || events[1].Bit != BitYes ||
+				events[1].Measured["p50_ns"] != 20.1e6 || events[0].T != -5) {
 				t.Errorf("ReadEvents = %+v", events)
 			}
 		})
@@ -59,7 +61,8 @@ func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc
 			err := ReadJSON(fsWithFile("d.json", tt.in), "d.json", &d)
-			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
+			if (tt.want == "" && err != nil) ||
+				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("ReadJSON = %v, want %q", err, tt.want)
 			}
 		})
@@ -67,7 +70,8 @@ func TestReadJSONErrorsNameFileAndLine(t *testing.T) {
 }
 
 func TestSamplesYieldsValidLinesBeforeATruncatedOne(t *testing.T) {
-	in := `{"t_ns":1,"node":"n1","source":"io","values":{"a":1}}` + "\n" + `{"t_ns":2,"node":"n1","source":"io","values":{"a":2}}` + "\n{"
+	in := `{"t_ns":1,"node":"n1","source":"io","values":{"a":1}}` + "\n" +
+		`{"t_ns":2,"node":"n1","source":"io","values":{"a":2}}` + "\n{"
 	n := 0
 	for s, err := range Samples(fsWithFile(TelemetryFile, in)) {
 		if n++; n == 2 && (err != nil || s.Values["a"] != 2) {
@@ -103,7 +107,8 @@ func TestResultAndManifestRoundTrip(t *testing.T) {
 	if got, err := ReadManifest(os.DirFS(dir)); err != nil || cmp.Diff(m, got) != "" {
 		t.Errorf("ReadManifest = %v\n%s", err, cmp.Diff(m, got))
 	}
-	if _, err := ReadResult(fsWithFile(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil || !strings.Contains(err.Error(), `schema "brownout.result/2", this program reads`) {
+	if _, err := ReadResult(fsWithFile(ResultFile, `{"schema":"brownout.result/2"}`)); err == nil ||
+		!strings.Contains(err.Error(), `schema "brownout.result/2", this program reads`) {
 		t.Errorf("ReadResult of another version = %v", err)
 	}
 	if err := WriteResult(dir+"/none", r); err == nil {

@@ -18,7 +18,8 @@ var MetricParts = []MetricPart{
 		"stop-the-world pauses for GC; other stop-the-world pauses; goroutine scheduling latency",
 	},
 	{"step", []string{
-		"lock_apply_wait", "lock_apply_hold", "lock_read_wait", "lock_read_hold", "codec_encode", "codec_decode", KVStepDownstreamWait,
+		"lock_apply_wait", "lock_apply_hold", "lock_read_wait", "lock_read_hold", "codec_encode", "codec_decode",
+		KVStepDownstreamWait,
 	}, "lock wait and hold times for applying entries and for reads; encoding and decoding an entry; writing an " +
 		"entry downstream"},
 	{"codec", []string{"codec_encode", "codec_decode"}, "encoded entries; decoded entries"},
@@ -127,7 +128,10 @@ var Metrics = []Metric{
 		"memory pressure (PSI full): time in which all of the node's tasks waited for memory",
 	},
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
-	{CgroupSource, CgroupFrozenTime, Nanoseconds, Counter, FromNode, "time in which it was frozen; Linux 6.18 or later"},
+	{
+		CgroupSource, CgroupFrozenTime, Nanoseconds, Counter, FromNode,
+		"time in which it was frozen; Linux 6.18 or later",
+	},
 	{CgroupSource, ReadingsFailed, Count, Counter, FromNode, readingsFailedDoc},
 
 	{IOSource, IOProcesses, Count, Gauge, FromNode, "processes of the target"},

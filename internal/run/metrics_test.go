@@ -18,7 +18,8 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 				t.Errorf("%s %s: twice, or of an unknown part", m.Source, name)
 			}
 			seen[metricKey{m.Source, name}] = true
-			if (strings.HasSuffix(name, "_ns") != (m.Unit == Nanoseconds) && m.Name != KVRaftLastContact && m.Name != DeviceFsyncBucket) || strings.HasSuffix(name, "_bytes") != (m.Unit == Bytes) {
+			if (strings.HasSuffix(name, "_ns") != (m.Unit == Nanoseconds) && m.Name != KVRaftLastContact &&
+				m.Name != DeviceFsyncBucket) || strings.HasSuffix(name, "_bytes") != (m.Unit == Bytes) {
 				t.Errorf("%s %s is in %s", m.Source, name, m.Unit)
 			}
 		}

@@ -65,22 +65,30 @@ type stackPatterns struct {
 // Kernel functions that indicate the same category in on-CPU and off-CPU stacks.
 var (
 	kernelFsyncPatterns = stackPatterns{StackFsync, []string{
-		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;", "_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
+		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;",
+		"_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
 	}}
 	kernelFilePatterns = stackPatterns{StackFile, []string{
-		";vfs_", ";do_sys_open", ";do_filp_open", ";path_openat", ";do_unlinkat", ";do_renameat", ";do_mkdirat", ";iterate_dir", ";io_write;", ";io_read;", ";generic_file_",
-		";ext4_", ";xfs_", ";btrfs_", ";fuse_", ";ovl_", ";nfs_", ";f2fs_", ";blkdev_", ";do_writepages", ";balance_dirty_pages", ";filemap_",
+		";vfs_", ";do_sys_open", ";do_filp_open", ";path_openat", ";do_unlinkat", ";do_renameat", ";do_mkdirat",
+		";iterate_dir", ";io_write;", ";io_read;", ";generic_file_",
+		";ext4_", ";xfs_", ";btrfs_", ";fuse_", ";ovl_", ";nfs_", ";f2fs_", ";blkdev_", ";do_writepages",
+		";balance_dirty_pages", ";filemap_",
 	}}
 	kernelNetworkPatterns = stackPatterns{StackNetwork, []string{
-		";sock_", ";__sock_", ";sk_", ";tcp_", ";__tcp_", ";udp_", ";unix_", ";inet_", ";inet6_", ";ip_", ";ip6_", ";__sys_send", ";__sys_recv", ";___sys_send", ";___sys_recv",
-		";net_rx_action", ";net_tx_action", ";__dev_queue_xmit", ";__netif_receive_skb", ";process_backlog", ";tun_", ";veth_", ";tap_",
+		";sock_", ";__sock_", ";sk_", ";tcp_", ";__tcp_", ";udp_", ";unix_", ";inet_", ";inet6_", ";ip_", ";ip6_",
+		";__sys_send", ";__sys_recv", ";___sys_send", ";___sys_recv",
+		";net_rx_action", ";net_tx_action", ";__dev_queue_xmit", ";__netif_receive_skb", ";process_backlog", ";tun_",
+		";veth_", ";tap_",
 	}}
 	kernelMemoryPatterns = stackPatterns{StackMemory, []string{
-		";try_to_free_", ";do_try_to_free_", ";shrink_", ";do_swap_page", ";swap_read", ";swapin_", ";throttle_direct_reclaim", ";mem_cgroup_oom", ";mem_cgroup_handle_over_high",
-		";__mem_cgroup_handle_over_high", ";reclaim_high", ";out_of_memory", ";try_to_compact", ";compact_zone", ";__alloc_pages_slowpath", ";memory_reclaim",
+		";try_to_free_", ";do_try_to_free_", ";shrink_", ";do_swap_page", ";swap_read", ";swapin_",
+		";throttle_direct_reclaim", ";mem_cgroup_oom", ";mem_cgroup_handle_over_high",
+		";__mem_cgroup_handle_over_high", ";reclaim_high", ";out_of_memory", ";try_to_compact", ";compact_zone",
+		";__alloc_pages_slowpath", ";memory_reclaim",
 	}}
 	pageFaultPatterns = stackPatterns{StackMemory, []string{
-		"exc_page_fault", ";do_user_addr_fault", ";handle_mm_fault", ";do_page_fault", ";do_mem_abort", ";do_madvise", "_sys_madvise", "_sys_mmap", "_sys_munmap", "_sys_brk",
+		"exc_page_fault", ";do_user_addr_fault", ";handle_mm_fault", ";do_page_fault", ";do_mem_abort", ";do_madvise",
+		"_sys_madvise", "_sys_mmap", "_sys_munmap", "_sys_brk",
 	}}
 )
 
@@ -88,38 +96,55 @@ var (
 // library has no symbols, by the name of their thread.
 var (
 	gcFrames = []string{
-		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock", ";runtime.scanstack", ";runtime.scanSpan", ";runtime.greyobject", ";runtime.markroot",
-		";runtime.bgsweep", ";runtime.sweepone", ";runtime.(*sweepLock", ";runtime.(*mspan).sweep", ";runtime.bgscavenge", ";runtime.wbBufFlush", ";runtime.(*gcWork)", ";runtime.(*gcControllerState)",
-		";runtime.deductAssistCredit", ";runtime.deductSweepCredit", ";runtime.tryDeferToSpanScan", ";runtime.(*spanInlineMarkBits)", ";runtime.(*spanQueue)",
-		";G1", ";GC Thread", ";GC_", ";PSPromotion", ";PSParallelCompact", ";PSScavenge", ";ParallelScavenge", ";ParCompaction", ";ParallelGC", ";DefNew", ";SerialHeap", ";SerialFullGC", ";MarkSweep",
-		";Shenandoah", ";ZMark", ";ZRelocate", ";ZDriver", ";ZWorker", ";ZGeneration", ";ZHeap", ";ZBarrier", ";ZCollect", ";VM_G1", ";VM_GC", ";VM_Gen", ";VM_Parallel", ";VM_CollectForMetadata",
-		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow", ";ConcurrentMark",
-		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
+		";runtime.gc", ";runtime.GC", ";runtime.scanobject", ";runtime.scanObject", ";runtime.scanblock",
+		";runtime.scanstack", ";runtime.scanSpan", ";runtime.greyobject", ";runtime.markroot",
+		";runtime.bgsweep", ";runtime.sweepone", ";runtime.(*sweepLock", ";runtime.(*mspan).sweep",
+		";runtime.bgscavenge", ";runtime.wbBufFlush", ";runtime.(*gcWork)", ";runtime.(*gcControllerState)",
+		";runtime.deductAssistCredit", ";runtime.deductSweepCredit", ";runtime.tryDeferToSpanScan",
+		";runtime.(*spanInlineMarkBits)", ";runtime.(*spanQueue)",
+		";G1", ";GC Thread", ";GC_", ";PSPromotion", ";PSParallelCompact", ";PSScavenge", ";ParallelScavenge",
+		";ParCompaction", ";ParallelGC", ";DefNew", ";SerialHeap", ";SerialFullGC", ";MarkSweep",
+		";Shenandoah", ";ZMark", ";ZRelocate", ";ZDriver", ";ZWorker", ";ZGeneration", ";ZHeap", ";ZBarrier",
+		";ZCollect", ";VM_G1", ";VM_GC", ";VM_Gen", ";VM_Parallel", ";VM_CollectForMetadata",
+		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow",
+		";ConcurrentMark",
+		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::",
+		";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks",
+		";erts_garbage_collect",
 	}
 	gcWaitFrames = []string{ // functions in which a thread waits for the GC
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
-		";SafepointSynchronize::block", ";SafepointMechanism::", ";CollectedHeap::collect", "::mem_allocate_work", ";MemAllocator::mem_allocate_slow", "CollectForAllocation::", ";GCLocker::stall",
+		";SafepointSynchronize::block", ";SafepointMechanism::", ";CollectedHeap::collect", "::mem_allocate_work",
+		";MemAllocator::mem_allocate_slow", "CollectForAllocation::", ";GCLocker::stall",
 	}
 )
 
 // codecFrames matches the functions of well-known serialization libraries.
 var codecFrames = []string{
-	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf", "protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
-	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo", "ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
-	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize", "::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
+	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf",
+	"protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
+	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo",
+	"ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
+	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize",
+	"::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
 }
 
 // codecWords matches typical names of encoding and decoding functions, for programs that use no known library.
 var codecWords = []string{
-	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode", "_decode", ";decode", "::decode",
+	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode",
+	"_decode", ";decode", "::decode",
 }
 
 // lockFrames matches the functions that acquire a lock or spin on it.
 var lockFrames = []string{
-	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow", ";internal/sync.(*Mutex).Lock", ";sync.(*RWMutex)", ";sync.runtime_doSpin", ";runtime.lock2",
+	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow",
+	";internal/sync.(*Mutex).Lock", ";sync.(*RWMutex)", ";sync.runtime_doSpin", ";runtime.lock2",
 	"queued_spin_lock_slowpath", ";rwsem_", ";__mutex_lock", ";mutex_spin", ";osq_lock",
-	"pthread_mutex_lock", "pthread_rwlock_", "pthread_spin_lock", "_lll_lock_", "lll_mutex_lock", "parking_lot", "std::sys::sync::mutex", "std::sys::sync::rwlock", "std::sync::mutex", "std::mutex::lock", "folly::SharedMutex",
-	"ObjectMonitor::enter", "ObjectMonitor::TrySpin", "ObjectMonitor::try_spin", "ObjectSynchronizer::enter", "LightweightSynchronizer::enter", "SharedRuntime::monitor_enter", "complete_monitor_locking", "ReentrantLock.lock", "ReentrantReadWriteLock",
+	"pthread_mutex_lock", "pthread_rwlock_", "pthread_spin_lock", "_lll_lock_", "lll_mutex_lock", "parking_lot",
+	"std::sys::sync::mutex", "std::sys::sync::rwlock", "std::sync::mutex", "std::mutex::lock", "folly::SharedMutex",
+	"ObjectMonitor::enter", "ObjectMonitor::TrySpin", "ObjectMonitor::try_spin", "ObjectSynchronizer::enter",
+	"LightweightSynchronizer::enter", "SharedRuntime::monitor_enter", "complete_monitor_locking", "ReentrantLock.lock",
+	"ReentrantReadWriteLock",
 	"Monitor::lock", "Mutex::lock",
 }
 
@@ -155,16 +180,24 @@ var offCPUTiers = [][]stackPatterns{
 		{StackGC, gcWaitFrames},
 		{StackLock, append([]string{";runtime.semacquire", ";rt_mutex", ";down_read", ";down_write", ";futex_lock_pi", ";locks_lock_inode_wait", ";fcntl_setlk", "[mutex]"}, lockFrames...)},
 		{StackIdle, []string{
-			";[idle];", ";ep_poll", ";do_epoll_", ";do_poll", ";do_sys_poll", ";do_select", "nanosleep", ";do_wait;", ";do_sigtimedwait", "_sys_pause", ";io_cqring_wait", ";read_events", ";pipe_read", ";anon_pipe_read", ";eventfd_read",
+			";[idle];", ";ep_poll", ";do_epoll_", ";do_poll", ";do_sys_poll", ";do_select", "nanosleep", ";do_wait;",
+			";do_sigtimedwait", "_sys_pause", ";io_cqring_wait", ";read_events", ";pipe_read", ";anon_pipe_read",
+			";eventfd_read",
 			";signalfd_", ";timerfd_read", ";inotify_read", ";do_signal_stop", ";do_freezer_trap", ";ptrace_stop",
-			";runtime.stopm", ";runtime.findRunnable", ";runtime.notetsleep", ";runtime.sysmon", ";runtime.mPark", ";runtime.stoplockedm", ";runtime.templateThread", ";runtime.usleep",
-			"ConditionObject.await", "ThreadPoolExecutor.getTask", "ForkJoinPool.awaitWork", "ForkJoinPool.runWorker", "BlockingQueue.take", "BlockingQueue.poll", "SynchronousQueue", "CountDownLatch.await", "Object.wait", "ObjectMonitor::wait",
-			"Thread.sleep", "ReferenceHandler", "Monitor::wait", "WatcherThread::", "CompileQueue::get", "WorkerThreads", "GangWorker", "WorkerThread::run", "tokio::runtime", "rayon_core", "std::thread::sleep", "std::thread::park",
+			";runtime.stopm", ";runtime.findRunnable", ";runtime.notetsleep", ";runtime.sysmon", ";runtime.mPark",
+			";runtime.stoplockedm", ";runtime.templateThread", ";runtime.usleep",
+			"ConditionObject.await", "ThreadPoolExecutor.getTask", "ForkJoinPool.awaitWork", "ForkJoinPool.runWorker",
+			"BlockingQueue.take", "BlockingQueue.poll", "SynchronousQueue", "CountDownLatch.await", "Object.wait",
+			"ObjectMonitor::wait",
+			"Thread.sleep", "ReferenceHandler", "Monitor::wait", "WatcherThread::", "CompileQueue::get",
+			"WorkerThreads", "GangWorker", "WorkerThread::run", "tokio::runtime", "rayon_core", "std::thread::sleep",
+			"std::thread::park",
 		}},
 	},
 	{{StackLock, []string{"AbstractQueuedSynchronizer.acquire", "AbstractQueuedSynchronizer.parkAndCheck"}}},
 	{{StackIdle, []string{
-		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar", "Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
+		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar",
+		"Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
 	}}},
 	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, pageFaultPatterns},
 }

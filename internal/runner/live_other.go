@@ -12,7 +12,8 @@ import (
 )
 
 // ErrNeedsLinux is the error of every operation that needs a cluster.
-var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS, errors.ErrUnsupported)
+var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS,
+	errors.ErrUnsupported)
 
 func (a *attempt) execute(context.Context) error { return ErrNeedsLinux }
 

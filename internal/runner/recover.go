@@ -50,7 +50,8 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		return slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t })
 	}
 	loadStarted := indexOf(run.LoadStarted)
-	if (indexOf(run.RunEnded) >= 0 && indexOf(run.TestbedFailed) < 0 && indexOf(run.SpaceShort) < 0) || loadStarted < 0 {
+	if (indexOf(run.RunEnded) >= 0 && indexOf(run.TestbedFailed) < 0 && indexOf(run.SpaceShort) < 0) ||
+		loadStarted < 0 {
 		return fsys, done, nil
 	}
 	// the spool is complete: read it in place, which needs no disk space

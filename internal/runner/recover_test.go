@@ -41,7 +41,8 @@ func TestRecordRebuildsHistoryOfKilledRunFromSpool(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(run.PlanFile, plan.Encode(p))
-	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"))
+	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+
+		"\n"))
 	write(run.HistoryFile, nil)
 	write(run.SpoolFile, spool.Bytes())
 	fsys, done, err := Record(dir)
@@ -61,13 +62,16 @@ func TestRecordRebuildsHistoryOfKilledRunFromSpool(t *testing.T) {
 	if st, err := os.Stat(filepath.Join(dir, run.HistoryFile)); err != nil || st.Size() != 0 {
 		t.Errorf("the run itself was changed: %v, %v", st, err)
 	}
-	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
+	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+
+		"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
 	fsys, done, err = Record(dir)
 	if _, isOverlay := fsys.(historyOverlay); err != nil || isOverlay {
 		t.Errorf("a run that ended has the history that it wrote: %v", err)
 	}
 	done()
-	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"+`{"t_ns":8,"type":"testbed.failed","text":"no space left on device"}`+"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
+	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+
+		"\n"+`{"t_ns":8,"type":"testbed.failed","text":"no space left on device"}`+"\n"+
+		`{"t_ns":9,"type":"run.ended"}`+"\n"))
 	fsys, done, err = Record(dir)
 	if _, isOverlay := fsys.(historyOverlay); err != nil || !isOverlay {
 		t.Errorf("a run that could not write its history: %v", err)

@@ -228,7 +228,8 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	}
 	if a.Lean && !a.disposable && res.Diagnosis.Answer == "" {
 		res.Diagnosis = run.Diagnosis{
-			Answer: run.NotChecked, Text: "not checked: the run of a search has no telemetry", Suspects: []run.Suspect{},
+			Answer: run.NotChecked, Text: "not checked: the run of a search has no telemetry",
+			Suspects: []run.Suspect{},
 		}
 	}
 	a.reserve.Release()

@@ -25,7 +25,8 @@ func copyRecordedRun(t *testing.T, name string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "r")
 	err := os.CopyFS(dir, os.DirFS(filepath.Join("..", "analysis", "judge", "testdata", name)))
-	err = errors.Join(err, os.Remove(filepath.Join(dir, run.ResultFile)), os.MkdirAll(filepath.Join(dir, run.NodesDir, "n1", "data"), 0o755))
+	err = errors.Join(err, os.Remove(filepath.Join(dir, run.ResultFile)),
+		os.MkdirAll(filepath.Join(dir, run.NodesDir, "n1", "data"), 0o755))
 	err = errors.Join(err, os.WriteFile(filepath.Join(dir, run.NodesDir, "n1", "log"), nil, 0o644))
 	if err != nil {
 		t.Fatal(err)
@@ -79,9 +80,12 @@ func TestOutcome(t *testing.T) {
 		{name: "an interrupt", record: "violation", runErr: stopped, cancel: true, code: ExitInterrupted, err: "stopped", judged: true, data: true},
 		{name: "an error beside the verdict", record: "fail", runErr: full, code: 1, warned: "no space left on device", judged: true, data: true},
 		{name: "a host that cannot go on", record: "pass", runErr: unsupported, code: ExitUnsupported, warned: "no such device", judged: true, data: true},
-		{name: "a host that could not begin", record: "pass", runErr: unsupported, modify: func(dir string, _ *Options) {
-			_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
-		}, code: ExitUnsupported, err: "no such device"},
+		{
+			name: "a host that could not begin", record: "pass", runErr: unsupported,
+			modify: func(dir string, _ *Options) {
+				_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
+			}, code: ExitUnsupported, err: "no such device",
+		},
 		{
 			name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full},
 			modify: func(_ string, o *Options) {
@@ -115,16 +119,19 @@ func TestOutcome(t *testing.T) {
 				cancel(stopped)
 			}
 			got := (&attempt{Options: o}).outcome(ctx, tt.runErr)
-			if got.Code != tt.code || (got.Err == nil) != (tt.err == "") || !strings.Contains(fmt.Sprint(got.Err), tt.err) {
+			if got.Code != tt.code || (got.Err == nil) != (tt.err == "") ||
+				!strings.Contains(fmt.Sprint(got.Err), tt.err) {
 				t.Errorf("exit code %d, %v; want %d, %q", got.Code, got.Err, tt.code, tt.err)
 			}
 			if (warned == "") != (tt.warned == "") || !strings.Contains(warned, tt.warned) {
 				t.Errorf("warned of %q, want %q", warned, tt.warned)
 			}
-			if judged := got.Result.Schema != ""; judged != tt.judged || exists(dir, run.SummaryFile) != tt.judged || exists(dir, "..", "latest", run.ResultFile) != tt.judged {
+			if judged := got.Result.Schema != ""; judged != tt.judged || exists(dir, run.SummaryFile) != tt.judged ||
+				exists(dir, "..", "latest", run.ResultFile) != tt.judged {
 				t.Errorf("judged %v, want %v, with reports and a link", judged, tt.judged)
 			}
-			if exists(dir, run.NodesDir, "n1", "data") != tt.data || (exists(dir) && !exists(dir, run.NodesDir, "n1", "log")) {
+			if exists(dir, run.NodesDir, "n1", "data") != tt.data ||
+				(exists(dir) && !exists(dir, run.NodesDir, "n1", "log")) {
 				t.Errorf("the nodes' data: want %v, and logs in any case", tt.data)
 			}
 		})
@@ -153,7 +160,8 @@ func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
 			want = ExitInterrupted
 		}
 		if got := a.outcome(ctx, nil); got.Code != want || judged != 2 {
-			t.Errorf("%s, held %v: exit code %d after an interrupt, judged %d times; want %d, 2", tt.record, tt.held, got.Code, judged, want)
+			t.Errorf("%s, held %v: exit code %d after an interrupt, judged %d times; want %d, 2", tt.record, tt.held,
+				got.Code, judged, want)
 		}
 	}
 }

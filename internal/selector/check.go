@@ -154,7 +154,8 @@ func (in Cluster) CheckNode(name string) error {
 	if numbered == nil {
 		return errorf("there is no %s: the nodes have names", name).withHint("use %s", in.Nodes.Hint())
 	}
-	return errorf("there is no %s: the cluster has %s", name, pluralize(len(numbered), "node")).withHint("%s", numbered.Hint())
+	return errorf("there is no %s: the cluster has %s", name, pluralize(len(numbered), "node")).withHint("%s",
+		numbered.Hint())
 }
 
 // CheckShard returns an error if the cluster has no shard with this number.

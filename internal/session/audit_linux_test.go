@@ -59,12 +59,14 @@ func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
 			defer events.Close()
 			c, load := clock.At(clock.Raw()), &endRecordingLoad{}
 			s := &session{
-				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), heals: newHealTracker(p), load: load, events: events,
+				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), heals: newHealTracker(p),
+				load: load, events: events,
 			}
 			time.AfterFunc(time.Until(c.Time(planned+late)), func() {
 				s.heals.onEvent(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
 			})
-			if start, err := s.awaitPhase(t.Context(), recovery); err != nil || start != want || load.end != want+length {
+			if start, err := s.awaitPhase(t.Context(), recovery); err != nil || start != want ||
+				load.end != want+length {
 				t.Errorf("healed %v late: recovery from %v to %v, %v; want from %v", late, start, load.end, err, want)
 			}
 		})

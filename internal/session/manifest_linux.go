@@ -27,7 +27,8 @@ func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest 
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
 		Scenario: p.Scenario, Hash: p.SHA256, Seed: p.Seed, Argv: argv, Version: p.Version,
 		Go: runtime.Version(), Modules: map[string]string{}, Binaries: map[string]string{},
-		Host: hostInfo(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(), Mechanisms: map[string]string{},
+		Host: hostInfo(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(),
+		Mechanisms: map[string]string{},
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {

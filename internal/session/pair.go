@@ -78,7 +78,9 @@ func (p *Pair) awaitReady(ctx context.Context, index int) error {
 // rendezvous marks a run as ready for its load, waits for the other run, and returns their common clock. If the load is
 // a share of the maximum rate, both runs get the lower of their two rates. cpu returns the CPU time that the run has
 // used.
-func (p *Pair) rendezvous(ctx context.Context, runPlan *plan.Plan, rate float64, cpu func() time.Duration) (clock.Clock, float64, error) {
+func (p *Pair) rendezvous(
+	ctx context.Context, runPlan *plan.Plan, rate float64, cpu func() time.Duration,
+) (clock.Clock, float64, error) {
 	i := pairIndex(runPlan)
 	p.mu.Lock()
 	p.cpu[i] = cpu

@@ -304,7 +304,8 @@ func (s *session) formatLeaders() string {
 // checkSandboxes verifies that every node's init process responds. If init hangs, the node's disk hangs too. After all
 // faults have healed, that is a failure of the testbed.
 func (s *session) checkSandboxes(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, sandboxReplyTimeout, fmt.Errorf("no answer within %v", sandboxReplyTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, sandboxReplyTimeout,
+		fmt.Errorf("no answer within %v", sandboxReplyTimeout))
 	defer cancel()
 	for _, n := range s.cluster.Nodes() {
 		if _, err := n.DiskStats(ctx); err != nil && !errors.Is(err, errors.ErrUnsupported) {

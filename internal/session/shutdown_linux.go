@@ -19,7 +19,8 @@ var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !isStoreError(err) {
+		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) &&
+			!isStoreError(err) {
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}
@@ -171,7 +172,8 @@ func (s *session) reportWire(ctx context.Context) {
 	}
 	d := run.WireData{
 		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
-		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU), Links: links,
+		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU),
+		Links:      links,
 		StillLeast: int64(wire.StillLeast),
 	}
 	for _, w := range st.Still {

@@ -21,7 +21,8 @@ func (s *session) recordSlots() error {
 	}
 	p.Target.Slots = t.Slots()
 	fewer := p.Target.Shards() < s.Plan.Target.Shards()
-	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) || (fewer && bytes.Contains(s.Source, []byte(" of shard ")))
+	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) ||
+		(fewer && bytes.Contains(s.Source, []byte(" of shard ")))
 	if !wrongRanges {
 		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
 	}

@@ -30,7 +30,9 @@ func (g *generatedLoad) releaseActors(ctx context.Context) bool {
 	return g.workload.Actors != nil && g.Release(ctx, g.s.loadSpec(), unsettledReadTimeout) == nil
 }
 
-func (g *generatedLoad) verify(ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure)) error {
+func (g *generatedLoad) verify(
+	ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure),
+) error {
 	switch {
 	case g.s.Plan.Load.Source().Keyed:
 		return g.readBack(ctx, timeout, settled, record)
@@ -46,7 +48,9 @@ func (g *generatedLoad) disrupted() bool {
 }
 
 // readBack reads every written key. It records a failure if the store has settled but serves no request.
-func (g *generatedLoad) readBack(ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure)) error {
+func (g *generatedLoad) readBack(
+	ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure),
+) error {
 	s := g.s
 	wait := cluster.StartWait(s.events.Emit, "the final reads")
 	back, err := g.ReadBack(ctx, s.loadSpec(), nil, timeout)
@@ -81,7 +85,8 @@ func (g *generatedLoad) readBack(ctx context.Context, timeout time.Duration, set
 		}
 	case g.disrupted() && back.Keys > 0 && len(writes) > 0:
 		// No recorded read follows, so this write may use a key of the load.
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites, g.workload.Probe(0, writes[0], catalog.FirstKey))
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites,
+			g.workload.Probe(0, writes[0], catalog.FirstKey))
 		record(failed)
 	}
 	return err

@@ -140,7 +140,8 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
+	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(),
+		fmt.Sprintf("-blind=%t", o.Blind))
 	cmd.Stdin = bytes.NewReader(plan.Encode(o.Plan))
 	cmd.Env = append(os.Environ(), secret.Environ()...)
 	cmd.Stdout = log
@@ -203,7 +204,8 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		}
 	}
 	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
-	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
+	return withCluster(ctx, o, cfg,
+		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
 }
 
 // withCluster starts a cluster whose disks support every fault, calls use, and stops the cluster.

@@ -126,7 +126,10 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 				if !((to == macs[0] && from == macs[1]) || (to == macs[1] && from == macs[0])) {
 					return
 				}
-				p := pcapng.Packet{Interface: i, At: f.At, Direction: pcapng.In, Data: slices.Clone(f.Data), Length: f.Length}
+				p := pcapng.Packet{
+					Interface: i, At: f.At, Direction: pcapng.In, Data: slices.Clone(f.Data),
+					Length: f.Length,
+				}
 				if f.Out {
 					p.Direction = pcapng.Out
 				}

@@ -210,7 +210,9 @@ func (t *trySession) stepOf(req history.Request) Step {
 }
 
 // send repeats a request until it succeeds with a reply that contains want.
-func (t *trySession) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
+func (t *trySession) send(
+	ctx context.Context, c workload.Client, req history.Request, want string,
+) (history.Reply, error) {
 	for end := time.Now().Add(operationTimeout); ; {
 		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeTimeout))
 		began := time.Now()

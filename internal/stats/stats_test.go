@@ -118,11 +118,13 @@ func TestSteady(t *testing.T) {
 		{"nothing at all", nil, 8 * s, "only 0 completions"},
 		{"a standstill in the middle", gap(3*s, 5*s), 8 * s, "throughput per 1s varies"},
 		{
-			"latency that doubles steadily", poissonSamples(rng, 500, 8*s, func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
+			"latency that doubles steadily", poissonSamples(rng, 500, 8*s,
+				func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
 			"median latency drifts",
 		},
 		{
-			"latency that jumps to and fro", poissonSamples(rng, 500, 8*s, func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
+			"latency that jumps to and fro", poissonSamples(rng, 500, 8*s,
+				func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
 			8 * s, "median latency per 1s varies",
 		},
 	} {
@@ -175,7 +177,8 @@ func TestRecovery(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			got := NewBand(samplesFromSlice(tt.samples), 0, 6*s).Recovery(samplesFromSlice(tt.samples), heal, tt.end)
 			if got < tt.from || got > tt.to {
-				t.Errorf("Recovery = %v, want %v to %v", time.Duration(got), time.Duration(tt.from), time.Duration(tt.to))
+				t.Errorf("Recovery = %v, want %v to %v", time.Duration(got), time.Duration(tt.from),
+					time.Duration(tt.to))
 			}
 		})
 	}

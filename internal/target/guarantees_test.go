@@ -51,7 +51,8 @@ func TestGuarantees(t *testing.T) {
 			Kind: tt.kind, Nodes: tt.nodes, Config: set,
 			Program: &plan.Program{Guarantees: set},
 		})
-		if reads, writes := summarize(g.Consistency), summarize(g.Durability); reads != tt.reads || writes != tt.writes {
+		if reads, writes := summarize(g.Consistency), summarize(g.Durability); reads != tt.reads ||
+			writes != tt.writes {
 			t.Errorf("%d of %s, %s: reads %s, writes %s", tt.nodes, tt.kind, tt.setting, reads, writes)
 		}
 		tested[tt.kind] = true

@@ -54,7 +54,8 @@ timeline: {warmup: 2s, baseline: %v}
 func BenchmarkWatchingARun(b *testing.B) {
 	binary, dir := brownoutBinary(b), b.TempDir()
 	scenario, out := filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
-	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costNodes, costDuration+6*time.Second), 0o644); err != nil {
+	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costNodes, costDuration+6*time.Second),
+		0o644); err != nil {
 		b.Fatal(err)
 	}
 	measureBPF(b)
@@ -79,7 +80,8 @@ func BenchmarkWatchingARun(b *testing.B) {
 		profileLeader(b, supervisor.Process.Pid, filepath.Join(dir, "cpu.pprof"))
 		used, took := telemetry.CPUTime(supervisor.Process.Pid)-before, time.Since(began)
 		inBPF += bpfTime(supervisor.Process.Pid)
-		answering, watching := profiledCPUPercent(b, dir, `kvserver\.\(\*server\)\.answer`), profiledCPUPercent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
+		answering, watching := profiledCPUPercent(b, dir, `kvserver\.\(\*server\)\.answer`), profiledCPUPercent(b, dir,
+			`stages\.\(\*Recorder\)\.watchStill`)
 		if err := <-ended; err != nil {
 			b.Logf("the run: %v", err) // a busy host can fail the run, and also inflates the measurements
 		}
@@ -155,7 +157,8 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 // profiledCPUPercent returns the percentage of a core that the profiled node spent in a function and its callees.
 func profiledCPUPercent(b *testing.B, dir, function string) float64 {
 	b.Helper()
-	text, err := exec.CommandContext(b.Context(), "go", "tool", "pprof", "-top", "-cum", "-unit=ms", "-nodefraction=0", "-focus="+function, filepath.Join(dir, "cpu.pprof")).Output()
+	text, err := exec.CommandContext(b.Context(), "go", "tool", "pprof", "-top", "-cum", "-unit=ms", "-nodefraction=0",
+		"-focus="+function, filepath.Join(dir, "cpu.pprof")).Output()
 	if err != nil {
 		b.Fatal(err)
 	}

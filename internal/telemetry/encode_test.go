@@ -21,7 +21,8 @@ func TestSamplesAreWrittenAsJSON(t *testing.T) {
 			Values: map[string]float64{"b": 1, "a": -2, "c&d": 0},
 		},
 		{Values: map[string]float64{
-			"half": 0.5, "third": 1.0 / 3, "minus zero": math.Copysign(0, -1), "small": 1e-9, "long": 1 << 53, "longer": 1.8e19, "longest": 1e300,
+			"half": 0.5, "third": 1.0 / 3, "minus zero": math.Copysign(0, -1), "small": 1e-9, "long": 1 << 53,
+			"longer": 1.8e19, "longest": 1e300,
 			"below": 1<<53 - 1, "negative": -1 << 60,
 		}},
 	} {

@@ -83,9 +83,11 @@ func (h *Host) Source() Source {
 		since := r.noiseSince(h.first)
 		h.mu.Unlock()
 		v := map[string]float64{
-			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()), run.HostIOWait: float64(st.CPU.IOWait),
-			run.HostSteal: float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.pressure),
-			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked), run.HostCPUs: float64(len(st.PerCPU)),
+			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()),
+			run.HostIOWait: float64(st.CPU.IOWait),
+			run.HostSteal:  float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.pressure),
+			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked),
+			run.HostCPUs:       float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
 		if h.quotas != nil {
@@ -98,7 +100,10 @@ func (h *Host) Source() Source {
 		if h.Probe != nil {
 			h.Probe.addMetrics(v)
 		}
-		for _, of := range []struct{ what, some, full string }{{"io", run.IOSome, run.IOFull}, {"memory", run.MemorySome, run.MemoryFull}} {
+		for _, of := range []struct{ what, some, full string }{
+			{"io", run.IOSome, run.IOFull},
+			{"memory", run.MemorySome, run.MemoryFull},
+		} {
 			if p, err := proc.ReadPressure("/proc/pressure/" + of.what); err == nil {
 				setPressureMetrics(v, of.some, of.full, p)
 			}
@@ -199,7 +204,10 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (p
 			n := now.noiseSince(last)
 			quota, _ := mostThrottled(last.quotas, now.quotas)
 			parts = append(parts, run.HostPart{
-				Still:      run.Still{Start: int64(c.Now() - time.Since(last.at)), End: int64(c.Now() - time.Since(now.at))},
+				Still: run.Still{
+					Start: int64(c.Now() - time.Since(last.at)),
+					End:   int64(c.Now() - time.Since(now.at)),
+				},
 				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU, Throttled: n.Throttled, Quota: quota,
 			})
 			if h.Testbed != nil {

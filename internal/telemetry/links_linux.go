@@ -87,12 +87,15 @@ func (l *Links) Close() error {
 func (l *Links) Sources() []Source {
 	var all []Source
 	for i, b := range l.endpoints {
-		all = append(all, Source{Node: b.Name, Name: run.LinkSource, Read: func(context.Context) (map[string]float64, error) {
-			if i == 0 {
-				l.exchangeProbes()
-			}
-			return l.metrics(i), nil
-		}})
+		all = append(all, Source{
+			Node: b.Name, Name: run.LinkSource,
+			Read: func(context.Context) (map[string]float64, error) {
+				if i == 0 {
+					l.exchangeProbes()
+				}
+				return l.metrics(i), nil
+			},
+		})
 	}
 	return all
 }
@@ -125,7 +128,8 @@ func (l *Links) exchangeProbes() {
 
 // recordArrival records a packet that arrived at an endpoint. It ignores packets that are not valid probes.
 func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
-	if len(b) != linkProbeSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic || binary.BigEndian.Uint32(b[8:]) != uint32(to) {
+	if len(b) != linkProbeSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic ||
+		binary.BigEndian.Uint32(b[8:]) != uint32(to) {
 		return
 	}
 	from := int(binary.BigEndian.Uint32(b[4:]))

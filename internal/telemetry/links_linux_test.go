@@ -50,7 +50,8 @@ func TestLinksProbesEveryPairOfEndpoints(t *testing.T) {
 				continue
 			}
 			took, ok := v[run.MetricName(run.LinkTime, other.Name)]
-			if !ok || took <= 0 || took > float64(time.Second) || v[run.MetricName(run.LinkSent, other.Name)] != 2 || v[run.MetricName(run.LinkArrived, other.Name)] != 1 {
+			if !ok || took <= 0 || took > float64(time.Second) || v[run.MetricName(run.LinkSent, other.Name)] != 2 ||
+				v[run.MetricName(run.LinkArrived, other.Name)] != 1 {
 				t.Errorf("%s to %s: %v", b.Name, other.Name, v)
 			}
 		}

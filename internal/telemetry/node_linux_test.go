@@ -42,11 +42,13 @@ func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 				{Cookie: 2, Remote: outside, RTT: 5 * time.Millisecond, BytesReceived: 7, NotSent: 9, RecvQueue: 8},
 			},
 			map[string]float64{
-				"peer_conns": 1, "peer_rtt_max_ns": 3e6, "rtt_n2_ns": 3e6, "peer_retrans": 2, "peer_sent_bytes": 100, "peer_unacked": 4, "peer_lost": 1,
+				"peer_conns": 1, "peer_rtt_max_ns": 3e6, "rtt_n2_ns": 3e6, "peer_retrans": 2, "peer_sent_bytes": 100,
+				"peer_unacked": 4, "peer_lost": 1,
 				"peer_rtt_low_ns": 3e6, "peer_rtt_min_ns": 1e6, "peer_segments": 6, "peer_send_queue_bytes": 11,
 				"to_n2_rtt_low_ns": 3e6, "to_n2_rtt_min_ns": 1e6, "to_n2_segments": 6, "to_n2_send_queue_bytes": 11,
 				"peer_opened": 1, "client_opened": 1, "to_n2_retrans": 2, "to_n2_sent_bytes": 100,
-				"client_conns": 1, "client_rtt_max_ns": 5e6, "client_received_bytes": 7, "client_notsent_bytes": 9, "client_recv_queue_bytes": 8,
+				"client_conns": 1, "client_rtt_max_ns": 5e6, "client_received_bytes": 7, "client_notsent_bytes": 9,
+				"client_recv_queue_bytes": 8,
 			},
 		},
 		{
@@ -56,8 +58,9 @@ func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 				{Cookie: 4, Remote: n2, RTT: 2 * time.Millisecond},
 			},
 			map[string]float64{
-				"peer_conns": 2, "peer_rtt_max_ns": 2e6, "rtt_n2_ns": 2e6, "peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7,
-				"peer_rtt_low_ns": 1e6, "peer_segments": 6, "to_n2_rtt_low_ns": 1e6, "to_n2_segments": 6,
+				"peer_conns": 2, "peer_rtt_max_ns": 2e6, "rtt_n2_ns": 2e6, "peer_retrans": 3, "peer_sent_bytes": 110,
+				"client_received_bytes": 7,
+				"peer_rtt_low_ns":       1e6, "peer_segments": 6, "to_n2_rtt_low_ns": 1e6, "to_n2_segments": 6,
 				"peer_opened": 3, "client_opened": 1, "to_n2_retrans": 3, "to_n2_sent_bytes": 110,
 			},
 		},
@@ -275,7 +278,8 @@ func BenchmarkSampling(b *testing.B) {
 	defer log.Close()
 	var readers []*sourceReader
 	for _, s := range sources {
-		readers = append(readers, &sourceReader{Source: s, clock: clock.At(0), emit: func(sm run.Sample) { _ = log.Write(sm) }})
+		readers = append(readers,
+			&sourceReader{Source: s, clock: clock.At(0), emit: func(sm run.Sample) { _ = log.Write(sm) }})
 	}
 	var before, after syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)

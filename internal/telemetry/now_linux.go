@@ -64,7 +64,10 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 		n.Steal = min(1, float64(cpu.Steal)/total)
 	}
 	now := pressureTotals()
-	for what, to := range map[string]**float64{"cpu": &n.CPUPressure, "io": &n.IOPressure, "memory": &n.MemoryPressure} {
+	for what, to := range map[string]**float64{
+		"cpu": &n.CPUPressure, "io": &n.IOPressure,
+		"memory": &n.MemoryPressure,
+	} {
 		was, ok1 := stalls[what]
 		is, ok2 := now[what]
 		if ok1 && ok2 {
@@ -91,7 +94,8 @@ func (n Now) String() string {
 	if n.Load1 != nil {
 		words = append(words, fmt.Sprintf("load %.1f", *n.Load1))
 	}
-	return strings.Join(append(words, fmt.Sprintf("fsync takes %v (p50)", time.Duration(n.FsyncP50).Round(time.Microsecond))), ", ")
+	return strings.Join(append(words,
+		fmt.Sprintf("fsync takes %v (p50)", time.Duration(n.FsyncP50).Round(time.Microsecond))), ", ")
 }
 
 // pressureTotals returns the total time in which some task has waited for each resource (PSI). It omits resources that

@@ -150,7 +150,8 @@ func (p *processPoller) readCounters() (err error) {
 	p.io = map[string]float64{
 		run.IOProcesses: float64(alive), run.IOReadChars: float64(sum.RChar), run.IOWriteChars: float64(sum.WChar),
 		run.IOReadCalls: float64(sum.SyscR), run.IOWriteCalls: float64(sum.SyscW),
-		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes), run.MajorFaults: float64(faults),
+		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes),
+		run.MajorFaults: float64(faults),
 	}
 	if threads != len(p.threads) || p.threadExited {
 		if err := p.listThreads(); err != nil {
@@ -160,7 +161,8 @@ func (p *processPoller) readCounters() (err error) {
 	p.allStopped = alive > 0 && (stopped == alive || (p.frozen != nil && p.frozen()))
 	p.pollThreads(p.allStopped)
 	p.sched = map[string]float64{
-		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait), run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
+		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait),
+		run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
 		run.SchedBusiestRun: float64(p.busiest.Run), run.SchedBusiestWait: float64(p.busiest.Wait),
 	}
 	if p.hasGC {
@@ -206,7 +208,8 @@ func (p *processPoller) pollThreads(stopped bool) {
 	p.stateCounts[run.ThreadsStopped] = 0
 	if canReadThreadSyscalls() {
 		for _, name := range []string{
-			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet, run.ThreadsInFault,
+			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet,
+			run.ThreadsInFault,
 		} {
 			p.stateCounts[name] = 0
 		}

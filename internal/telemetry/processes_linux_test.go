@@ -72,7 +72,8 @@ func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 				}
 			}
 		}
-		if len(p.stateCounts) > 1 || (tt.what != "" && p.stateCounts[tt.what] != 1) || (tt.what == "" && len(p.stateCounts) > 0) {
+		if len(p.stateCounts) > 1 || (tt.what != "" && p.stateCounts[tt.what] != 1) ||
+			(tt.what == "" && len(p.stateCounts) > 0) {
 			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.stateCounts)
 		}
 		tt.wake()
@@ -87,7 +88,8 @@ func TestThreadsOfFrozenOrStoppedProcessCountAsStopped(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	frozen := false
-	p := newProcessPoller(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }, func() bool { return frozen })
+	p := newProcessPoller(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil },
+		func() bool { return frozen })
 	want := func(stopped float64) {
 		t.Helper()
 		if err := p.poll(); err != nil {

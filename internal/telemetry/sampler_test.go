@@ -66,9 +66,10 @@ func TestFrozenNodeDoesNotDelayOtherSources(t *testing.T) {
 
 func TestSamplerDropsNaNAndInfinity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		got := collectSamples(t, time.Millisecond, Source{Node: "n1", Name: "x", Read: func(context.Context) (map[string]float64, error) {
-			return map[string]float64{"nan": math.NaN(), "inf": math.Inf(1), "one": 1}, nil
-		}})
+		got := collectSamples(t, time.Millisecond,
+			Source{Node: "n1", Name: "x", Read: func(context.Context) (map[string]float64, error) {
+				return map[string]float64{"nan": math.NaN(), "inf": math.Inf(1), "one": 1}, nil
+			}})
 		if diff := cmp.Diff(map[string]float64{"one": 1}, got["n1 x"][0].Values); diff != "" {
 			t.Error(diff)
 		}
@@ -78,17 +79,19 @@ func TestSamplerDropsNaNAndInfinity(t *testing.T) {
 func TestOneReadEmitsSamplesForSeveralSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0.0
-		got := collectSamples(t, 150*time.Millisecond, Source{Node: "n1", Name: "io", Read: func(context.Context) (map[string]float64, error) {
-			if n++; n == 2 {
-				return nil, errors.New("gone")
-			}
-			return map[string]float64{"x": n}, nil
-		}, Also: []Part{{"sched", func() map[string]float64 { return map[string]float64{"y": n} }}, {"device", func() map[string]float64 { return nil }}}})
+		got := collectSamples(t, 150*time.Millisecond,
+			Source{Node: "n1", Name: "io", Read: func(context.Context) (map[string]float64, error) {
+				if n++; n == 2 {
+					return nil, errors.New("gone")
+				}
+				return map[string]float64{"x": n}, nil
+			}, Also: []Part{{"sched", func() map[string]float64 { return map[string]float64{"y": n} }}, {"device", func() map[string]float64 { return nil }}}})
 		if s := got["n1 device"]; len(s) != 1 || s[0].Values["failed"] != 1 {
 			t.Errorf("nothing to tell, and then a failure: %+v", s)
 		}
 		for source, name := range map[string]string{"n1 io": "x", "n1 sched": "y"} {
-			if s := got[source]; len(s) != 2 || s[0].Values[name] != 1 || s[1].Values["failed"] != 1 || len(s[1].Values) != 1 {
+			if s := got[source]; len(s) != 2 || s[0].Values[name] != 1 || s[1].Values["failed"] != 1 ||
+				len(s[1].Values) != 1 {
 				t.Errorf("%s: %+v", source, s)
 			}
 		}
@@ -100,12 +103,13 @@ func TestSamplerStopsAtFirstEmitError(t *testing.T) {
 		full := errors.New("no space left on device")
 		s := Sampler{Clock: clock.At(clock.Raw())}
 		n := 0
-		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {Slow: true, Read: constantMetrics(1)}}, func(run.Sample) error {
-			if n++; n == 5 {
-				return full
-			}
-			return nil
-		})
+		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {Slow: true, Read: constantMetrics(1)}},
+			func(run.Sample) error {
+				if n++; n == 5 {
+					return full
+				}
+				return nil
+			})
 		if err != full || n != 5 {
 			t.Errorf("%v after %d samples, want the error after 5", err, n)
 		}

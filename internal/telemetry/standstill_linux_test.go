@@ -49,11 +49,12 @@ func TestStandstillsReportsStoppedFrozenAndDownNode(t *testing.T) {
 	reports := make(chan run.StoodData, 100)
 	watched := make(chan error, 1)
 	go func() {
-		watched <- Standstills(ctx, clock.At(clock.Raw()), []Stander{{Name: "n1", Group: g, PID: cmd.Process.Pid}}, func(node string, d run.StoodData) {
-			if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
-				reports <- d
-			}
-		})
+		watched <- Standstills(ctx, clock.At(clock.Raw()), []Stander{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
+			func(node string, d run.StoodData) {
+				if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
+					reports <- d
+				}
+			})
 	}()
 	const long = 600 * time.Millisecond
 	for _, tt := range []struct {

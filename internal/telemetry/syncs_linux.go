@@ -108,7 +108,9 @@ const maxSyncFileSize = 4 << 20
 
 // startFsyncLoop appends to a temporary file in dir and syncs it at the given interval until ctx ends. It syncs at
 // least once.
-func startFsyncLoop(ctx context.Context, dir string, interval time.Duration, tallies ...*fsyncTally) (*fsyncLoop, error) {
+func startFsyncLoop(
+	ctx context.Context, dir string, interval time.Duration, tallies ...*fsyncTally,
+) (*fsyncLoop, error) {
 	f, err := os.CreateTemp(dir, "bo-fsync-*")
 	if err != nil {
 		return nil, fmt.Errorf("measure fsync: %w", err)

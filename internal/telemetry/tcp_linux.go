@@ -91,7 +91,10 @@ type connGroup struct {
 type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
 
 func newTCPAggregator(peers map[netip.Addr]string) *tcpAggregator {
-	return &tcpAggregator{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}, byPeer: map[string]*connGroup{}}
+	return &tcpAggregator{
+		peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{},
+		byPeer: map[string]*connGroup{},
+	}
 }
 
 func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {

@@ -55,7 +55,8 @@ func minSpaceFor(t plan.Target) uint64 {
 // read-only or full file system.
 func probeSpace(dir string, t plan.Target) error {
 	if free, err := freeBytes(dir); err == nil && free < minSpaceFor(t) {
-		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB", minSpaceFor(t)>>20, free>>20)
+		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB",
+			minSpaceFor(t)>>20, free>>20)
 	}
 	f, err := os.CreateTemp(dir, ".space-")
 	if err != nil {

@@ -156,7 +156,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	g.full = full || causedByHost || (low && free < minFreeBytes)
 	switch {
 	case g.full:
-		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)", plan.RoughSize(float64(free)))
+		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)",
+			plan.RoughSize(float64(free)))
 		defer g.cancel(ErrDiskFull)
 	case low && !g.low:
 		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))

@@ -26,5 +26,6 @@ func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 	if !ok || !e.Auxiliary || (t.Downstream != nil && e.Node == cluster.CacheName) {
 		return run.Event{}, false
 	}
-	return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "ready"}.WithError(fmt.Errorf("the non-replica %w", e)), true
+	return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "ready"}.WithError(fmt.Errorf("the non-replica %w",
+		e)), true
 }

@@ -21,7 +21,8 @@ func TestRevertMovesContainerProcessesOutOfLeafCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"
 		leaf := filepath.Join(top, cgroup.Leaf)
-		if err := errors.Join(os.Mkdir(leaf, 0o755), os.WriteFile(filepath.Join(leaf, "cgroup.procs"), []byte("0"), 0)); err != nil {
+		if err := errors.Join(os.Mkdir(leaf, 0o755), os.WriteFile(filepath.Join(leaf, "cgroup.procs"), []byte("0"),
+			0)); err != nil {
 			t.Fatal(err)
 		}
 		r := Record{Kind: Cgroup, Name: cgroup.Leaf}

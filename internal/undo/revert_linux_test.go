@@ -194,7 +194,8 @@ func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return slices.ContainsFunc(found, func(r Record) bool { return r.Kind == Process && r.Name == strconv.Itoa(pid) })
+		return slices.ContainsFunc(found,
+			func(r Record) bool { return r.Kind == Process && r.Name == strconv.Itoa(pid) })
 	}
 	for end := time.Now().Add(5 * time.Second); !has(orphan) && time.Now().Before(end); {
 	}

@@ -237,7 +237,8 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
 		// send such bursts too.
 		const maxBurst = 100 * time.Microsecond
-		if known && (perPacket || (p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst)) {
+		if known && (perPacket ||
+			(p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst)) {
 			splitSuperPacket(b, s, e.tmp, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)
@@ -411,7 +412,8 @@ func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 		if f.pendingFilters == 0 {
 			return f, true
 		}
-		e.enterStage(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1), f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
+		e.enterStage(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1),
+			f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
 	}
 	return Frame{}, false
 }

@@ -197,7 +197,8 @@ func TestJitterFollowsRequestedDistribution(t *testing.T) {
 		{Pareto, 1, 17100 * time.Microsecond, 10 * time.Second},
 	} {
 		t.Run(string(tt.dist), func(t *testing.T) {
-			out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Dist: tt.dist}), n, 60, time.Microsecond)
+			out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Dist: tt.dist}), n, 60,
+				time.Microsecond)
 			var sum, squares float64
 			for _, f := range out {
 				d := f.Due - f.Arrival
@@ -239,7 +240,8 @@ func TestJitterHasRequestedAutocorrelation(t *testing.T) {
 
 func TestJitterReordersUnlessOrdered(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
-		out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Ordered: ordered}), 1000, 60, 100*time.Microsecond)
+		out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Ordered: ordered}), 1000, 60,
+			100*time.Microsecond)
 		sorted := slices.IsSortedFunc(out, func(a, b Frame) int { return frameNumber(a) - frameNumber(b) })
 		if sorted != ordered {
 			t.Errorf("ordered %v: in order: %v", ordered, sorted)

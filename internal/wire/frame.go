@@ -87,7 +87,8 @@ func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	default:
 		return s, false
 	}
-	if s.segmentSize == 0 || s.transportOffset < etherLen+20 || s.transportOffset+8 > len(p) || (s.v6 && s.transportOffset < etherLen+40) {
+	if s.segmentSize == 0 || s.transportOffset < etherLen+20 || s.transportOffset+8 > len(p) ||
+		(s.v6 && s.transportOffset < etherLen+40) {
 		return s, false
 	}
 	switch kind {

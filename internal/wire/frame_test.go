@@ -125,7 +125,8 @@ func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
 							}
 						}
 						if !v6 {
-							if got, want := binary.BigEndian.Uint16(c[vnetLen+etherLen+4:]), uint16(0xfffe+i); got != want {
+							if got, want := binary.BigEndian.Uint16(c[vnetLen+etherLen+4:]), uint16(0xfffe+
+								i); got != want {
 								t.Errorf("segment %d: ID %x, want %x", i, got, want)
 							}
 						}

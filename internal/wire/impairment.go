@@ -84,14 +84,18 @@ func (g GE) Mean() float64 {
 // actsPerPacket reports whether the impairment treats each packet individually, so that a super-packet must be split
 // first.
 func (i Impairment) actsPerPacket() bool {
-	return i.Loss > 0 || i.LossEvery > 0 || i.LossFirst > 0 || i.Trace != "" || i.GE != GE{} || i.Duplicate > 0 || i.Reorder > 0 || i.Corrupt > 0 || i.Jitter > 0
+	return i.Loss > 0 || i.LossEvery > 0 || i.LossFirst > 0 || i.Trace != "" || i.GE != GE{} || i.Duplicate > 0 ||
+		i.Reorder > 0 || i.Corrupt > 0 || i.Jitter > 0
 }
 
 // minHold returns a lower bound for the delay of any frame that is not dropped.
 func (i Impairment) minHold() time.Duration {
 	switch {
 	case i.Reorder > 0:
-		return max(0, Impairment{Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist, Trace: i.Trace}.minHold()-i.reorderSkip())
+		return max(0, Impairment{
+			Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist,
+			Trace: i.Trace,
+		}.minHold()-i.reorderSkip())
 	case i.Trace != "", i.Jitter > 0 && i.Dist == Normal:
 		return 0
 	case i.Jitter > 0:

@@ -162,9 +162,14 @@ func newLoop(seed uint64) (*loop, error) {
 		return nil, fmt.Errorf("set TAP non-blocking: %w", err)
 	}
 	for _, w := range []struct{ epoll, fd int }{
-		{l.epoll, tapFD}, {l.epoll, l.timerFD}, {l.epoll, l.wakeFD}, {l.epollWithoutTAP, l.timerFD}, {l.epollWithoutTAP, l.wakeFD},
+		{l.epoll, tapFD},
+		{l.epoll, l.timerFD},
+		{l.epoll, l.wakeFD},
+		{l.epollWithoutTAP, l.timerFD},
+		{l.epollWithoutTAP, l.wakeFD},
 	} {
-		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, w.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(w.fd)}); err != nil {
+		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, w.fd,
+			&unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(w.fd)}); err != nil {
 			return nil, fmt.Errorf("epoll_ctl: %w", err)
 		}
 	}
@@ -396,7 +401,8 @@ func (l *loop) updateEarlyWake(late time.Duration) {
 
 // poll returns the number of pending events without blocking. It bypasses the Go scheduler, which saves 100 ns.
 func (l *loop) poll(events []unix.EpollEvent) int {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
+		uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
 		return 0
 	}

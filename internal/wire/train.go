@@ -27,7 +27,8 @@ func (e *Engine) PopTrain(run []Frame, now time.Duration, maxFrames int) []Frame
 	}
 	run = append(run, f)
 	first := f.Data
-	for bytes := len(first); len(run) < maxFrames && len(f.Data) == len(first) && len(e.held) > 0; run = append(run, f) {
+	for bytes := len(first); len(run) < maxFrames && len(f.Data) == len(first) &&
+		len(e.held) > 0; run = append(run, f) {
 		next := &e.held[0]
 		bytes += len(next.Data)
 		if next.Due > now || next.pendingFilters != 0 || bytes > maxTrainBytes || !canJoinTrain(first, next.Data) {

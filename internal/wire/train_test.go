@@ -101,7 +101,8 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 2500, 1000, nil)
 		pushDatagrams(e, false, 2500, 1000, nil)
-		if a, b := len(e.PopTrain(nil, time.Hour, maxTrain)), len(e.PopTrain(nil, time.Hour, maxTrain)); a != 3 || b != 3 {
+		if a, b := len(e.PopTrain(nil, time.Hour, maxTrain)), len(e.PopTrain(nil, time.Hour, maxTrain)); a != 3 ||
+			b != 3 {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
 	})

@@ -89,7 +89,10 @@ func Run(s Spec) (Result, error) {
 	began := time.Now()
 	for i := range workers {
 		l := &workers[i]
-		*l = connWorker{Spec: &s, conn: s.Conns[i], nextCommand: &next, measureFrom: began.Add(s.Warm), measureUntil: began.Add(s.Warm + s.Time)}
+		*l = connWorker{
+			Spec: &s, conn: s.Conns[i], nextCommand: &next, measureFrom: began.Add(s.Warm),
+			measureUntil: began.Add(s.Warm + s.Time),
+		}
 		l.clients = s.Clients / len(workers)
 		if i < s.Clients%len(workers) {
 			l.clients++

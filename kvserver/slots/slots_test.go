@@ -6,8 +6,10 @@ import "testing"
 // crc_hqx.
 func TestKeySlotsMatchRedisCluster(t *testing.T) {
 	for key, want := range map[string]int{
-		"": 0, "foo": 12182, "bar": 5061, "123456789": 0x31c3, "{user1000}.following": 3443, "{user1000}.followers": 3443,
-		"user1000": 3443, "foo{}{bar}": 8363, "foo{{bar}}zap": 4015, "foo{bar}{zap}": 5061, "{bar": 4015, "}bar{": 1498,
+		"": 0, "foo": 12182, "bar": 5061, "123456789": 0x31c3, "{user1000}.following": 3443,
+		"{user1000}.followers": 3443,
+		"user1000":             3443, "foo{}{bar}": 8363, "foo{{bar}}zap": 4015, "foo{bar}{zap}": 5061, "{bar": 4015,
+		"}bar{": 1498,
 	} {
 		if got := Of(key); got != want {
 			t.Errorf("slot of %q = %d, want %d", key, got, want)

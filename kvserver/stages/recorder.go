@@ -63,8 +63,10 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r := &Recorder{
-		base: time.Now(), path: path, maxSize: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}), watcherDone: make(chan struct{}),
-		quota: requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64, buf: make([]Record, 0, 1024),
+		base: time.Now(), path: path, maxSize: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}),
+		watcherDone: make(chan struct{}),
+		quota:       requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64, buf: make([]Record, 0,
+			1024),
 	}
 	offset, err := clockOffset()
 	if err != nil {

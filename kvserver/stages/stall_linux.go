@@ -93,7 +93,8 @@ func (r *Recorder) watchStalls() error {
 		usedBefore := used
 		used = processCPUTime()
 		if now-max(due, last) >= minStall {
-			for _, s := range classifyStall(max(due, last), now, waited-before, due+(expirations-1)*interval, used-usedBefore, gc.longest) {
+			for _, s := range classifyStall(max(due, last), now, waited-before, due+(expirations-1)*interval,
+				used-usedBefore, gc.longest) {
 				r.Note(&s)
 			}
 		}
@@ -123,7 +124,10 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 	add := func(code uint8, until int64) {
 		until = min(until, now)
 		if until-due >= minStall {
-			out = append(out, Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: due, StillUntil: until}})
+			out = append(out, Record{
+				Kind: Still, Code: code, Peer: NoPeer,
+				T: [9]int64{StillFrom: due, StillUntil: until},
+			})
 			due = until
 		}
 	}
@@ -148,7 +152,8 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 // processCPUTime returns the CPU time that all threads of the process have used, in nanoseconds.
 func processCPUTime() int64 {
 	var t unix.Timespec
-	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
+	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID,
+		uintptr(unsafe.Pointer(&t)), 0)
 	if errno != 0 {
 		return 0
 	}
@@ -159,7 +164,8 @@ func processCPUTime() int64 {
 // schedstat file, fd. The read does not block, so a raw system call is safe.
 func runDelay(fd int) (int64, error) {
 	var buf [80]byte
-	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&buf)), uintptr(len(buf)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&buf)),
+		uintptr(len(buf)), 0, 0, 0)
 	if errno != 0 {
 		return 0, fmt.Errorf("read schedstat: %w", errno)
 	}

@@ -31,7 +31,8 @@ func TestClassifyStall(t *testing.T) {
 		{"other goroutines for long", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
 		{"one after the other", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
 	} {
-		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.kernel)*ms, tt.used*ms, func() int64 { return tt.collected * ms })
+		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.kernel)*ms, tt.used*ms,
+			func() int64 { return tt.collected * ms })
 		if d := cmp.Diff(tt.want, got); d != "" {
 			t.Errorf("%s: %s", tt.name, d)
 		}

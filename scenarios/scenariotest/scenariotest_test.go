@@ -62,13 +62,15 @@ func TestDocExampleRunsInAnotherModule(t *testing.T) {
 		}
 		return string(out)
 	}
-	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace", "brownout="+repoRoot)
+	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace",
+		"brownout="+repoRoot)
 	command("go", "list", "-test", "-deps", ".") // all imports resolve, and none is internal
 	// Go compiles a replaced module again, which takes minutes. A build from the checkout uses the cache.
 	command("go", "-C", repoRoot, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
 		filepath.Join(dir, "store.go"), filepath.Join(dir, "store_test.go"), filepath.Join(dir, "twins_test.go"))
 	if os.Geteuid() != 0 {
-		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestPowerLoss") || !strings.Contains(out, "needs root") {
+		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestPowerLoss") ||
+			!strings.Contains(out, "needs root") {
 			t.Errorf("without root:\n%s", out)
 		}
 		return

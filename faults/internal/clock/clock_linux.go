@@ -171,7 +171,8 @@ func (m *offsetMeter) readOffsets(ctx context.Context, n *cluster.Node) (mono, b
 			return which(c), err
 		}
 	}
-	if mono, err = Read(ctx, fault.Monotonic, read(func(c kvserver.Clocks) int64 { return c.MonotonicNS })); err != nil {
+	if mono, err = Read(ctx, fault.Monotonic,
+		read(func(c kvserver.Clocks) int64 { return c.MonotonicNS })); err != nil {
 		return
 	}
 	boot, err = Read(ctx, fault.Boottime, read(func(c kvserver.Clocks) int64 { return c.BoottimeNS }))

@@ -34,7 +34,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: []fault.Source[Bench]{
 			fault.Via("timens", (*Bench).probeOffset, (*Bench).injectOffset, fault.Valid(offsetOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 500 * time.Millisecond, Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset},
+		Trial: fault.Trial[Bench]{
+			Hold:  500 * time.Millisecond,
+			Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset,
+		},
 	},
 })
 

@@ -42,7 +42,10 @@ type burnSpec struct {
 
 // contendSpecOf returns the burner settings for a cpu.contend dose.
 func contendSpecOf(d fault.Dose) (burnSpec, error) {
-	return burnSpec{threads: max(int(d.Float("burners")), 1), shares: max(int(d.Float("weight")), cgroup.MinShares)}, nil
+	return burnSpec{
+		threads: max(int(d.Float("burners")), 1),
+		shares:  max(int(d.Float("weight")), cgroup.MinShares),
+	}, nil
 }
 
 // stealSpecOf returns the burner settings for a cpu.steal dose: the maximum weight, limited by a quota.
@@ -56,7 +59,8 @@ func stealSpecOf(d fault.Dose) (burnSpec, error) {
 	}
 	// A long burst at a small percentage would need a longer period than the kernel allows.
 	if maxBurst := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > maxBurst {
-		return w, fmt.Errorf("steal of %v%% in bursts of %v: with this percentage, burst must be from %v to %v", w.percent, w.burst, cgroup.MinQuota, maxBurst.Round(time.Microsecond))
+		return w, fmt.Errorf("steal of %v%% in bursts of %v: with this percentage, burst must be from %v to %v",
+			w.percent, w.burst, cgroup.MinQuota, maxBurst.Round(time.Microsecond))
 	}
 	return w, nil
 }
@@ -105,7 +109,8 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	}
 	for _, n := range site.Nodes {
 		if excludesSomeCPU(cpusByNode[n]) {
-			hold, err := f.b.pins.Inject(ctx, []string{n}, nil, func(fault.Dose) (pin, error) { return pin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
+			hold, err := f.b.pins.Inject(ctx, []string{n}, nil,
+				func(fault.Dose) (pin, error) { return pin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
 			if err != nil {
 				return nil, err
 			}

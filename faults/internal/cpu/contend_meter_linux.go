@@ -231,7 +231,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			cpus := len(m.cpus[n.Name()])
-			sample, err := spin(ctx, m.b.Exe, n, cpus, length, func() (time.Duration, error) { return m.nonNodeCPUTime(n) }, settle)
+			sample, err := spin(ctx, m.b.Exe, n, cpus, length,
+				func() (time.Duration, error) { return m.nonNodeCPUTime(n) }, settle)
 			if err != nil {
 				m.spins = nil
 				m.lostPercent = nil
@@ -279,7 +280,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When), 1)) / float64(len(m.nodes))
+		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When),
+			1)) / float64(len(m.nodes))
 		if own := 100 * n.Limits().CPUs; own == 0 {
 			throttled += c.throttled - m.startCounters[i].throttled
 		} else if m.byWeight { // the burners also get the CPU time that the node's own limit leaves unused
@@ -291,7 +293,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			missing += taken / float64(len(m.nodes))
 		}
 		got, want = got+measured/float64(len(m.nodes)), want+requested/float64(len(m.nodes))
-		tol := max(contendTolerancePoints, contendToleranceFraction*requested) + stealErrorFraction*m.spins[i].stealPercent
+		tol := max(contendTolerancePoints, contendToleranceFraction*requested) +
+			stealErrorFraction*m.spins[i].stealPercent
 		off := taken - requested
 		// a larger loss is accepted: other nodes and clients use that CPU too, and host noise is judged separately
 		if !m.byWeight {
@@ -309,7 +312,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		bad = append(bad, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
 	}
 	values := fault.Reading{Values: map[string]any{
-		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited, 0)), "throttled_periods": int64(throttled), "n": len(m.spins),
+		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited,
+			0)), "throttled_periods": int64(throttled), "n": len(m.spins),
 	}}
 	if !m.byWeight {
 		values.Values["missing_percent"] = fault.Round1(missing)
@@ -351,7 +355,8 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}
-	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"], m.baselinePercent)
+	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"],
+		m.baselinePercent)
 }
 
 func (m *contendMeter) Close() error { return nil }
@@ -401,7 +406,8 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 			return ""
 		}
 		if used := (now[i].percentSince(was[i]) - m.baselineNonNode[i]) / float64(cpus); used < requested/4 {
-			m.undoneReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(), max(used, 0),
+			m.undoneReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(),
+				max(used, 0),
 				requested)
 		}
 	}

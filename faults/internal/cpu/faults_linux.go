@@ -53,7 +53,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Print: printCPULoss,
-			Doses: []fault.Dose{contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096), contendDose(1, 16384)},
+			Doses: []fault.Dose{
+				contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096),
+				contendDose(1, 16384),
+			},
 		},
 	},
 	{
@@ -62,7 +65,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup2", newSteal(2)),
 			fault.By("cgroup1", newSteal(1)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90), Print: printCPULoss},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90),
+			Print: printCPULoss,
+		},
 	},
 	{
 		Kind: "cpu.pin", Meter: meterPin,

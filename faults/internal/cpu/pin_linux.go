@@ -22,7 +22,8 @@ func parseUsableCPUs(list string) ([]int, error) {
 	have := tenant.UsableCPUs()
 	for _, c := range cpus {
 		if !slices.Contains(have, c) {
-			return nil, fmt.Errorf("cpus %s: CPU %d is not available; this host has %s", list, c, tenant.FormatCPUs(have))
+			return nil, fmt.Errorf("cpus %s: CPU %d is not available; this host has %s", list, c,
+				tenant.FormatCPUs(have))
 		}
 	}
 	return cpus, nil

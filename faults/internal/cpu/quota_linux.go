@@ -53,7 +53,10 @@ func (q quota) forNode(node string) (quota, error) {
 
 // quotaOf returns the quota that a dose requests. used is the nodes' baseline CPU usage, which only of_demand needs.
 func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
-	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), percentOfDemand: d.Float("of_demand"), baselineUsage: used}
+	q := quota{
+		percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"),
+		percentOfDemand: d.Float("of_demand"), baselineUsage: used,
+	}
 	if q.period == 0 {
 		q.period = cgroup.DefaultPeriod
 	}

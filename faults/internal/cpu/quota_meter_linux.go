@@ -252,7 +252,8 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		}
 	}
 	values := fault.Reading{Values: map[string]any{
-		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(measured / m.period),
+		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used),
+		"n":                 int(measured / m.period),
 		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
 	}}
 	why := fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; the node was throttled in %d "+
@@ -306,7 +307,8 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		case cpus > 0 && err == nil && m.kernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
 			// The node is back at its own limit, which may throttle the busy loop.
 		case sample.throttled > 0 && cpus == 0:
-			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(), sample.throttled,
+			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(),
+				sample.throttled,
 				sample.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= maxPercent:
 			return fault.No(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
@@ -455,6 +457,10 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 				n.Name(), got, own.percent)
 		}
 	}
-	values := map[string]any{"percent": fault.Round1(minPercent), "throttled_periods": int64(throttled), "periods": int64(periods)}
-	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", minPercent, throttled, periods)
+	values := map[string]any{
+		"percent": fault.Round1(minPercent), "throttled_periods": int64(throttled),
+		"periods": int64(periods),
+	}
+	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", minPercent,
+		throttled, periods)
 }

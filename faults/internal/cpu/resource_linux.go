@@ -14,7 +14,8 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	d := fault.Dose{"percent": 100 * n.Limits().CPUs}
 	return []fault.Resource{{Name: "cpu", Dose: d, Meter: func() (fault.Meter, error) {
 		return &quotaMeter{
-			b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, isBaselineLimit: true, byController: true,
+			b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
+			byController: true,
 		}, nil
 	}}}
 }

@@ -272,7 +272,8 @@ func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 	}
 	r, answer, err := m.probers.checkHealthy(ctx, 1)
 	base := stats.Quantile(m.baselineP50, 1)
-	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes && p50 > max(3*base, base+2*time.Millisecond) {
+	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes &&
+		p50 > max(3*base, base+2*time.Millisecond) {
 		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.Short(p50),
 			fault.Short(base))}
 	}

@@ -63,7 +63,8 @@ func readImage(data fs.FS, glob string) (image, error) {
 				c.size += int64(len(block))
 			}
 			if total > maxImageBytes {
-				return fault.Refuse("select fewer", "the files that match %s hold more than %d MiB", glob, maxImageBytes>>20)
+				return fault.Refuse("select fewer", "the files that match %s hold more than %d MiB", glob,
+					maxImageBytes>>20)
 			}
 		}
 		if err == io.EOF || err == io.ErrUnexpectedEOF {

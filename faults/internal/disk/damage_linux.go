@@ -44,7 +44,10 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 			return nil, fault.Abort(ctx, fmt.Errorf("damage the data of %s: %w", n.Name(), err), dead)
 		}
 	}
-	inj := &damageInjection{process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b, nodes}
+	inj := &damageInjection{
+		process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b,
+		nodes,
+	}
 	if finite, ok := inj.Injection.(fault.Finite); ok {
 		return struct {
 			*damageInjection

@@ -160,7 +160,8 @@ func (m *diskMeter) isConclusiveAlone(i int, took time.Duration) bool {
 	minDelay := m.delay.Quantile(0)
 	maxDelay := m.delay.Quantile(1)
 	added := float64(took - m.baselineP50[i])
-	return minDelay >= longDelay && added >= (1-delayToleranceFraction)*float64(minDelay) && added <= (1+delayToleranceFraction)*float64(maxDelay)
+	return minDelay >= longDelay && added >= (1-delayToleranceFraction)*float64(minDelay) &&
+		added <= (1+delayToleranceFraction)*float64(maxDelay)
 }
 
 // judge compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
@@ -202,7 +203,8 @@ func (m *diskMeter) tolerance(i int) time.Duration {
 	diskNoise := max(minDelayTolerance, m.baselineP10[i]/2, m.baselineSpread[i])
 	delayP90 := m.delay.Quantile(0.9)
 	late := 2 * fault.WakeupJitter(m.wakeupLatencies)(0.5)
-	return max(fault.Tolerance(m.delayP10, delayToleranceFraction, 0), min(diskNoise, delayP90/2), min(late, delayP90/3))
+	return max(fault.Tolerance(m.delayP10, delayToleranceFraction, 0), min(diskNoise, delayP90/2),
+		min(late, delayP90/3))
 }
 
 // varies reports whether not all delays are the same.

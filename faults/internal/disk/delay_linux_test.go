@@ -85,7 +85,8 @@ func TestDiskMeterAcceptsAPartlyReplayedTrace(t *testing.T) {
 	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }
 	m := &diskMeter{
 		delay: faultfs.Delay{Trace: slices.Concat(times(4*ms, 500), times(80*ms, 9500))}, delayP10: 80 * ms,
-		probers: diskProbers{{node: "n1"}}, baselineP50: times(0, 1), baselineP10: times(0, 1), baselineSpread: times(0, 1),
+		probers: diskProbers{{node: "n1"}}, baselineP50: times(0, 1), baselineP10: times(0,
+			1), baselineSpread: times(0, 1),
 	}
 	for took, want := range map[time.Duration]bool{4 * ms: true, 80 * ms: true, 2 * ms: false, 0: false} {
 		var found fault.Findings

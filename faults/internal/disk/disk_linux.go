@@ -137,7 +137,8 @@ func (f *slowfsFault) Probe(ctx context.Context) error {
 
 func (f *slowfsFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.Probes.Add(1))
-	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
+	return f.b.disks.Inject(ctx, site.Nodes, d,
+		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
 }
 
 func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
@@ -165,7 +166,8 @@ func (f *trapFault) Probe(ctx context.Context) error {
 	for _, n := range f.b.Cluster.Nodes() {
 		if len(n.Trapped()) == 0 {
 			return &fault.Unsupported{
-				What: f.kind + " by seccomp", Why: "the nodes were started without the seccomp filter that intercepts their system calls",
+				What: f.kind + " by seccomp",
+				Why:  "the nodes were started without the seccomp filter that intercepts their system calls",
 				Cure: "write provider: seccomp in the scenario; the filter is installed when the nodes start",
 			}
 		}

@@ -53,7 +53,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newSlowfsFault("disk.delay")).On(onSlowFS),
 			fault.By("seccomp", newTrap("disk.delay")).On(withSeccomp),
-			fault.By("dm-delay", newBlockFault("dm-delay", blockDelayOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-delay"]}),
+			fault.By("dm-delay", newBlockFault("dm-delay", blockDelayOf)).On(fault.Need{
+				Disk:  cluster.DiskSlowFS,
+				Block: blockKinds["dm-delay"],
+			}),
 		},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("add", 1, 2, 5, 20, 100)},
 	},
@@ -63,7 +66,11 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("fuse", newSlowfsFault("disk.hang")).On(onSlowFS),
 			fault.By("seccomp", newTrap("disk.hang")).On(withSeccomp),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: []fault.Dose{{"op": "fsync"}, {"op": "write"}, {"op": "read"}, {"op": "open"}, {"op": "all"}}, Print: printHang},
+		Trial: fault.Trial[Bench]{
+			Hold:  time.Second,
+			Doses: []fault.Dose{{"op": "fsync"}, {"op": "write"}, {"op": "read"}, {"op": "open"}, {"op": "all"}},
+			Print: printHang,
+		},
 	},
 	{
 		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", meterDiskRate),
@@ -72,7 +79,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("io.max", newThrottle("disk.rate", "io.max")).On(onLoop),
 			fault.By("blkio.throttle", newThrottle("disk.rate", "blkio.throttle")).On(onLoop),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRate},
+		Trial: fault.Trial[Bench]{
+			Hold:  2 * time.Second,
+			Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRate,
+		},
 	},
 	{
 		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", meterIOPS),
@@ -81,14 +91,20 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("io.max", newThrottle("disk.iops", "io.max")).On(onLoop),
 			fault.By("blkio.throttle", newThrottle("disk.iops", "blkio.throttle")).On(onLoop),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000), Print: printIOPS},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000),
+			Print: printIOPS,
+		},
 	},
 	{
 		Kind: "disk.error", Meter: withDiskChecks("disk.error", meterDiskErrors),
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newSlowfsFault("disk.error")).On(onSlowFS),
 			fault.By("seccomp", newTrap("disk.error")).On(withSeccomp),
-			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-flakey"]}),
+			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{
+				Disk:  cluster.DiskSlowFS,
+				Block: blockKinds["dm-flakey"],
+			}),
 		},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
 			100), Share: shareOfOperations, Print: fault.PrintPercent},
@@ -96,7 +112,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", meterFull),
 		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsFault("disk.full")).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull},
+		Trial: fault.Trial[Bench]{
+			Hold:  time.Second,
+			Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull,
+		},
 	},
 	{
 		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", meterPower),
@@ -123,12 +142,18 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("fuse", newPowerLoss(false)).On(onSlowFS),
 			fault.By("ext4", newExt4Shutdown).On(onLoop),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: slices.Repeat(fault.Times("restart", 200), 5), Print: printPowerLoss},
+		Trial: fault.Trial[Bench]{
+			Hold: time.Second, Doses: slices.Repeat(fault.Times("restart", 200), 5),
+			Print: printPowerLoss,
+		},
 	},
 	{
 		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", meterDiskContend),
 		Sources: []fault.Source[Bench]{fault.Via("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200), Print: printDiskContend},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200),
+			Print: printDiskContend,
+		},
 	},
 })
 

@@ -122,7 +122,8 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			return r, fault.Answer{}, err
 		case len(seen) == 0 && inFlight > max(window.Length()/2, longDelay):
 			why = "is blocked"
-		case m.minAddedLatency > 0 && len(took) >= minDelaySamples && added > max(m.minAddedLatency*3/4, 4*minDelayTolerance):
+		case m.minAddedLatency > 0 && len(took) >= minDelaySamples &&
+			added > max(m.minAddedLatency*3/4, 4*minDelayTolerance):
 			why = "took " + fault.Short(added) + " longer"
 		}
 		if why != "" {
@@ -230,11 +231,15 @@ func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var found fault.Findings
-	share := failureRateMeter{wantFraction: m.wantFraction + (1-m.wantFraction)*m.noise, effect: "took " + fault.Short(m.slowThreshold) + " or longer"}
+	share := failureRateMeter{
+		wantFraction: m.wantFraction + (1-m.wantFraction)*m.noise,
+		effect:       "took " + fault.Short(m.slowThreshold) + " or longer",
+	}
 	got := float64(hits) / float64(max(n, 1))
 	lasted := time.Since(m.from)
 	switch {
-	case n < minRateSamples || (hits == 0 && (n < share.samplesForOneHit() || (open > 0 && lasted < 2*m.slowThreshold))):
+	case n < minRateSamples ||
+		(hits == 0 && (n < share.samplesForOneHit() || (open > 0 && lasted < 2*m.slowThreshold))):
 		found.TooFew(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
 	case m.noise > m.wantFraction/2:
 		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.noise)
@@ -248,7 +253,8 @@ func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 
 func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	m.from = time.Now()
-	r, answer, err := m.probers.checkHealthy(ctx, (&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
+	r, answer, err := m.probers.checkHealthy(ctx,
+		(&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
 	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.wantFraction/2)*float64(n) {
 		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slowThreshold))
 	}

@@ -94,8 +94,9 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			cause = run.NotReached
 		}
 		if file := d.String("file"); hits == 0 && file != "" {
-			unaffected = append(unaffected, fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
-				n.Name(), opName(faultfs.Op(d.String("op"))), file))
+			unaffected = append(unaffected,
+				fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
+					n.Name(), opName(faultfs.Op(d.String("op"))), file))
 		} else if hits == 0 {
 			unaffected = append(unaffected, n.Name()+" was not affected: "+explainUnaffected(m.kind, m.op, ops,
 				now[n.Name()].classesSince(m.before[n.Name()])))

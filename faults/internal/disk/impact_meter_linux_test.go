@@ -24,7 +24,8 @@ func TestExplainUnaffectedSuggestsARemedy(t *testing.T) {
 		{"disk.iops", faultfs.All, "a lower limit"},
 	} {
 		ops, hits := now.countSince(before, tt.kind, tt.op, false)
-		if got := explainUnaffected(tt.kind, tt.op, ops, now.classesSince(before)); hits != 0 || !strings.Contains(got, tt.want) {
+		if got := explainUnaffected(tt.kind, tt.op, ops, now.classesSince(before)); hits != 0 ||
+			!strings.Contains(got, tt.want) {
 			t.Errorf("%s of %s, %d hits: %s; want %q", tt.kind, tt.op, hits, got, tt.want)
 		}
 	}

@@ -187,7 +187,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			reported = together
 		}
 		typical = min(typical, reported)
-		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node, m.formatRate(best), len(rs),
+		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node,
+			m.formatRate(best), len(rs),
 			m.formatRate(maxRate), m.formatRate(rs[len(rs)/2])))
 		switch {
 		case maxRate > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
@@ -215,7 +216,8 @@ func (m *diskLimit) summary(rate float64, details []string) string {
 	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
 		measured = "rate " + m.formatRate(rate)
 	}
-	head := fmt.Sprintf("%s (requested limit %s); baseline %s", measured, m.formatRate(m.limit), m.formatRate(m.baseline))
+	head := fmt.Sprintf("%s (requested limit %s); baseline %s", measured, m.formatRate(m.limit),
+		m.formatRate(m.baseline))
 	return strings.Join(slices.Concat([]string{head}, details), "; ")
 }
 
@@ -260,7 +262,8 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
-			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node, fault.Short(inFlight))
+			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node,
+				fault.Short(inFlight))
 		}
 		minRate = min(minRate, m.availableRate(i, rs, all, 1))
 	}

@@ -100,7 +100,8 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"on_ns": int64(minBlocked), "returned": ended, "others_n": others}}
-	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", opName(m.blocked[0].op), fault.Short(minBlocked),
+	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", opName(m.blocked[0].op),
+		fault.Short(minBlocked),
 		formatOpCount(others, m.controls[0].op))
 	if bad != nil {
 		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
@@ -240,7 +241,9 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 // addProbers creates a prober for each node, whose results judge classifies, and returns m.
-func (m *failureRateMeter) addProbers(b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any) (fault.Meter, error) {
+func (m *failureRateMeter) addProbers(
+	b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any,
+) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -269,7 +272,8 @@ func (m *failureRateMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 		seen, _, _ := p.probes(w)
 		for _, x := range seen {
 			if x.note != nil {
-				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node, opName(p.op), x.note)
+				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node,
+					opName(p.op), x.note)
 			}
 		}
 		n += len(seen)
@@ -315,7 +319,8 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		n += len(seen)
 		if want := m.samplesForOneHit(); len(seen) < minRateSamples || (hit == 0 && len(seen) < want) {
 			found.TooFew(fault.LongEnough(m.windows.Length(), float64(len(seen)), float64(want)),
-				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(inFlight))
+				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen),
+				fault.Short(inFlight))
 		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {
 			found.TooFew(3*m.windows.Length(),
 				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
@@ -338,7 +343,8 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 // the tolerance, and the hits are nearer to that half.
 func (m *failureRateMeter) mayBeHalf(hits, n int) bool {
 	got := float64(hits) / float64(n)
-	return 4*time.Duration(n)*m.interval < m.windows.Length() && got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
+	return 4*time.Duration(n)*m.interval < m.windows.Length() &&
+		got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
 }
 
 // minRateSamples is the fewest operations from which a fraction is computed.
@@ -354,7 +360,8 @@ func (m *failureRateMeter) samplesForOneHit() int {
 
 // summary describes which fraction of a probe's n operations was affected.
 func (m *failureRateMeter) summary(share float64, n int, op faultfs.Op) string {
-	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, formatOpCount(n, op), m.effect, 100*m.wantFraction)
+	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, formatOpCount(n, op), m.effect,
+		100*m.wantFraction)
 }
 
 // judge returns why hits out of n does not match the requested fraction, or "" if it does. The tolerance is 5 % of that

@@ -51,7 +51,8 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	}
 	var took [2][]time.Duration
 	block := tenant.RandomBytes(overheadBlockBytes)
-	for i, begin := 0, time.Now(); i < maxOverheadRounds && (i < 3 || time.Since(begin) < overheadTimeout) && ctx.Err() == nil; i++ {
+	for i, begin := 0, time.Now(); i < maxOverheadRounds && (i < 3 || time.Since(begin) < overheadTimeout) &&
+		ctx.Err() == nil; i++ {
 		for j, f := range files {
 			from := time.Now()
 			_, err := f.WriteAt(block, int64(i)*overheadBlockBytes)

@@ -246,7 +246,10 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), prefixFraction: d.Float("prefix") / 100}
+	m := &powerMeter{
+		KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"),
+		prefixFraction: d.Float("prefix") / 100,
+	}
 	for _, n := range nodes {
 		w := b.newCanary(n)
 		if zeroesTail(d) {
@@ -420,7 +423,8 @@ func (w *canary) inspect(share float64) (r canaryResult, err error) {
 	}
 	for i := max(w.written-canaryRingRecords, 0); i < w.synced; i++ {
 		r.synced++
-		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
+		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have,
+			w.record(i)) {
 			r.syncedLost += canaryRecordBytes
 		}
 	}
@@ -466,7 +470,8 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Observe(ctx, baselineLength, func() bool { return !slices.ContainsFunc(m.canaries, (*canary).awaitsFirstWrite) })
+	fault.Observe(ctx, baselineLength,
+		func() bool { return !slices.ContainsFunc(m.canaries, (*canary).awaitsFirstWrite) })
 	n := int64(0)
 	for _, w := range m.canaries {
 		w.mu.Lock()

@@ -77,7 +77,10 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 // newProberAt returns a prober whose file is in dir.
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
-	return &diskProber{node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, burstOps: 1, interval: fastProbeInterval}
+	return &diskProber{
+		node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, burstOps: 1,
+		interval: fastProbeInterval,
+	}
 }
 
 // selectVolumeParts selects the parts of the node's volume that apply to the probe. Call it before start.
@@ -316,7 +319,8 @@ func newCacheEvictor(fd, size int) (evict func() error, release func(), err erro
 				return err
 			}
 			// mincore(2) sets the lowest bit of a page's byte if the page is cached.
-			_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(size), uintptr(unsafe.Pointer(&resident[0])))
+			_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(size),
+				uintptr(unsafe.Pointer(&resident[0])))
 			if errno != 0 {
 				return fmt.Errorf("mincore: %w", errno)
 			}

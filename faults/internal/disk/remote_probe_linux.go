@@ -66,9 +66,13 @@ func FileProbeMain(args []string) int {
 		_, _ = log.Write(b)                                // on failure, the meter just lacks this event
 	}
 	if *busy > 0 {
-		return runThrottleProbe(faultfs.Op(*op), *file, ioCounter{*counterFile, *dev, faultfs.Op(*op), *bytes, *submitted}, *size, *busy, *rest, emit)
+		return runThrottleProbe(faultfs.Op(*op), *file,
+			ioCounter{*counterFile, *dev, faultfs.Op(*op), *bytes, *submitted}, *size, *busy, *rest, emit)
 	}
-	p := &diskProber{node: "this", path: *file, op: faultfs.Op(*op), size: 64, burstOps: 1, interval: *pace, skipSetup: *bare}
+	p := &diskProber{
+		node: "this", path: *file, op: faultfs.Op(*op), size: 64, burstOps: 1, interval: *pace,
+		skipSetup: *bare,
+	}
 	p.beforeOp = func() { emit(fileEvent{At: fault.Monotonic()}) }
 	p.judge = func(_ []byte, err error) any {
 		errno, _ := errors.AsType[syscall.Errno](err)
@@ -106,8 +110,10 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 	if r.cgroupBench != nil {
 		r.helper, err = tenant.StartHelper(r.cgroupBench, r.n.Group(), []string{
 			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.logPath(), "-pace", "0s", "-bare",
-			"-size", strconv.Itoa(p.size), "-busy", r.busyLength.String(), "-rest", (restFactor * r.busyLength).String(), "-told",
-			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v", r.counter.bytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
+			"-size", strconv.Itoa(p.size), "-busy", r.busyLength.String(), "-rest",
+			(restFactor * r.busyLength).String(), "-told",
+			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v",
+				r.counter.bytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
 		}, nil)
 		if err == nil {
 			err = r.helper.Begin()

@@ -73,7 +73,8 @@ func tryThrottle(g *cgroup.Group) (err error) {
 	if err := unix.Stat(loop.Path(), &st); err != nil {
 		return fmt.Errorf("stat %s: %w", loop.Path(), err)
 	}
-	return errors.Join(g.SetIOLimit(st.Rdev, cgroup.IOLimit{WriteBytes: 1 << 20}), g.SetIOLimit(st.Rdev, cgroup.IOLimit{}))
+	return errors.Join(g.SetIOLimit(st.Rdev, cgroup.IOLimit{WriteBytes: 1 << 20}),
+		g.SetIOLimit(st.Rdev, cgroup.IOLimit{}))
 }
 
 func (f *throttleFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {

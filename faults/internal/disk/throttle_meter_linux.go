@@ -63,14 +63,20 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 		if err != nil {
 			return nil, err
 		}
-		counter := ioCounter{file: files.Ops, dev: dev, op: m.op, bytes: m.unit == "bytes", countsSubmitted: files.Asked}
+		counter := ioCounter{
+			file: files.Ops, dev: dev, op: m.op, bytes: m.unit == "bytes",
+			countsSubmitted: files.Asked,
+		}
 		if counter.bytes {
 			counter.file = files.Bytes
 		}
 		p := newDiskProber(n, m.op)
 		p.skipSetup = true
 		p.size = size
-		p.remote = &remoteProbe{n: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyLength: m.busyLength, counter: counter}
+		p.remote = &remoteProbe{
+			n: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyLength: m.busyLength,
+			counter: counter,
+		}
 		m.probers = append(m.probers, p)
 	}
 	return m, nil

@@ -70,7 +70,9 @@ func (a ioCounter) completed(before, own int64) (int64, error) {
 // If the counter counts submitted I/O, the completed I/O is the counter's value when the probe's operation was
 // submitted, plus that operation. blk-throttle has one FIFO queue for each cgroup and direction, so all earlier
 // operations have completed and no later one has. I/O of the node that is still queued is therefore not counted.
-func runThrottleProbe(op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent)) int {
+func runThrottleProbe(
+	op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent),
+) int {
 	start := time.Now()
 	var last atomic.Int64 // when the latest operation ended
 	own := int64(1)

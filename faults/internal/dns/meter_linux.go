@@ -153,7 +153,10 @@ func (s *nodeState) query(round int, name string, others []nameserver.Rule) erro
 }
 
 func (s *nodeState) evidence(f *fault.Findings, round int) evidence {
-	return evidence{Findings: f, node: s.node, now: time.Now(), lookups: s.results(round), baselineLatency: s.baselineLatency}
+	return evidence{
+		Findings: f, node: s.node, now: time.Now(), lookups: s.results(round),
+		baselineLatency: s.baselineLatency,
+	}
 }
 
 // sample sends queries until ctx ends.

@@ -79,13 +79,15 @@ func (r Row) meetsGoal() bool {
 // Unshown returns why a row has too few samples to decide whether it meets the accuracy goal, or "".
 func (r Row) Unshown() string {
 	pct, _ := r.accuracyGoal()
-	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 || (!r.meetsGoal() && math.Abs(r.ErrorPct)-r.samplingMargin() > pct) {
+	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 ||
+		(!r.meetsGoal() && math.Abs(r.ErrorPct)-r.samplingMargin() > pct) {
 		return ""
 	}
 	if r.meetsGoal() && r.samplingMargin() <= pct*1.02 { // allow the sample to be slightly smaller than planned
 		return ""
 	}
-	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct, r.samplingMargin(), r.N)
+	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct,
+		r.samplingMargin(), r.N)
 }
 
 // Missed describes the goals that a row misses, or returns "".

@@ -19,7 +19,8 @@ type Need struct {
 // DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
 // slowfs, or with dedicated file systems, faults that name no provider use seccomp where they can.
 func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
-	preferSeccomp := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
+	preferSeccomp := !slowfs ||
+		slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {
 		need := diskNeedOf(mechanisms, f, preferSeccomp)
@@ -34,7 +35,8 @@ func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) clust
 		if need.Trap && op != "" && !slices.Contains(d.Trap, op) {
 			d.Trap = append(d.Trap, op)
 		}
-		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All || interceptsData(mechanisms, f.Kind)) {
+		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All ||
+			interceptsData(mechanisms, f.Kind)) {
 			d.Passthrough = false
 		}
 	}
@@ -51,7 +53,8 @@ func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool)
 	}
 	sources := mechanisms[i].Sources
 	sourceIndex := slices.IndexFunc(sources, func(s Source[Bench]) bool {
-		return s.Name == f.Provider || (f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == "")
+		return s.Name == f.Provider ||
+			(f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == "")
 	})
 	if sourceIndex < 0 && f.Provider != "" {
 		return Need{}

@@ -130,7 +130,8 @@ func Everywhere[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]) (
 			return m.Meter(familyBench(b), s, d)
 		}
 		for _, s := range m.Sources {
-			general.Sources = append(general.Sources, By(s.Name, func(b *Bench) Provider { return s.New(familyBench(b)) }).On(s.Needs))
+			general.Sources = append(general.Sources,
+				By(s.Name, func(b *Bench) Provider { return s.New(familyBench(b)) }).On(s.Needs))
 		}
 		out = append(out, general)
 	}
@@ -138,7 +139,10 @@ func Everywhere[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]) (
 }
 
 func (t Trial[B]) toCommonBench(familyBench func(*Bench) *B) Trial[Bench] {
-	general := Trial[Bench]{Doses: t.Doses, Hold: t.Hold, Share: t.Share, Links: t.Links, Leader: t.Leader, Print: t.Print}
+	general := Trial[Bench]{
+		Doses: t.Doses, Hold: t.Hold, Share: t.Share, Links: t.Links, Leader: t.Leader,
+		Print: t.Print,
+	}
 	for name, other := range t.Other {
 		if general.Other == nil {
 			general.Other = map[string]Trial[Bench]{}

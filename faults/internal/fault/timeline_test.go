@@ -35,7 +35,8 @@ func TestTimeline(t *testing.T) {
 	} {
 		var got []string
 		for _, s := range Together(tt.a.Between(at(tt.from), at(tt.to)), tt.b.Between(at(tt.from), at(tt.to))) {
-			got = append(got, fmt.Sprintf("%d-%d:%s", s.From.Sub(zero).Milliseconds(), s.To.Sub(zero).Milliseconds(), strings.Join(s.Asked, ",")))
+			got = append(got, fmt.Sprintf("%d-%d:%s", s.From.Sub(zero).Milliseconds(), s.To.Sub(zero).Milliseconds(),
+				strings.Join(s.Asked, ",")))
 		}
 		if all := strings.Join(got, " "); all != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, all, tt.want)

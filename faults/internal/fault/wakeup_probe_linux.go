@@ -34,7 +34,10 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 		runtime.LockOSThread() // never unlocked, so that the thread and its priority end with the goroutine
 		if realtime {
 			// If this is not permitted, the probe at worst overestimates the latency of real-time threads.
-			_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
+			_ = unix.SchedSetAttr(0, &unix.SchedAttr{
+				Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1,
+				Flags: unix.SCHED_FLAG_RESET_ON_FORK,
+			}, 0)
 		}
 		rng := rand.New(rand.NewPCG(1, 1)) // random sleep times avoid synchronizing with periodic work
 		for {

@@ -49,7 +49,8 @@ func eachNode(
 ) error {
 	st := b.Statuses(ctx)
 	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes, func(x, y *cluster.Node) int { return len(shardsLedBy(st, x.Name())) - len(shardsLedBy(st, y.Name())) })
+	slices.SortStableFunc(nodes,
+		func(x, y *cluster.Node) int { return len(shardsLedBy(st, x.Name())) - len(shardsLedBy(st, y.Name())) })
 	for i, n := range nodes {
 		if i > 0 {
 			fault.Sleep(ctx, f.Params.Duration("pause"))

@@ -23,7 +23,10 @@ var All = []fault.Fix{
 	{Kind: plan.LeaderMove, Lacks: requireInterface[cluster.Transferring]("leadership transfers"), Apply: moveLeader},
 	{Kind: plan.NodeRestart, Apply: restart},
 	{Kind: plan.MemberAdd, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"), Apply: addMember},
-	{Kind: plan.MemberRemove, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"), Apply: removeMembers},
+	{
+		Kind: plan.MemberRemove, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"),
+		Apply: removeMembers,
+	},
 	{Kind: plan.StoreSnapshot, Lacks: requireInterface[cluster.Maintained]("snapshots"), Apply: maintain},
 	{Kind: plan.StoreCompact, Lacks: requireInterface[cluster.Maintained]("compaction"), Apply: maintain},
 	{Kind: plan.StoreDefragment, Lacks: requireInterface[cluster.Maintained]("defragmentation"), Apply: maintain},
@@ -53,7 +56,9 @@ func setNextSettings(n *cluster.Node, settings map[string]string) (map[string]st
 }
 
 // verifySettings checks that all nodes report the requested settings.
-func verifySettings(ctx context.Context, nodes []*cluster.Node, requested map[string]string) (fault.Reading, fault.Answer, error) {
+func verifySettings(
+	ctx context.Context, nodes []*cluster.Node, requested map[string]string,
+) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range nodes {
 		wanted, err := setNextSettings(n, requested)

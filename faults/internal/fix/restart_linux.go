@@ -91,7 +91,8 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 		rollbackCtx, cancel := withNodeTimeout(context.WithoutCancel(ctx), f)
 		defer cancel()
 		if _, rollbackErr := stopAndStart(rollbackCtx, b, n, grace); rollbackErr != nil {
-			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err, firstLine(rollbackErr))
+			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err,
+				firstLine(rollbackErr))
 		}
 		return forced, fmt.Errorf("%w; it runs with its earlier settings again", err)
 	}

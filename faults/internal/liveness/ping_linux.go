@@ -92,7 +92,8 @@ func readAnswer(in *bufio.Reader, prefixes []string) error {
 		if err != nil {
 			return err
 		}
-		if atLineStart && slices.ContainsFunc(prefixes, func(a string) bool { return bytes.HasPrefix(line, []byte(a)) }) {
+		if atLineStart && slices.ContainsFunc(prefixes,
+			func(a string) bool { return bytes.HasPrefix(line, []byte(a)) }) {
 			return nil
 		}
 		atLineStart = !more

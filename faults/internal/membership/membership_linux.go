@@ -115,7 +115,8 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 		}
 		for _, c := range controllers {
 			if tid := strayThread(pid, known.node, c); tid != 0 {
-				return fmt.Sprintf("thread %d of process %d has left %s's cgroup of the %s controller", tid, pid, known.node.Name(), c)
+				return fmt.Sprintf("thread %d of process %d has left %s's cgroup of the %s controller", tid, pid,
+					known.node.Name(), c)
 			}
 		}
 	}

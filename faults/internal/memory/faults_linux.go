@@ -39,7 +39,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.pressure", Meter: meterPressure,
 		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96), Print: printLimit},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96),
+			Print: printLimit,
+		},
 	},
 	{
 		Kind: "memory.oom", Meter: meterOOM,
@@ -56,7 +59,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
 			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
-				"cgroup2": {Hold: 3 * memoryHighSleep, Doses: []fault.Dose{{"length_ns": int64(memoryHighSleep)}, {"length_ns": int64(2 * memoryHighSleep)}}, Busy: KeepGrowing},
+				"cgroup2": {
+					Hold: 3 * memoryHighSleep,
+					Doses: []fault.Dose{
+						{"length_ns": int64(memoryHighSleep)},
+						{"length_ns": int64(2 * memoryHighSleep)},
+					}, Busy: KeepGrowing,
+				},
 			},
 		},
 	},
@@ -97,7 +106,10 @@ func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 // KeepGrowing makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its runtime
 // release memory and fault it in again.
 func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
-	d := fault.Dose{"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20), "limit_bytes": int64(1 << 20)}
+	d := fault.Dose{
+		"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20),
+		"limit_bytes": int64(1 << 20),
+	}
 	storm, err := server.At(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.StormOf)
 	if err != nil {
 		return func() {} // the node then allocates nothing, and the meter reports that

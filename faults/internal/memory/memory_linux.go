@@ -130,7 +130,8 @@ func writeBack(dir string, drop bool) {
 				return nil
 			}
 			if f, err := os.Open(path); err == nil {
-				_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+				_ = unix.SyncFileRange(int(f.Fd()), 0, 0,
+					unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
 				if drop {
 					_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 				}
@@ -155,7 +156,8 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	}
 	limit, err := limitToUsage(ctx, g, 0)
 	// Keep lowering the limit for a moment: memory that one process frees now would let others allocate.
-	for until := time.Now().Add(stallOnsetTimeout); err == nil && time.Now().Before(until) && fault.Sleep(ctx, time.Millisecond); {
+	for until := time.Now().Add(stallOnsetTimeout); err == nil && time.Now().Before(until) &&
+		fault.Sleep(ctx, time.Millisecond); {
 		m, readErr := g.Memory()
 		if readErr != nil || m.UnderOOM {
 			return readErr
@@ -491,7 +493,8 @@ func checkStallLength(version int, length time.Duration) error {
 	if version == 1 || plan.HighStall(length) {
 		return nil
 	}
-	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1", fault.Short(memoryHighSleep)),
+	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
+		fault.Short(memoryHighSleep)),
 		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(memoryHighSleep))
 }
 

@@ -285,7 +285,8 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		values["n"] = int(m.headrooms[i].n)
 		values["oom_kills"] = int64(now.OOMKills - m.baseline[i].OOMKills)
 		whys = append(whys, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
-			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n, rate, stalled))
+			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n,
+			rate, stalled))
 		if rate < minPressureHitRate {
 			bad = append(bad, n.Name()+": too few limit hits for memory pressure")
 		}

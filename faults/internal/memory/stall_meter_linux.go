@@ -109,7 +109,8 @@ func (p *stallProbe) lastStallEnd(minLength time.Duration) time.Time {
 // before it can report a stall that has just ended.
 func (p *stallProbe) awaitStalls(ctx context.Context, from int64, minLength time.Duration) []time.Duration {
 	for range 25 {
-		if gaps := p.stallsSince(from, minLength); gaps != nil || !p.process.Alive() || !fault.Sleep(ctx, time.Millisecond) {
+		if gaps := p.stallsSince(from, minLength); gaps != nil || !p.process.Alive() ||
+			!fault.Sleep(ctx, time.Millisecond) {
 			return gaps
 		}
 	}
@@ -254,7 +255,8 @@ func (m *stallMeter) Shown() (at time.Time, ok bool) {
 	for _, p := range m.probes {
 		p.mu.Lock()
 		for _, g := range p.gaps {
-			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun && time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
+			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun &&
+				time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
 				at = from
 				ok = true
 			}

@@ -33,7 +33,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 				{"memory_bytes": int64(64 << 20)},
 				{"net_bits_per_s": int64(20e6)},
 				{"disk_bytes_per_s": int64(8 << 20)},
-				{"cpu": 50.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6), "disk_bytes_per_s": int64(4 << 20)},
+				{
+					"cpu": 50.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6),
+					"disk_bytes_per_s": int64(4 << 20),
+				},
 			},
 		},
 	},
@@ -54,7 +57,8 @@ func printNoisy(r *fault.Row, d, v fault.Dose) {
 		if x.want == 0 {
 			continue
 		}
-		r.Requested, r.MeasuredP50 = r.Requested+" "+x.name+" "+x.print(x.want), r.MeasuredP50+" "+x.name+" "+x.print(x.got)
+		r.Requested, r.MeasuredP50 = r.Requested+" "+x.name+" "+x.print(x.want), r.MeasuredP50+" "+x.name+" "+
+			x.print(x.got)
 		if e := fault.Off(x.got, x.want); math.Abs(e) > math.Abs(r.ErrorPct) {
 			r.ErrorPct = e
 		}

@@ -349,7 +349,8 @@ func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
 // meanWaitPercent returns the nodes' mean run-queue wait between two samples, in percent of the elapsed time.
 func meanWaitPercent(from, to []cpu.SchedWait) (mean float64) {
 	for i := range from {
-		mean += 100 * float64(to[i].Wait-from[i].Wait) / float64(max(to[i].When.Sub(from[i].When), 1)) / float64(len(from))
+		mean += 100 * float64(to[i].Wait-from[i].Wait) / float64(max(to[i].When.Sub(from[i].When),
+			1)) / float64(len(from))
 	}
 	return max(mean, 0)
 }
@@ -440,8 +441,10 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	}
 	compare("cpu", "percent", w.cpu, 100*(last.cpu-m.startUsage.cpu).Seconds()/took, 0.1, 3, "%", 1)
 	compare("memory", "memory_bytes", float64(w.memory), float64(last.memory), 0.1, 4<<20, " MiB", 1<<20)
-	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.startUsage.disk)/took, 0.2, 1<<20, " MiB/s", 1<<20)
-	compare("net", "bits_per_s", float64(w.bits), 8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
+	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.startUsage.disk)/took, 0.2, 1<<20,
+		" MiB/s", 1<<20)
+	compare("net", "bits_per_s", float64(w.bits),
+		8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
 	why := "the neighbour used " + strings.Join(whys, ", ") +
 		fmt.Sprintf("; the node's run-queue wait was %.1f%%", meanWaitPercent(m.startWaits, now))
 	return fault.Judge(values, why, bad)

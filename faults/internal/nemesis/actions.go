@@ -47,7 +47,10 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 	defer n.actionMu.Unlock()
 	began := n.now()
 	err := n.selectFixNodes(ctx, x, actionRoleTimeout)
-	n.emit(run.Event{T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes, Requested: a.Requested()})
+	n.emit(run.Event{
+		T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes,
+		Requested: a.Requested(),
+	})
 	var verify fault.Look
 	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash, the action may never take effect
 		var cancel context.CancelCauseFunc
@@ -59,7 +62,8 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		// These actions end a process, which the meters of some active faults would see.
 		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
 			site := fault.Site{Nodes: x.nodes}
-			n.stopMeasuring(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) }, true)
+			n.stopMeasuring(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) },
+				true)
 		}
 		verify, err = applier.ApplyFix(ctx, a, x.nodes)
 	} else if err == nil {

@@ -79,8 +79,9 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 	cancel()
 	if err == nil {
 		n.emit(run.Event{
-			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes, Requested: f.Requested(),
-			Data: run.Pack(run.FixData{Began: x.began}),
+			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes,
+			Requested: f.Requested(),
+			Data:      run.Pack(run.FixData{Began: x.began}),
 		})
 	}
 	if err != nil || verify != nil {
@@ -309,7 +310,10 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
 		if l.failure != nil {
 			return fault.Reading{}, fault.Answer{Why: l.failure.Error()}, nil
 		}
-		return fault.Reading{Values: l.healEvent.Measured}, fault.Answer{Yes: l.healEvent.Healed == run.HealedYes, Why: l.healEvent.Text}, nil
+		return fault.Reading{Values: l.healEvent.Measured}, fault.Answer{
+			Yes: l.healEvent.Healed == run.HealedYes,
+			Why: l.healEvent.Text,
+		}, nil
 	}, nil
 }
 

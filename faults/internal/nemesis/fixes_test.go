@@ -94,7 +94,8 @@ func TestFixesChangeActiveFaults(t *testing.T) {
 		}
 	}
 	if healed != "early" || bit != "yes" {
-		t.Errorf("the fault was healed %q and bit %q, want early and yes: by what was seen before the fixes", healed, bit)
+		t.Errorf("the fault was healed %q and bit %q, want early and yes: by what was seen before the fixes",
+			healed, bit)
 	}
 	for name, forced := range o.activeCount {
 		if forced != 0 {

@@ -21,7 +21,8 @@ func (n *Nemesis) register(ctx context.Context, f plan.Fault) (*faultRun, contex
 	defer n.mu.Unlock()
 	provider := n.chosen[f.ID].Candidate
 	l := &faultRun{
-		Fault: f, provider: provider, dose: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel, fired: make(chan struct{}), done: make(chan struct{}),
+		Fault: f, provider: provider, dose: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel,
+		fired: make(chan struct{}), done: make(chan struct{}),
 		state: State{ID: f.ID, Kind: f.Kind, Provider: provider.Name, Bit: run.BitUnmeasured},
 	}
 	l.ended, l.markEnded = context.WithCancel(context.Background())
@@ -100,7 +101,10 @@ func (n *Nemesis) fail(l *faultRun, err error) {
 		n.healErrs = append(n.healErrs, fmt.Errorf("%s %s: %w", l.ID, l.Kind, err))
 	}
 	n.mu.Unlock()
-	e := run.Event{Type: run.FaultFailed, Fault: l.ID, Kind: l.Kind, Provider: l.provider.Name, Remedy: fault.RemedyOf(err)}
+	e := run.Event{
+		Type: run.FaultFailed, Fault: l.ID, Kind: l.Kind, Provider: l.provider.Name,
+		Remedy: fault.RemedyOf(err),
+	}
 	n.emit(e.WithError(err))
 }
 
@@ -298,7 +302,10 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 			n.fail(l, fmt.Errorf("%w: follow %s: %w", errNotApplied, l.Follow, err))
 		}
 	}
-	n.emit(run.Event{T: int64(l.result.endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: l.result.values, Bit: l.result.verified, Text: l.result.why})
+	n.emit(run.Event{
+		T: int64(l.result.endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind,
+		Measured: l.result.values, Bit: l.result.verified, Text: l.result.why,
+	})
 	if err != nil && !follows {
 		n.fail(l, fmt.Errorf("heal: %w", err))
 		return nil
@@ -314,7 +321,9 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 
 // activeContext returns a context that ends when the fault must be healed: at its planned end, when it has ended by
 // itself, or when ctx ends.
-func (n *Nemesis) activeContext(ctx context.Context, l *faultRun, inj fault.Injection) (context.Context, context.CancelFunc) {
+func (n *Nemesis) activeContext(
+	ctx context.Context, l *faultRun, inj fault.Injection,
+) (context.Context, context.CancelFunc) {
 	fin, ok := inj.(fault.Finite)
 	switch {
 	case l.End > l.Start && ok: // keep the requested duration, however late the fault began

@@ -80,7 +80,9 @@ func TestRepeatedFaultsShareOneMeter(t *testing.T) {
 					if want := fmt.Sprintf("%v fired n1", f.Start.Round(10*ms)); words[0] != want && reusable {
 						t.Errorf("%s: %q, want %q first", f.ID, words, want)
 					}
-					if last := words[len(words)-1]; !strings.HasSuffix(last, "verified yes") || !slices.ContainsFunc(words, func(w string) bool { return strings.HasSuffix(w, "measured yes") }) {
+					if last := words[len(words)-1]; !strings.HasSuffix(last, "verified yes") ||
+						!slices.ContainsFunc(words,
+							func(w string) bool { return strings.HasSuffix(w, "measured yes") }) {
 						t.Errorf("fault %d: %q", i+1, words)
 					}
 				}
@@ -93,7 +95,8 @@ func TestRepeatedFaultsShareOneMeter(t *testing.T) {
 				if reusable && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
 					t.Errorf("%d baselines: %q", baselines, s.log)
 				}
-				if text := recorder.lastText(run.FaultVerified); reusable && !strings.Contains(text, "checked after f5") {
+				if text := recorder.lastText(run.FaultVerified); reusable &&
+					!strings.Contains(text, "checked after f5") {
 					t.Errorf("the proof of the first: %q", text)
 				}
 			})

@@ -141,10 +141,13 @@ type faultRun struct {
 }
 
 // New returns a nemesis. The watchers run in the background until it is closed.
-func New(ctx context.Context, env environment, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context)) *Nemesis {
+func New(
+	ctx context.Context, env environment, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context),
+) *Nemesis {
 	n := &Nemesis{
 		env: env, clock: c, line: clock.NewLine(c), seed: seed, onEvent: emit,
-		chosen: map[string]providerChoice{}, gates: map[string]*gate{}, probeResults: map[string]error{}, activeChanged: make(chan struct{}),
+		chosen: map[string]providerChoice{}, gates: map[string]*gate{}, probeResults: map[string]error{},
+		activeChanged: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)
 	for _, watch := range watchers {

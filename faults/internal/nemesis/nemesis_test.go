@@ -184,7 +184,8 @@ func (t *eventRecorder) summaries(fault string) (out []string) {
 		if fault != "" && e.Fault != fault {
 			continue
 		}
-		w := fmt.Sprintf("%v %s", time.Duration(e.T).Round(10*time.Millisecond), strings.TrimPrefix(string(e.Type), "fault."))
+		w := fmt.Sprintf("%v %s", time.Duration(e.T).Round(10*time.Millisecond),
+			strings.TrimPrefix(string(e.Type), "fault."))
 		if e.Type == run.FaultFired {
 			w += " " + strings.Join(e.Nodes, " ")
 		}
@@ -235,7 +236,8 @@ const second = time.Second
 func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		recorder, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
+		recorder, err := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
 		if err != nil {
 			t.Error(err)
 		}
@@ -250,7 +252,8 @@ func TestFaultSelectsRoleHolderAtInjectionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		time.AfterFunc(1900*time.Millisecond, func() { s.setLeader("n4", 8) }) // after the baseline was taken
-		recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
+		recorder, _ := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		assertEqual(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
 		if e := recorder.summaries("")[0]; e != "2.3s fired n4" {
 			t.Errorf("first event = %q", e)
@@ -270,7 +273,8 @@ func TestRoleMoveIsReportedOnceAndFollowedOnlyOnRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				time.AfterFunc(2*second, func() { s.setLeader("n4", 8) })
-				recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
+				recorder, _ := playFaults(t, s, t.Context(),
+					plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
 				assertEqual(t, "actions", s.log, tt.want)
 				moves := 0
 				for _, w := range recorder.summaries("") {
@@ -281,7 +285,8 @@ func TestRoleMoveIsReportedOnceAndFollowedOnlyOnRequest(t *testing.T) {
 				if text := recorder.lastText(run.RoleMoved); moves != 1 || !strings.Contains(text, "n4") {
 					t.Errorf("role moved %d times, %q", moves, text)
 				}
-				reported := slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
+				reported := slices.ContainsFunc(recorder.events,
+					func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
 				if reported != (tt.follow != "") {
 					t.Errorf("told that it went to n4: %v", reported)
 				}
@@ -304,7 +309,8 @@ func TestInterruptHealsFaultsImmediately(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("Play = %v", err)
 		}
-		assertEqual(t, "events of f1", recorder.summaries("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		assertEqual(t, "events of f1", recorder.summaries("f1"),
+			[]string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 		assertEqual(t, "events of f2", recorder.summaries("f2"), nil)
 	})
 }
@@ -324,8 +330,10 @@ func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "events of f1", recorder.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
-		assertEqual(t, "events of f2", recorder.summaries("f2"), []string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
+		assertEqual(t, "events of f1", recorder.summaries("f1"),
+			[]string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "events of f2", recorder.summaries("f2"),
+			[]string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
 	})
 }
 
@@ -361,7 +369,8 @@ func TestFailedHealIsRetriedThenReported(t *testing.T) {
 				s.failingHeals = tt.stuck
 				recorder := &eventRecorder{}
 				n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
-				err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
+				err := n.Play(t.Context(),
+					[]plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
 				if (err != nil) != tt.fails || (n.Close(t.Context()) != nil) != tt.fails {
 					t.Errorf("Play = %v", err)
 				}
@@ -500,8 +509,10 @@ func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.endsAfter = 500 * time.Millisecond
-		recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
-		assertEqual(t, "events", recorder.summaries(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		recorder, _ := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
+		assertEqual(t, "events", recorder.summaries(""),
+			[]string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 	})
 }
 
@@ -510,19 +521,22 @@ func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
 	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
 	n := New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	_, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}, {ID: "f2", Kind: "net.delay"}})
-	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: ") || !strings.Contains(err.Error(), "f2: ") {
+	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: ") ||
+		!strings.Contains(err.Error(), "f2: ") {
 		t.Errorf("Prepare = %v", err)
 	}
 	s.probeErr = nil
 	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	got, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}})
-	if diff := cmp.Diff(map[string]run.Provider{"f1": {Name: "fake", Refused: map[string]string{}}}, got); err != nil || diff != "" {
+	if diff := cmp.Diff(map[string]run.Provider{"f1": {Name: "fake", Refused: map[string]string{}}}, got); err != nil ||
+		diff != "" {
 		t.Errorf("Prepare: %v\n%s", err, diff)
 	}
 	s.boundErr = errors.New("this host has 2 CPUs")
 	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	_, err = n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "cpu.pin"}})
-	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: cpu.pin by fake: this host has 2 CPUs") {
+	if !errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), "f1: cpu.pin by fake: this host has 2 CPUs") {
 		t.Errorf("Prepare of a dose that this host cannot give = %v", err)
 	}
 }
@@ -588,7 +602,8 @@ func TestCheckTiming(t *testing.T) {
 		{3 * second, second, second, "started 1s late and was active for 3s (requested 3s)", true},
 	} {
 		if got, wrong := checkTiming(tt.length, tt.begun, tt.ended); got != tt.want || wrong != tt.wrong {
-			t.Errorf("%v, begun %v and ended %v late: %q, %v; want %q, %v", tt.length, tt.begun, tt.ended, got, wrong, tt.want, tt.wrong)
+			t.Errorf("%v, begun %v and ended %v late: %q, %v; want %q, %v", tt.length, tt.begun, tt.ended, got, wrong,
+				tt.want, tt.wrong)
 		}
 	}
 }
@@ -598,7 +613,8 @@ func TestFaultReadyAfterItsPlannedEndIsNotInjected(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("", 8) // there is no leader until the fault's planned end
 		time.AfterFunc(3*second, func() { s.setLeader("n4", 9) })
-		recorder, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
+		recorder, err := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
 		}
@@ -643,10 +659,12 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 			s, recorder := newFakeEnv(), &eventRecorder{}
 			s.meterOf = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
 			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, recorder.emit)
-			if err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
+			if err := n.Play(t.Context(),
+				[]plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
 				t.Error(err)
 			}
-			text, unmeasured := recorder.lastText(run.FaultMeasured), slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
+			text, unmeasured := recorder.lastText(run.FaultMeasured), slices.ContainsFunc(recorder.events,
+				func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
 			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short ||
 				unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
@@ -672,10 +690,14 @@ func TestHoldingPhaseExtendsItsFaultsAndPostponesLaterOnes(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "one that ends within the phase", recorder.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
-		assertEqual(t, "one that ends with the phase", recorder.summaries("f2"), []string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
-		assertEqual(t, "one that begins after it", recorder.summaries("f3"), []string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
-		if i := slices.Index(s.log, "inject n3"); i < 0 || strings.Count(strings.Join(s.log[:i], "\n"), "inject n2") != 4 {
+		assertEqual(t, "one that ends within the phase", recorder.summaries("f1"),
+			[]string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "one that ends with the phase", recorder.summaries("f2"),
+			[]string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
+		assertEqual(t, "one that begins after it", recorder.summaries("f3"),
+			[]string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
+		if i := slices.Index(s.log, "inject n3"); i < 0 ||
+			strings.Count(strings.Join(s.log[:i], "\n"), "inject n2") != 4 {
 			t.Errorf("one that comes every 2s did not go on until then: %q", s.log)
 		}
 	})

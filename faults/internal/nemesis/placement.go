@@ -323,10 +323,12 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 		}
 		switch {
 		case w.role == "leader" && leader != "" && leader != w.node:
-			changes = append(changes, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, shardSuffix, leader,
+			changes = append(changes, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node,
+				shardSuffix, leader,
 				term))
 		case w.role != "leader" && leader == w.node:
-			changes = append(changes, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, shardSuffix,
+			changes = append(changes, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role,
+				shardSuffix,
 				term))
 		}
 	}
@@ -368,7 +370,8 @@ func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	shareLink := func(client bool) bool {
 		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool {
 			if client { // pauses and crashes are probed from the client's namespace
-				return (l.From == cluster.ClientName && siteA.Touches(l.To)) || (l.To == cluster.ClientName && siteA.Touches(l.From))
+				return (l.From == cluster.ClientName && siteA.Touches(l.To)) ||
+					(l.To == cluster.ClientName && siteA.Touches(l.From))
 			}
 			return slices.Contains(siteA.Links, l)
 		})
@@ -387,7 +390,8 @@ func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
 		return family(b) != "clock"
 	default: // gc and process faults are probed by pings that the node itself answers
-		return (family(b) == "net" && shareLink(true)) || (family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
+		return (family(b) == "net" && shareLink(true)) ||
+			(family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
 	}
 }
 

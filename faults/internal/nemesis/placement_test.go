@@ -126,7 +126,8 @@ func TestResolve(t *testing.T) {
 
 func TestLinkBetweenRandomFollowersHasDistinctEnds(t *testing.T) {
 	for s := range uint64(40) {
-		site, err := resolve(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, fiveNodes()[:3], seed.Stream(s, "test"))
+		site, err := resolve(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, fiveNodes()[:3],
+			seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 1 {
 			t.Fatalf("seed %d: %v, %v; want one link", s, site.Names(), err)
 		}
@@ -248,7 +249,8 @@ func TestDescribeRoleChangesPerShard(t *testing.T) {
 		t.Errorf("moved = %q after a change in another shard", got)
 	}
 	st[0].Shards[1] = cluster.ShardStatus{Role: "leader", Leader: "n1", Term: 4}
-	if got, want := describeRoleChanges(was, st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
+	if got, want := describeRoleChanges(was,
+		st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
 		t.Errorf("moved = %q, want %q", got, want)
 	}
 }
@@ -290,7 +292,8 @@ func TestEveryPairSelectsAllLinksOfItsPlane(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {
 		for _, from := range []string{"", selector.EveryPair, " every  pair"} {
-			site, err := resolve(plan.Fault{Kind: "net.delay", From: from, Plane: plane}, st, seed.Stream(1, "fault/f1"))
+			site, err := resolve(plan.Fault{Kind: "net.delay", From: from, Plane: plane}, st,
+				seed.Stream(1, "fault/f1"))
 			if err != nil || len(site.Links) != want {
 				t.Errorf("from %q, plane %s: %d links (%v), want %d", from, plane, len(site.Links), err, want)
 			}

@@ -37,7 +37,10 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 	if !ok {
 		return nil, fmt.Errorf("unknown kind of fault %s", l.Kind)
 	}
-	c := &profiledInjection{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), severityChanged: make(chan struct{})}
+	c := &profiledInjection{
+		n: n, l: l, site: site, kind: kind, done: make(chan struct{}),
+		severityChanged: make(chan struct{}),
+	}
 	severity, until := l.Profile.At(max(l.line.Now()-l.Start, 0))
 	if err := c.setSeverity(ctx, severity); err != nil {
 		return nil, err
@@ -59,7 +62,10 @@ func (c *profiledInjection) follow(ctx context.Context, until time.Duration) {
 			c.mu.Lock()
 			c.err = err
 			c.mu.Unlock()
-			c.n.emit(run.Event{T: c.n.now(), Type: run.FaultFailed, Fault: c.l.ID, Kind: c.l.Kind, Text: fmt.Sprintf("its profile stopped: %v", err)})
+			c.n.emit(run.Event{
+				T: c.n.now(), Type: run.FaultFailed, Fault: c.l.ID, Kind: c.l.Kind,
+				Text: fmt.Sprintf("its profile stopped: %v", err),
+			})
 			return
 		}
 	}
@@ -194,7 +200,8 @@ func (t *offPeriods) amend(seen *observation) {
 	switch {
 	case t.stillActive > t.inactive && seen.verified == run.BitYes:
 		seen.verified = run.BitNo
-		seen.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.stillActive, t.stillActive+t.inactive, t.why)
+		seen.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.stillActive,
+			t.stillActive+t.inactive, t.why)
 	case t.stillActive+t.inactive > 0:
 		seen.why += fmt.Sprintf("; inactive in %d of %d off periods", t.inactive, t.inactive+t.stillActive)
 	}

@@ -19,7 +19,9 @@ const probeTimeout = 5 * time.Second
 // Choose returns the first candidate whose probe passes, and why each earlier one was rejected. If pin is not "", only
 // the provider of that name is considered. If no probe passes, the error is an [*Unsupported] with all reasons, unless
 // every probe failed for an unknown cause.
-func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fault.Candidate, map[string]string, error) {
+func Choose(
+	ctx context.Context, kind, pin string, cands []fault.Candidate,
+) (fault.Candidate, map[string]string, error) {
 	if pin != "" {
 		var names []string
 		var pinned []fault.Candidate
@@ -63,7 +65,10 @@ func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fau
 	for _, err := range unknown {
 		reasons = append(reasons, err.Error())
 	}
-	return fault.Candidate{}, refused, &fault.Unsupported{What: kind, Why: strings.Join(reasons, "; "), Cure: joinRemedies(remedies)}
+	return fault.Candidate{}, refused, &fault.Unsupported{
+		What: kind, Why: strings.Join(reasons, "; "),
+		Cure: joinRemedies(remedies),
+	}
 }
 
 // checkBound returns a [*fault.Unsupported] if the provider reports that this host cannot inject the intensity d.

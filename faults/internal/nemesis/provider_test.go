@@ -44,7 +44,8 @@ func TestChoose(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, refused, err := Choose(t.Context(), "net.delay", tt.pin, tt.cands)
-			if c.Name != tt.want || (err == nil) != (tt.want != "") || errors.Is(err, errors.ErrUnsupported) != tt.unsupported {
+			if c.Name != tt.want || (err == nil) != (tt.want != "") ||
+				errors.Is(err, errors.ErrUnsupported) != tt.unsupported {
 				t.Errorf("choose = %q, %v; want %q", c.Name, err, tt.want)
 			}
 			if err == nil {
@@ -58,11 +59,13 @@ func TestChoose(t *testing.T) {
 
 func TestSurveyReportsReasonsAndRemedies(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
-	got := Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})
+	got := Survey(t.Context(), "k",
+		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Provider: "b", Verdict: fault.RowOK, Why: "not by a: kernel has no x", Others: fault.Names{"c"}}, got); diff != "" {
 		t.Error(diff)
 	}
-	got = Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{missing}}})
+	got = Survey(t.Context(), "k",
+		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{missing}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Verdict: fault.RowUnavailable, Why: "not by a: kernel has no x; not by b: kernel has no x", Cure: "modprobe x"}, got); diff != "" {
 		t.Error(diff)
 	}

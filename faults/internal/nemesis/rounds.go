@@ -34,7 +34,8 @@ func runsInRounds(f plan.Fault) bool {
 	if f.Params.String("dist") == "pareto" {
 		busy *= 2 // allow for the longer mean of the Pareto distribution
 	}
-	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil && f.Params.Duration("every")-busy >= placementTime
+	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil &&
+		f.Params.Duration("every")-busy >= placementTime
 }
 
 // periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
@@ -91,7 +92,8 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	var last *placement
 	defer func() { last.close() }()
 	baselineTime := func(due dueTime) dueTime { return func() time.Duration { return due() - baselineLeadTime } }
-	for due := n.planned(l.Start); due() < end() && n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].begun + every) {
+	for due := n.planned(l.Start); due() < end() &&
+		n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].begun + every) {
 		deadline := end // later rounds wait until the fault's end for a node with the role
 		if all == nil {
 			deadline = n.selectDeadline(l)
@@ -136,7 +138,10 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 		}
 	}
 	n.updateState(l, seen)
-	n.emit(run.Event{T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values, Bit: seen.verified, Text: seen.why})
+	n.emit(run.Event{
+		T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values,
+		Bit: seen.verified, Text: seen.why,
+	})
 	// a GC pause cannot be cut short, so the last round may outlast the fault
 	n.markHealed(l, int64(max(endedAt, all[len(all)-1].ended)), affectedNodes(all))
 	n.verifyHeal(ctx, l, last)
@@ -244,7 +249,8 @@ func summarizeRounds(all []round, every, length time.Duration) *observation {
 			longest := max(every, before.ended-before.begun+placementTime)
 			length -= longest - every
 			intervals = append(intervals, gap)
-			if slack := fault.Tolerance(every, roundRelTolerance, roundAbsTolerance); gap < every-slack || gap > longest+slack {
+			if slack := fault.Tolerance(every, roundRelTolerance, roundAbsTolerance); gap < every-slack ||
+				gap > longest+slack {
 				badIntervals++
 			}
 		}
@@ -295,7 +301,8 @@ func summarizeRounds(all []round, every, length time.Duration) *observation {
 		seen.verified = run.BitNo
 		seen.why += "; the other rounds did not run"
 	}
-	if i := slices.IndexFunc(all, func(r round) bool { return r.result.verified == run.BitYes }); seen.verified == run.BitYes && i >= 0 {
+	if i := slices.IndexFunc(all,
+		func(r round) bool { return r.result.verified == run.BitYes }); seen.verified == run.BitYes && i >= 0 {
 		seen.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
 	}
 	return seen

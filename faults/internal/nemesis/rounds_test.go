@@ -49,7 +49,8 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 					return i
 				}
 				recorder, err := playFaults(t, s, t.Context(), plan.Fault{
-					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * second, End: 18 * second,
+					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * second,
+					End:    18 * second,
 					Params: plan.Params{"every_ns": int64(tt.every)},
 				})
 				if err != nil {
@@ -57,11 +58,13 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 				}
 				assertEqual(t, "rounds", got, tt.want)
 				for _, e := range recorder.events {
-					if e.Type == run.FaultMeasured && e.Data["final"] != false && (e.Bit != tt.bit || !strings.Contains(e.Text, tt.why)) {
+					if e.Type == run.FaultMeasured && e.Data["final"] != false &&
+						(e.Bit != tt.bit || !strings.Contains(e.Text, tt.why)) {
 						t.Errorf("bit: %s, %s; want %s, %s", e.Bit, e.Text, tt.bit, tt.why)
 					}
 				}
-				if words := recorder.summaries(""); !slices.Contains(words, "18s healed") || !strings.HasSuffix(words[len(words)-1], "verified yes") {
+				if words := recorder.summaries(""); !slices.Contains(words, "18s healed") ||
+					!strings.HasSuffix(words[len(words)-1], "verified yes") {
 					t.Errorf("events = %q", words)
 				}
 			})

@@ -125,7 +125,8 @@ func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 					t.Error(err)
 				}
 				assertEqual(t, "events", recorder.summaries(""), tt.want)
-				overran := slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Data["overran"] == true })
+				overran := slices.ContainsFunc(recorder.events,
+					func(e run.Event) bool { return e.Data["overran"] == true })
 				if overran != tt.overran {
 					t.Errorf("overran = %t, want %t", overran, tt.overran)
 				}

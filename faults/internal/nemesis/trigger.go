@@ -325,7 +325,9 @@ func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 
 // awaitSelection returns the nodes that a fault's trigger selects and the site that the fault itself selects, as soon
 // as neither is empty and want accepts them. It returns nil, nil when ctx ends.
-func (n *Nemesis) awaitSelection(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
+func (n *Nemesis) awaitSelection(
+	ctx context.Context, f plan.Fault, want func(nodes, site []string) bool,
+) (_, _ []string) {
 	for {
 		st := n.env.Statuses(ctx)
 		// Both calls use the fault's random stream, so that the same selector yields the same node.

@@ -105,7 +105,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		stop()
 		cancel()
 		switch {
-		case isUnsure && (obs.verified == run.BitUnmeasured || (obs.verified == run.BitNo && run.CauseOf(obs.values) != "")):
+		case isUnsure && (obs.verified == run.BitUnmeasured ||
+			(obs.verified == run.BitNo && run.CauseOf(obs.values) != "")):
 			// This replaces only a "no" with a known cause. A "no" without one is evidence against the fault, and
 			// stays.
 			obs.values = r.Values
@@ -293,7 +294,9 @@ func (n *Nemesis) whileUndisturbed(
 
 // awaitDisturbing waits until wanted accepts the faults that disturb l at site, or until ctx ends. It returns those
 // faults.
-func (n *Nemesis) awaitDisturbing(ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool) []activeFault {
+func (n *Nemesis) awaitDisturbing(
+	ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool,
+) []activeFault {
 	for {
 		n.mu.Lock()
 		now := n.disturbingFaultsLocked(l, site)
@@ -321,7 +324,10 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 		if changes == "" || ctx.Err() != nil {
 			continue
 		}
-		n.emit(run.Event{T: n.now(), Type: run.RoleMoved, Fault: l.ID, Kind: l.Kind, Nodes: a.site.Names(), Text: changes})
+		n.emit(run.Event{
+			T: n.now(), Type: run.RoleMoved, Fault: l.ID, Kind: l.Kind, Nodes: a.site.Names(),
+			Text: changes,
+		})
 		if l.Follow != "" {
 			ends, _ := l.periodTimes(n.clock.Now())
 			n.sleepUntil(ctx, fixedTime(ends))
@@ -437,14 +443,16 @@ type measureTimer interface {
 // short is no evidence against the fault.
 func (n *Nemesis) checkTooShort(l *faultRun, a *placement, seen *observation) string {
 	timer, ok := n.env.(measureTimer)
-	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.verified == run.BitYes || len(n.disturbingFaults(l, a.site)) > 0 {
+	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.verified == run.BitYes ||
+		len(n.disturbingFaults(l, a.site)) > 0 {
 		return ""
 	}
 	if c := run.CauseOf(seen.values); c != "" && c != run.TooShort && !takesEffectGradually(l.Kind) {
 		return ""
 	}
 	need := timer.LooksFor(l.Kind, l.dose)
-	if seen.duration >= need/2 || (seen.verified == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
+	if seen.duration >= need/2 ||
+		(seen.verified == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
 		return ""
 	}
 	seen.values = run.MarkTooShort(maps.Clone(seen.values), need)

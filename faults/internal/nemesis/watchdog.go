@@ -82,7 +82,9 @@ func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 // checkRelapse lets the meter observe for one period whether a healed periodic fault recurs, and returns its
 // description or "". If the observation is cut short, for example because another fault begins or ends, it returns the
 // previous result, before.
-func (n *Nemesis) checkRelapse(ctx context.Context, l *faultRun, a *placement, others []activeFault, before string) string {
+func (n *Nemesis) checkRelapse(
+	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
+) string {
 	m, ok := a.meter.(fault.Recurring)
 	if !ok {
 		return ""

@@ -55,7 +55,8 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 		{"a change in steps", between(4*second, 4*second+40*time.Millisecond), nil, "measured yes", "as asked"},
 		{"away where its profile has it away", between(4*second, 6*second), &plan.Profile{Flap: 4 * second, Duty: 0.5}, "measured yes", "as asked"},
 		{
-			"away where its profile has it in force", between(4*second, 5*second), &plan.Profile{Flap: 8 * second, Duty: 0.5},
+			"away where its profile has it in force", between(4*second,
+				5*second), &plan.Profile{Flap: 8 * second, Duty: 0.5},
 			"measured no", "undone by another program 2.1s",
 		},
 	} {
@@ -71,7 +72,8 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 				if err != nil {
 					t.Error(err)
 				}
-				last := slices.IndexFunc(recorder.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
+				last := slices.IndexFunc(recorder.summaries(""),
+					func(w string) bool { return strings.HasSuffix(w, tt.bit) })
 				if got := recorder.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
 					t.Errorf("%q, events %q; want %s, %q", got, recorder.summaries(""), tt.bit, tt.why)
 				}
@@ -154,7 +156,8 @@ func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
 				if err != nil {
 					t.Error(err)
 				}
-				last := slices.IndexFunc(recorder.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
+				last := slices.IndexFunc(recorder.summaries(""),
+					func(w string) bool { return strings.HasSuffix(w, tt.bit) })
 				if got := recorder.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
 					t.Errorf("%q, events %q; want %s, %q", got, recorder.summaries(""), tt.bit, tt.why)
 				}

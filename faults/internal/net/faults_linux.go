@@ -40,17 +40,26 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: withConnFilter(meterReset),
 		Sources: []fault.Source[Bench]{fault.Via("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500), Links: calibrationLinks, Print: printResets},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500),
+			Links: calibrationLinks, Print: printResets,
+		},
 	},
 	{
 		Kind: "net.halfopen", Meter: withConnFilter(meterHalfOpen),
 		Sources: []fault.Source[Bench]{fault.Via("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: calibrationLinks, Print: printHalfOpen},
+		Trial: fault.Trial[Bench]{
+			Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: calibrationLinks,
+			Print: printHalfOpen,
+		},
 	},
 	{
 		Kind: "net.flood", Meter: meterFlood,
 		Sources: []fault.Source[Bench]{fault.Via("flows", nil, (*Bench).injectFlood, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: calibrationLinks, Print: printFlood},
+		Trial: fault.Trial[Bench]{
+			Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: calibrationLinks,
+			Print: printFlood,
+		},
 	},
 	{
 		Kind: "net.delay", Meter: withPacketFilter(meterDelay),
@@ -58,7 +67,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(delayOf)),
 			fault.By("netem", newNetem(delayOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: delayDoses, Links: calibrationLinks, Print: printDelay},
+		Trial: fault.Trial[Bench]{
+			Hold: 1500 * time.Millisecond, Doses: delayDoses, Links: calibrationLinks,
+			Print: printDelay,
+		},
 	},
 	{
 		Kind: "net.loss", Meter: withPacketFilter(MeterLoss),
@@ -66,7 +78,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(lossOf)),
 			fault.By("netem", newNetem(lossOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: lossDoses, Links: calibrationLinks, Share: lossSampling, Print: printPacketEffect},
+		Trial: fault.Trial[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: lossDoses, Links: calibrationLinks,
+			Share: lossSampling, Print: printPacketEffect,
+		},
 	},
 	{
 		Kind: "net.duplicate", Meter: withPacketFilter(MeterDuplicate),
@@ -74,7 +89,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(duplicateOf)),
 			fault.By("netem", newNetem(duplicateOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
+		Trial: fault.Trial[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
+			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
+		},
 	},
 	{
 		Kind: "net.reorder", Meter: withPacketFilter(MeterReorder),
@@ -82,7 +100,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(reorderOf)),
 			fault.By("netem", newNetem(reorderOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: reorderDoses(5, 10, 25, 50, 75), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
+		Trial: fault.Trial[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: reorderDoses(5, 10, 25, 50, 75),
+			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
+		},
 	},
 	{
 		Kind: "net.corrupt", Meter: withPacketFilter(MeterCorrupt),
@@ -90,7 +111,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(corruptOf)),
 			fault.By("netem", newNetem(corruptOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
+		Trial: fault.Trial[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
+			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
+		},
 	},
 	{
 		Kind: "net.rate", Meter: withPacketFilter(meterRate),
@@ -98,7 +122,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newRate),
 			fault.By("netem", newNetem(rateOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: rateDoses(1e6, 10e6, 100e6, 500e6, 1e9), Links: calibrationLinks, Print: printRate},
+		Trial: fault.Trial[Bench]{
+			Hold: 2 * time.Second, Doses: rateDoses(1e6, 10e6, 100e6, 500e6, 1e9),
+			Links: calibrationLinks, Print: printRate,
+		},
 	},
 	{
 		Kind: "net.mtu", Meter: withPacketFilter(meterMTU),
@@ -108,7 +135,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.partition", Meter: withPacketFilter(meterPartition),
 		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartition)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: partitionDoses, Links: calibrationLinks, Print: printPartition},
+		Trial: fault.Trial[Bench]{
+			Hold: time.Second, Doses: partitionDoses, Links: calibrationLinks,
+			Print: printPartition,
+		},
 	},
 })
 
@@ -129,8 +159,16 @@ var (
 		{"first": int64(500)},
 	}
 	partitionDoses = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
-	halfOpenDoses  = []fault.Dose{{"new": "pass"}, {"new": "pass", "one_way": true}, {"new": "drop"}, {"new": "drop", "one_way": true}}
-	floodDoses     = []fault.Dose{floodDose(10e6, 20), floodDose(50e6, 20), floodDose(100e6, 20), floodDose(50e6, 0), floodDose(50e6, 100)}
+	halfOpenDoses  = []fault.Dose{
+		{"new": "pass"},
+		{"new": "pass", "one_way": true},
+		{"new": "drop"},
+		{"new": "drop", "one_way": true},
+	}
+	floodDoses = []fault.Dose{
+		floodDose(10e6, 20), floodDose(50e6, 20), floodDose(100e6, 20), floodDose(50e6, 0),
+		floodDose(50e6, 100),
+	}
 )
 
 func floodDose(bits int64, udp float64) fault.Dose {
@@ -229,7 +267,8 @@ func printPacketEffect(r *fault.Row, d, v fault.Dose) {
 
 func printPartition(r *fault.Row, d, v fault.Dose) {
 	r.Requested = fmt.Sprintf("100%% lost, %s (%.0f links)", d.String("shape"), v.Float("links"))
-	r.MeasuredP50 = fmt.Sprintf("%.4g%% lost, %.0f of %.0f others passed", v.Float("lost_percent"), v.Float("passed"), v.Float("passed_n"))
+	r.MeasuredP50 = fmt.Sprintf("%.4g%% lost, %.0f of %.0f others passed", v.Float("lost_percent"), v.Float("passed"),
+		v.Float("passed_n"))
 	r.ErrorPct = fault.Off(v.Float("lost_percent"), 100)
 }
 

@@ -123,7 +123,10 @@ func withPacketFilter(create meterFunc) meterFunc {
 		}
 		add := func(name string, protocol uint8, port uint16, size int) {
 			probes := linkMeter{
-				b: b, controlLinks: sampleLinks(site.Links), filter: f, packet: wire.Packet{Protocol: protocol, Port: port},
+				b: b, controlLinks: sampleLinks(site.Links), filter: f, packet: wire.Packet{
+					Protocol: protocol,
+					Port:     port,
+				},
 			}
 			m.controls = append(m.controls, &controlProbe{probes, name, size, batch})
 		}
@@ -146,7 +149,8 @@ func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	var g errgroup.Group
 	for _, c := range m.controls {
 		g.Go(func() error {
-			each := max(ratePerLink(len(c.controlLinks), minProbeRate, probeRate/2, totalProbeRate/2), float64(minProbeRate*c.batch))
+			each := max(ratePerLink(len(c.controlLinks), minProbeRate, probeRate/2, totalProbeRate/2),
+				float64(minProbeRate*c.batch))
 			_, err := c.startProbing(ctx, each, c.batch, c.size)
 			return err
 		})

@@ -93,7 +93,9 @@ func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 
 // openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
 // second.
-func (x *floodInjection) openSockets(ctx context.Context, l fault.Link, flows int, flowRate float64) (files []*os.File, err error) {
+func (x *floodInjection) openSockets(
+	ctx context.Context, l fault.Link, flows int, flowRate float64,
+) (files []*os.File, err error) {
 	keep := func(c interface{ File() (*os.File, error) }) error {
 		f, err := c.File()
 		if err == nil {
@@ -137,7 +139,8 @@ func (x *floodInjection) openSockets(ctx context.Context, l fault.Link, flows in
 		if err == nil {
 			var set error
 			err = raw.Control(func(fd uintptr) {
-				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, uint64(max(flowRate/8, 1)))
+				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE,
+					uint64(max(flowRate/8, 1)))
 			})
 			err = errors.Join(err, set)
 		}

@@ -56,7 +56,8 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, probeSize)
+	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2,
+		totalProbeRate), 1, probeSize)
 	if err != nil {
 		return r, err
 	}
@@ -199,8 +200,9 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		addedDelays = append(addedDelays, subtractDelay(delays(seen), stats.Quantile(m.baselineDelays[i], 0.5))...)
 	}
 	values := map[string]any{
-		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sent / seconds, "capacity_bits_per_s": capacity,
-		"p50_ns": int64(stats.Quantile(addedDelays, 0.5)), "p99_ns": int64(stats.Quantile(addedDelays,
+		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sent / seconds,
+		"capacity_bits_per_s": capacity,
+		"p50_ns":              int64(stats.Quantile(addedDelays, 0.5)), "p99_ns": int64(stats.Quantile(addedDelays,
 			0.99)), "lost_percent": 100 * lost.fraction(), "n": lost.n,
 	}
 	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+

@@ -137,7 +137,8 @@ const (
 )
 
 func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
-	r, err = m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, probeSize)
+	r, err = m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2,
+		totalProbeRate), 1, probeSize)
 	if err != nil {
 		return r, err
 	}
@@ -233,7 +234,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.baselineConns), "tcp_open": left,
 	}
 	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, %d of %d UDP "+
-		"probes arrived; %d of the target's %d connections are still open", silent, len(m.established.canaries), succeeded, tried,
+		"probes arrived; %d of the target's %d connections are still open", silent, len(m.established.canaries),
+		succeeded, tried,
 		udp.k, udp.n, left, len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
 }
@@ -241,7 +243,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, f := range m.quietConns {
 		if err := f.echo(); err != nil {
-			return fault.No(map[string]any{"n": len(m.quietConns)}, "%s: a blackholed connection still carries no data: %v",
+			return fault.No(map[string]any{"n": len(m.quietConns)},
+				"%s: a blackholed connection still carries no data: %v",
 				f.c.link, err)
 		}
 	}

@@ -54,7 +54,10 @@ const minQueueBytes = 3000 // smallest queue that a queue_time can result in
 
 // rateOf converts the parameters of net.rate to an impairment.
 func rateOf(d fault.Dose) (wire.Impairment, error) {
-	imp := wire.Impairment{RateBitsPerSec: int64(d.Float("limit_bits_per_s")), QueueBytes: int64(d.Float("queue_bytes"))}
+	imp := wire.Impairment{
+		RateBitsPerSec: int64(d.Float("limit_bits_per_s")),
+		QueueBytes:     int64(d.Float("queue_bytes")),
+	}
 	if t := d.Duration("queue_time"); t > 0 {
 		imp.QueueBytes = max(int64(t.Seconds()*float64(imp.RateBitsPerSec)/8), minQueueBytes)
 	}
@@ -146,7 +149,10 @@ func lossOf(d fault.Dose) (wire.Impairment, error) {
 	percent := d.Float("percent") / 100
 	switch burst := d.Float("burst"); {
 	case d.Has("to_bad"):
-		imp.GE = wire.GE{ToBad: share("to_bad", 0), ToGood: share("to_good", 0), LossBad: share("bad", 1), LossGood: share("good", 0)}
+		imp.GE = wire.GE{
+			ToBad: share("to_bad", 0), ToGood: share("to_good", 0), LossBad: share("bad", 1),
+			LossGood: share("good", 0),
+		}
 	case burst > 0 && percent < 1:
 		// Gilbert-Elliott model: a burst ends before each packet with probability r, so its mean length is 1/r. With p
 		// as the probability that a burst begins, the fraction of packets in bursts is p/(p+r).

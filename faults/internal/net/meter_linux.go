@@ -61,7 +61,10 @@ func (m *linkMeter) delayDist(imp wire.Impairment) fault.Distribution {
 // newLinkMeter returns a meter for the site's links, with their reverse directions as control links.
 func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
 	f, err := filterOf(d)
-	m := linkMeter{b: b, links: site.Links, paths: site.Links, filter: f, packet: probePacket(f, b.plannedFilters.list())}
+	m := linkMeter{
+		b: b, links: site.Links, paths: site.Links, filter: f,
+		packet: probePacket(f, b.plannedFilters.list()),
+	}
 	if err != nil {
 		return m, err
 	}
@@ -303,13 +306,16 @@ func (m *linkMeter) expectedFaultDelay(i int) fault.Distribution {
 // baseline that was taken with the jitter of other faults.
 func (m *linkMeter) noise(i int) time.Duration {
 	requested := m.delayDist(m.overlaps[i].atBaseline)
-	spread := stats.Quantile(m.baselineDelays[i], 0.9) - stats.Quantile(m.baselineDelays[i], 0.5) - (requested(0.9) - requested(0.5))
+	spread := stats.Quantile(m.baselineDelays[i], 0.9) - stats.Quantile(m.baselineDelays[i],
+		0.5) - (requested(0.9) - requested(0.5))
 	uncertainty := 3.5 * 1.25 * float64(requested(0.84)-requested(0.16)) / 2 / math.Sqrt(float64(max(len(m.baselineDelays[i]), 1)))
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(uncertainty)
 }
 
 // judgeWithFindings is like [fault.Judge], but also takes the findings that make the measurement inconclusive.
-func judgeWithFindings(v map[string]any, why string, bad []string, findings *fault.Findings) (fault.Reading, fault.Answer, error) {
+func judgeWithFindings(
+	v map[string]any, why string, bad []string, findings *fault.Findings,
+) (fault.Reading, fault.Answer, error) {
 	for _, b := range bad {
 		findings.Wrong("%s", b)
 	}
@@ -429,12 +435,14 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			findings.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
 				l, len(seen), fault.Short(max(m.spans.Length(), 0)), fault.Short(each))
 		case len(extra) < minProbes:
-			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen), fault.Short(m.spans.Length())))
+			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen),
+				fault.Short(m.spans.Length())))
 		case m.hasUnexpectedLoss(i, lost):
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes were lost, although no loss was requested", l, lost.k,
 				lost.n))
 		default:
-			if why, ok := fitsDistribution(m.expectedFaultDelay(i), extra, delayCorrelation(state.combined), state.combined.Ordered, delayRelTolerance, delayAbsTolerance+m.noise(i), host); !ok {
+			if why, ok := fitsDistribution(m.expectedFaultDelay(i), extra, delayCorrelation(state.combined),
+				state.combined.Ordered, delayRelTolerance, delayAbsTolerance+m.noise(i), host); !ok {
 				bad = append(bad, fmt.Sprintf("%s: %s (n=%d)", l, why, len(extra)))
 			}
 		}
@@ -452,7 +460,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["reverse_p50_ns"] = int64(reverseDelay)
 	}
 	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %s%s",
-		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.delayDist(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
+		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.delayDist(own)(0.5)),
+		fault.Signed(stats.Quantile(sum, 0.99)),
 		fault.Short(fault.Deviation(sum)), len(sum),
 		m.describeProbed(len(m.links)-masked, "link"), m.tcp.summarize(values))
 	if own.Ordered {
@@ -527,7 +536,9 @@ func (m *linkMeter) maxDelay() (d time.Duration) {
 
 // checkDelayHealed checks that probes arrive again, and that their median delay is at most tolerance above the
 // baseline. It allows for the other faults that were on the link when each probe was sent.
-func (m *linkMeter) checkDelayHealed(ctx context.Context, tolerance time.Duration) (fault.Reading, fault.Answer, error) {
+func (m *linkMeter) checkDelayHealed(
+	ctx context.Context, tolerance time.Duration,
+) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	timeout := min(arrivalTimeout, tolerance+healCheckDuration/4) + m.maxDelay()
 	// With many links each gets few probes, so wait long enough for about four.
@@ -590,7 +601,8 @@ const (
 
 func (m *partitionMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	size := max(probeSize, m.filter.Above+1-ipUDPHeaders)
-	return m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, size)
+	return m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate),
+		1, size)
 }
 
 func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -638,7 +650,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		}
 	}
 	values := map[string]any{
-		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass, "passed_n": passN,
+		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass,
+		"passed_n": passN,
 	}
 	noun := "partitioned link"
 	if m.filter != (wire.Filter{}) {

@@ -68,7 +68,8 @@ func TestExpectedDelaysMatchEmulator(t *testing.T) {
 				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
 					return distributionOf(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
 				}
-				if why, ok := fitsDistribution(dose(add, jitter, dist), got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); !ok {
+				if why, ok := fitsDistribution(dose(add, jitter, dist), got, 0, false, delayRelTolerance,
+					delayAbsTolerance, noHostNoise); !ok {
 					t.Error(why)
 				}
 				for name, wrong := range map[string]fault.Distribution{
@@ -77,7 +78,8 @@ func TestExpectedDelaysMatchEmulator(t *testing.T) {
 					"twice of it": dose(add, 2*jitter, dist),
 					"more delay":  dose(add+5*testTick, jitter, dist),
 				} {
-					if _, ok := fitsDistribution(wrong, got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); ok {
+					if _, ok := fitsDistribution(wrong, got, 0, false, delayRelTolerance, delayAbsTolerance,
+						noHostNoise); ok {
 						t.Errorf("%s is taken for it", name)
 					}
 				}
@@ -100,7 +102,8 @@ func TestExpectedDelaysMatchEmulator(t *testing.T) {
 		host  fault.Distribution
 		want  bool
 	}{{add, busy, true}, {add, noHostNoise, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
-		if why, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayRelTolerance, delayAbsTolerance,
+		if why, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false,
+			delayRelTolerance, delayAbsTolerance,
 			tt.host); ok != tt.want {
 			t.Errorf("%v of a busy host, %v asked: %v, want %v; %s", add, tt.asked, ok, tt.want, why)
 		}
@@ -206,7 +209,8 @@ func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 		m.trains[0] = append(m.trains[0], train{sent, uint32(len(m.probes.sent[0]))})
 		for k := range m.count {
 			wall := time.Duration(sent.UnixNano())
-			m.probes.sent[0] = append(m.probes.sent[0], datagram{sent: sent, sentWall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
+			m.probes.sent[0] = append(m.probes.sent[0],
+				datagram{sent: sent, sentWall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
 		}
 	}
 	send(10*testTick, 700*testTick)  // queued for most of the span
@@ -226,15 +230,20 @@ func TestDistributionOfCombinedImpairments(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{
 		"a jitter on a distant link": wire.Compose(
-			wire.Impairment{Delay: 10 * testTick, Jitter: 6 * testTick, Dist: wire.Normal}, wire.Impairment{Delay: 33 * testTick, Jitter: testTick / 2, Ordered: true}),
-		"a trace":                      {Trace: trace},
-		"a trace and a delay":          wire.Compose(wire.Impairment{Trace: trace}, wire.Impairment{Delay: 20 * testTick}),
-		"a trace and a jitter":         wire.Compose(wire.Impairment{Trace: trace}, wire.Impairment{Delay: 20 * testTick, Jitter: 4 * testTick}),
-		"overtaking":                   {Delay: 20 * testTick, Reorder: 0.3},
-		"overtaking on a distant link": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3}, wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
+			wire.Impairment{Delay: 10 * testTick, Jitter: 6 * testTick, Dist: wire.Normal},
+			wire.Impairment{Delay: 33 * testTick, Jitter: testTick / 2, Ordered: true}),
+		"a trace": {Trace: trace},
+		"a trace and a delay": wire.Compose(wire.Impairment{Trace: trace},
+			wire.Impairment{Delay: 20 * testTick}),
+		"a trace and a jitter": wire.Compose(wire.Impairment{Trace: trace},
+			wire.Impairment{Delay: 20 * testTick, Jitter: 4 * testTick}),
+		"overtaking": {Delay: 20 * testTick, Reorder: 0.3},
+		"overtaking on a distant link": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3},
+			wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
 	} {
 		got := emulatedDelays(t, imp, 3000)
-		if why, ok := fitsDistribution(distributionOf(imp), got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); !ok {
+		if why, ok := fitsDistribution(distributionOf(imp), got, 0, false, delayRelTolerance, delayAbsTolerance,
+			noHostNoise); !ok {
 			t.Errorf("%s: %s", name, why)
 		}
 		off := imp
@@ -267,9 +276,11 @@ func TestSampleLinksCoversEveryEndpoint(t *testing.T) {
 		for _, l := range some {
 			senders[l.From], receivers[l.To], distinct[l] = true, true, true
 		}
-		if len(some) > tt.maxLinks || len(distinct) != len(some) || len(senders) != tt.nodes || len(receivers) != tt.nodes ||
+		if len(some) > tt.maxLinks || len(distinct) != len(some) || len(senders) != tt.nodes ||
+			len(receivers) != tt.nodes ||
 			(len(links) <= maxFullyProbedLinks && len(some) != len(links)) {
-			t.Errorf("%s: %d of %d links, from %d to %d nodes", tt.name, len(some), len(links), len(senders), len(receivers))
+			t.Errorf("%s: %d of %d links, from %d to %d nodes", tt.name, len(some), len(links), len(senders),
+				len(receivers))
 		}
 	}
 }

@@ -126,11 +126,14 @@ func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []datagram {
 
 // composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
 // all active faults. Both results include the link's fault-free impairment.
-func (b *Bench) composeImpairments(l fault.Link, requests []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
+func (b *Bench) composeImpairments(
+	l fault.Link, requests []wire.Impairment, own wire.Impairment,
+) (others, all wire.Impairment) {
 	healthy := b.healthy(l)
 	i := slices.Index(requests, own)
 	if i < 0 || own == (wire.Impairment{}) { // own is not among the requests if its provider did nothing
-		return wire.Compose(append(slices.Clone(requests), healthy)...), wire.Compose(append(slices.Clone(requests), own, healthy)...)
+		return wire.Compose(append(slices.Clone(requests), healthy)...), wire.Compose(append(slices.Clone(requests),
+			own, healthy)...)
 	}
 	rest := slices.Delete(slices.Clone(requests), i, i+1)
 	return wire.Compose(append(rest, healthy)...), wire.Compose(append(slices.Clone(requests), healthy)...)

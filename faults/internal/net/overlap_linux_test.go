@@ -36,7 +36,8 @@ func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 	} {
 		start, end, asked := bench.longestStable(l, at(tt.from), at(tt.to))
 		if !start.Equal(at(tt.start)) || !end.Equal(at(tt.end)) || len(asked) != tt.asked {
-			t.Errorf("in %d..%d: %v..%v, %d asked for; want %d..%d, %d", tt.from, tt.to, start.Sub(begin), end.Sub(begin), len(asked), tt.start, tt.end, tt.asked)
+			t.Errorf("in %d..%d: %v..%v, %d asked for; want %d..%d, %d", tt.from, tt.to, start.Sub(begin),
+				end.Sub(begin), len(asked), tt.start, tt.end, tt.asked)
 		}
 	}
 }

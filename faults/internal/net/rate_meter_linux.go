@@ -204,7 +204,10 @@ func (m *rateMeter) estimateRate(i int, w fault.Spans) rateEstimate {
 	overheadFactor := (1 + imp.Duplicate) / max(1-imp.Corrupt, 0.01)
 	if !jitterReorders(imp) && imp.Reorder == 0 {
 		got := m.trainRates(i, w)
-		return rateEstimate{overheadFactor * stats.Quantile(got, 0.5), overheadFactor * robustStdDev(got), m.tolerance(got), len(got)}
+		return rateEstimate{
+			overheadFactor * stats.Quantile(got, 0.5), overheadFactor * robustStdDev(got),
+			m.tolerance(got), len(got),
+		}
 	}
 	var slopes []float64
 	for _, run := range m.trainsIn(i, w) {
@@ -382,7 +385,8 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		n += got.n
 		all = append(all, got.bits)
 		need := min(2*m.limit, (m.baselineRate+m.limit)/2)
-		if other := m.overlaps[i].combined; (got.n == 0 && !end.Equal(to)) || other.Partition || (other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need) {
+		if other := m.overlaps[i].combined; (got.n == 0 && !end.Equal(to)) || other.Partition ||
+			(other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need) {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
 				"%s: other faults mask its bandwidth", l)
 		}

@@ -118,7 +118,8 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		want := float64(step.Bits)
 		trainSeconds := float64((len(departures)-1)*frame*8) / want
 		tolerance := 2*rateTolerance + trainTimingError.Seconds()/trainSeconds
-		if slices.Min(departures) >= step.At+traceStepSlack && slices.Max(departures) < end && tolerance < maxRateError {
+		if slices.Min(departures) >= step.At+traceStepSlack && slices.Max(departures) < end &&
+			tolerance < maxRateError {
 			bits *= (1 + others.Duplicate) / max(1-others.Corrupt, 0.01)
 			add(step, bits, bits < want*(1-tolerance) || bits > want*(1+tolerance))
 		}
@@ -185,7 +186,8 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			found.TooFew(2*time.Since(fired), "%s: only %d probe trains could be timed", l, n)
 		case float64(len(wrong)) > maxWrongStepFraction*float64(len(read)):
 			found.Wrong("%s: %d of %d steps are beyond the tolerance, first %s", l, len(wrong), len(read), wrong[0])
-		case t.hadNonzeroRate(time.Since(fired)) && !slices.ContainsFunc(read, func(s *stepReading) bool { return s.Bits > 0 }):
+		case t.hadNonzeroRate(time.Since(fired)) &&
+			!slices.ContainsFunc(read, func(s *stepReading) bool { return s.Bits > 0 }):
 			found.TooFew(2*time.Since(fired), "%s: no probe train could be timed at a rate above 0", l)
 		}
 	}

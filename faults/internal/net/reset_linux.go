@@ -182,7 +182,8 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
 	}
 	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
-		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"), len(m.tcp.baselineConns)-left,
+		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"),
+		len(m.tcp.baselineConns)-left,
 		len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
 }

@@ -56,7 +56,8 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		all = append(all, got...)
 		if len(got) < minProbes {
 			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))
-		} else if why, ok := fitsDistribution(want, got, 0, healthy.Ordered, delayRelTolerance, delayAbsTolerance, host); !ok {
+		} else if why, ok := fitsDistribution(want, got, 0, healthy.Ordered, delayRelTolerance, delayAbsTolerance,
+			host); !ok {
 			found.Wrong("%s: %s (n=%d)", l, why, len(got))
 		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
 			// the tolerance alone would accept a short delay that is missing

@@ -39,7 +39,10 @@ type packetEffect struct {
 const burstLen = 10
 
 var (
-	effectLost       = packetEffect{"lost", func(ps []datagram) proportion { return countProbes(ps, (*datagram).lost) }, lossRate}
+	effectLost = packetEffect{
+		"lost", func(ps []datagram) proportion { return countProbes(ps, (*datagram).lost) },
+		lossRate,
+	}
 	effectDuplicated = packetEffect{"duplicated", func(ps []datagram) (s proportion) {
 		for _, p := range ps {
 			if !p.lost() {
@@ -51,7 +54,10 @@ var (
 		}
 		return s
 	}, duplicateRate}
-	effectReordered = packetEffect{"reordered", countReordered, func(imp wire.Impairment) float64 { return visibleReorderRate(imp.Reorder) }}
+	effectReordered = packetEffect{
+		"reordered", countReordered,
+		func(imp wire.Impairment) float64 { return visibleReorderRate(imp.Reorder) },
+	}
 )
 
 // countReordered counts the probes that arrived before an earlier probe of the same burst. The first probe of a burst
@@ -99,7 +105,9 @@ const (
 	hostNoiseFraction   = 0.002   // fraction of probes that a busy host may affect without any fault
 )
 
-func newPacketEffectMeter(b *Bench, site fault.Site, effect packetEffect, impairmentOf func(fault.Dose) (wire.Impairment, error), d fault.Dose) (*packetEffectMeter, error) {
+func newPacketEffectMeter(
+	b *Bench, site fault.Site, effect packetEffect, impairmentOf func(fault.Dose) (wire.Impairment, error), d fault.Dose,
+) (*packetEffectMeter, error) {
 	m, err := newLinkMeter(b, site, d)
 	if err != nil {
 		return nil, err
@@ -110,7 +118,8 @@ func newPacketEffectMeter(b *Bench, site fault.Site, effect packetEffect, impair
 	if err != nil {
 		return nil, err
 	}
-	s.rate = min(ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate), max(minBurstProbeRate, targetHitsPerSecond/want))
+	s.rate = min(ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate),
+		max(minBurstProbeRate, targetHitsPerSecond/want))
 	if b.Idle {
 		s.rate = idleBurstProbeRate
 		s.maxCatchUp = idleMaxCatchUp
@@ -160,7 +169,8 @@ func (m *packetEffectMeter) expect(i, n int) (e expectedRates) {
 	if m.effect.adjective == effectLost.adjective {
 		was := m.baselineLoss[i]
 		err = lossStdErr(c.atBaseline, was.fraction(), was.n)
-		if off := was.fraction() - m.effect.expectedRate(c.atBaseline); off > 3*lossStdErr(c.atBaseline, m.effect.expectedRate(c.atBaseline), was.n) {
+		if off := was.fraction() - m.effect.expectedRate(c.atBaseline); off > 3*lossStdErr(c.atBaseline,
+			m.effect.expectedRate(c.atBaseline), was.n) {
 			hostLoss = off
 		} else {
 			err = 0
@@ -183,7 +193,8 @@ func (e expectedRates) merge(count int, f expectedRates, n int) expectedRates {
 	a, b := float64(count)/float64(max(count+n, 1)), float64(n)/float64(max(count+n, 1))
 	return expectedRates{
 		withFault: a*e.withFault + b*f.withFault, withoutFault: a*e.withoutFault + b*f.withoutFault,
-		stdErrWith: math.Hypot(a*e.stdErrWith, b*f.stdErrWith), stdErrWithout: math.Hypot(a*e.stdErrWithout, b*f.stdErrWithout),
+		stdErrWith: math.Hypot(a*e.stdErrWith, b*f.stdErrWith), stdErrWithout: math.Hypot(a*e.stdErrWithout,
+			b*f.stdErrWithout),
 	}
 }
 
@@ -203,7 +214,8 @@ func (e expectedRates) indicatesFault(got float64) bool {
 func (e expectedRates) evaluate(s proportion, word string) (bad, tooFew string) {
 	switch {
 	case float64(s.n)*(e.withFault-e.withoutFault) < minExpectedHits:
-		return "", fmt.Sprintf("%d probes are too few to detect a rate of %.3g%%", s.n, 100*(e.withFault-e.withoutFault))
+		return "", fmt.Sprintf("%d probes are too few to detect a rate of %.3g%%", s.n,
+			100*(e.withFault-e.withoutFault))
 	case e.withoutFault > 0 && !e.distinguishable():
 		return "", fmt.Sprintf("%d probes are too few to distinguish %.3g%% from the %.3g%% without this fault", s.n,
 			100*e.withFault, 100*e.withoutFault)
@@ -251,7 +263,8 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 		case m.effect.adjective == effectReordered.adjective && jitterReorders(m.overlaps[i].others):
 			findings.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
 		case float64(s.n)*e.withFault < minExpectedHits/float64(len(m.links)):
-			findings.TooFew(m.timeNeeded(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to detect a rate of %.3g%%",
+			findings.TooFew(m.timeNeeded(i, e, s.n*len(m.links)),
+				"%s: %d probes in %s are too few to detect a rate of %.3g%%",
 				l, s.n, fault.Short(max(m.spans.Length(), 0)), 100*e.withFault)
 		case math.Abs(s.fraction()-e.withFault) > tol:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g%%), expected %.3g%%, tolerance %.2g", l, s.k, s.n,
@@ -274,11 +287,13 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	}
 	m.checkControlLinks(asked, &bad)
 	values := map[string]any{
-		"percent": 100 * all.fraction(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
-		"off_sigmas": (all.fraction() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(allDelays, 0.5)),
+		"percent": 100 * all.fraction(), "hits": all.k, "n": all.n, "expected_percent": 100 * want,
+		"sigma_percent": 100 * sd,
+		"off_sigmas":    (all.fraction() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(allDelays, 0.5)),
 	}
 	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %s%s",
-		100*all.fraction(), m.effect.adjective, 100*asked, all.k, all.n, 100*want, 100*sd, fault.Plural(len(m.links)-masked, "link"),
+		100*all.fraction(), m.effect.adjective, 100*asked, all.k, all.n, 100*want, 100*sd,
+		fault.Plural(len(m.links)-masked, "link"),
 		m.tcp.summarize(values))
 	if m.checksums != nil {
 		m.checksums.check(damaged, values, &bad)
@@ -321,7 +336,8 @@ func (m *packetEffectMeter) checkControlLinks(asked float64, bad *[]string) {
 		i := len(m.links) + j
 		s := m.effect.count(m.faultFreeProbes(i, m.arrivalTimeout(i)))
 		if base := m.baselineLoss[i].fraction(); s.fraction() > base+asked/2 && s.k >= minExpectedHits {
-			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n, m.effect.adjective))
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n,
+				m.effect.adjective))
 		}
 	}
 }
@@ -421,7 +437,8 @@ type firstLossMeter struct {
 }
 
 func (m *firstLossMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate), 1, probeSize)
+	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate,
+		totalBurstProbeRate), 1, probeSize)
 	m.from = time.Now()
 	return r, err
 }
@@ -452,13 +469,15 @@ func (m *firstLossMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		case lost == 0:
 			bad = append(bad, fmt.Sprintf("%s: none of %d probes lost", l, len(seen)))
 		case lost > m.requestedLosses:
-			bad = append(bad, fmt.Sprintf("%s: %d probes lost, more than the requested %d packets", l, lost, m.requestedLosses))
+			bad = append(bad, fmt.Sprintf("%s: %d probes lost, more than the requested %d packets", l, lost,
+				m.requestedLosses))
 		case len(seen)-1-last < lost && len(seen) > 2*m.requestedLosses:
 			bad = append(bad, fmt.Sprintf("%s: losses continue up to probe %d of %d", l, last+1, len(seen)))
 		}
 	}
 	values := map[string]any{"hits": all.k, "n": all.n}
-	return judgeWithFindings(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s", all.k, all.n,
+	return judgeWithFindings(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s",
+		all.k, all.n,
 		m.requestedLosses, fault.Plural(len(m.links), "link")), bad, few)
 }
 
@@ -543,7 +562,8 @@ func checksumErrors(ns *os.File) (n int64, err error) {
 		if err != nil {
 			return err
 		}
-		n = snmpCounter(string(b), "Ip", "InHdrErrors") + snmpCounter(string(b), "Ip", "InAddrErrors") + snmpCounter(string(b), "Udp", "InErrors")
+		n = snmpCounter(string(b), "Ip", "InHdrErrors") + snmpCounter(string(b), "Ip", "InAddrErrors") +
+			snmpCounter(string(b), "Udp", "InErrors")
 		b, err = os.ReadFile("/proc/thread-self/net/netstat")
 		if err == nil {
 			n += snmpCounter(string(b), "IpExt", "InCsumErrors")

@@ -132,5 +132,6 @@ func (w *tcpWatch) summarize(values map[string]any) string {
 
 // surviving returns the connections in all that already existed at the baseline.
 func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
-	return slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.baselineConns[c.Cookie]; return !was })
+	return slices.DeleteFunc(slices.Clone(all),
+		func(c tcpdiag.Conn) bool { _, was := w.baselineConns[c.Cookie]; return !was })
 }

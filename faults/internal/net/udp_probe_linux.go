@@ -227,7 +227,8 @@ func (p *prober) recordArrival(name string, d []byte, at time.Duration) {
 	i, number := int(binary.BigEndian.Uint32(d[4:])), binary.BigEndian.Uint32(d[8:])
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i >= len(p.links) || p.links[i].To != name || number < p.firstSeq[i] || number-p.firstSeq[i] >= uint32(len(p.sent[i])) {
+	if i >= len(p.links) || p.links[i].To != name || number < p.firstSeq[i] ||
+		number-p.firstSeq[i] >= uint32(len(p.sent[i])) {
 		return
 	}
 	pr := &p.sent[i][number-p.firstSeq[i]]

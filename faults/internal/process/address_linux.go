@@ -108,7 +108,8 @@ func countArrivals(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[net
 		}
 	}
 	got := map[netip.Addr]int{}
-	for left := addressReplyTimeout; left > 0 && got[addrs[len(addrs)-1]] < datagramsPerAddress; left -= time.Millisecond {
+	for left := addressReplyTimeout; left > 0 &&
+		got[addrs[len(addrs)-1]] < datagramsPerAddress; left -= time.Millisecond {
 		fault.Sleep(context.Background(), time.Millisecond)
 		in.Receive(func(b []byte, _ time.Duration) {
 			addr, _ := netip.AddrFromSlice(b)

@@ -91,7 +91,9 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 type perNodeInjections []fault.Injection
 
 // injectEach injects on all nodes at the same time. If one fails, it heals the others.
-func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNodeInjections, error) {
+func injectEach(
+	ctx context.Context, nodes []string, inject func(string) (fault.Injection, error),
+) (perNodeInjections, error) {
 	all := make(perNodeInjections, len(nodes))
 	err := runConcurrently(len(nodes), func(i int) error {
 		inj, err := inject(nodes[i])

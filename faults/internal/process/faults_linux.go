@@ -82,7 +82,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "process.crashloop", Meter: meterCrashloop,
 		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectCrashloop, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000), Print: printCrashloop},
+		Trial: fault.Trial[Bench]{
+			Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000),
+			Print: printCrashloop,
+		},
 	},
 })
 

@@ -186,7 +186,8 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		early += m.downWatches[i].uncertainty()
 		if m.restart > 0 && ((over && downtime < m.restart-early) || downtime > m.restart+late) {
 			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
-				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
+				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restart), fault.Short(early),
+				fault.Short(late)))
 			if downtime > m.restart {
 				restartedLate++
 			}
@@ -199,7 +200,8 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if undone {
 		run.Undone.Mark(values.Values)
 	}
-	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.oldProcs), "process"), fault.Plural(len(killed), "node")) +
+	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.oldProcs), "process"),
+		fault.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.grace > 0 {

@@ -130,7 +130,10 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 	if err != nil {
 		return err
 	}
-	stuck := stuckTasks{bySIGSTOP: provider == "sigstop", lastScan: time.Now().Add(firstStuckScanDelay - stuckScanInterval)}
+	stuck := stuckTasks{
+		bySIGSTOP: provider == "sigstop",
+		lastScan:  time.Now().Add(firstStuckScanDelay - stuckScanInterval),
+	}
 	stoppedEnough := func() bool {
 		fault.InPlace(ctx) // a thread that a trigger holds stops before it runs any user code
 		return stuck.onlyStuckRemain(n)
@@ -231,7 +234,9 @@ type Pulses struct {
 // pause starts and returns when it ends. An error of the first pulse is returned, and a later one is left for the meter
 // to detect. validate, if not nil, checks a dose. lengths returns the length of the next pause. end, if not nil, is
 // called by the heal.
-func StartPulses(ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error) (fault.Injection, error) {
+func StartPulses(
+	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
+) (fault.Injection, error) {
 	p := &Pulses{end: end, done: make(chan struct{}), May: validate}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err

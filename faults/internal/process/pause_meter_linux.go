@@ -52,7 +52,10 @@ func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // NewPauseMeter returns the meter of process.pause, or with gc that of gc.pause.
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
-	m := &pauseMeter{b: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"), interval: d.Duration("every")}
+	m := &pauseMeter{
+		b: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"),
+		interval: d.Duration("every"),
+	}
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -136,7 +139,8 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		for try := 0; err == nil; try++ {
 			reported = gcStats.Since(m.baselineGC[i], m.length/2)
 			// The runtime records a pause only at the end of its GC cycle, so the latest pause may still be missing.
-			if !m.realGC || len(reported) >= len(observed) || try == gcStatsRetries || !fault.Sleep(ctx, gcStatsRetryInterval) {
+			if !m.realGC || len(reported) >= len(observed) || try == gcStatsRetries ||
+				!fault.Sleep(ctx, gcStatsRetryInterval) {
 				break
 			}
 			gcStats, err = GCStatsOf(ctx, n)
@@ -170,10 +174,12 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	if m.nextLength != nil {
 		why += fmt.Sprintf("; longest %s (requested %s)",
 			fault.Short(stats.Quantile(all, 1)), fault.Short(m.requestedQuantile(1, len(all))))
-		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.requestedQuantile(0.5, len(all))), int64(m.requestedQuantile(1, len(all)))
+		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.requestedQuantile(0.5,
+			len(all))), int64(m.requestedQuantile(1, len(all)))
 	}
 	if m.realGC {
-		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)", fault.Short(stats.Quantile(allReported, 0.5)),
+		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)",
+			fault.Short(stats.Quantile(allReported, 0.5)),
 			len(allReported))
 	} else {
 		if nodesWithStats > 0 {

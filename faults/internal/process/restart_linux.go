@@ -35,7 +35,10 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	r := &rollingRestart{b: b, nodes: nodes, data: d.String("data"), downtime: d.Duration("down"), done: make(chan struct{})}
+	r := &rollingRestart{
+		b: b, nodes: nodes, data: d.String("data"), downtime: d.Duration("down"),
+		done: make(chan struct{}),
+	}
 	r.dose = d
 	if r.data == dataOlder {
 		r.copies = map[string]string{}
@@ -309,7 +312,8 @@ func copyHole(to *os.File, at, end int64) error {
 	if at == end {
 		return nil
 	}
-	if data, err := unix.Seek(int(to.Fd()), at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || (err == nil && data >= end) {
+	if data, err := unix.Seek(int(to.Fd()), at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) ||
+		(err == nil && data >= end) {
 		return nil // the range is already a hole
 	}
 	err := unix.Fallocate(int(to.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, end-at)

@@ -247,7 +247,8 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		minCount := minCrashes(end.Sub(begun)-c.timeWithoutProcess, every)
 		if c.exits < minCount || c.exits > maxCount {
-			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits, minCount, maxCount))
+			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits,
+				minCount, maxCount))
 		}
 	}
 	if intervals != nil {

@@ -28,7 +28,10 @@ func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) 
 // codecOf converts the parameters of codec.switch to a request. The request may be empty, since a profile can scale the
 // parameters down to zero.
 func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
-	r := kvserver.CodecRequest{Codec: d.String("codec"), BloatBytes: int(d.Float("bloat_bytes")), Fields: int(d.Float("fields"))}
+	r := kvserver.CodecRequest{
+		Codec: d.String("codec"), BloatBytes: int(d.Float("bloat_bytes")),
+		Fields: int(d.Float("fields")),
+	}
 	if r.Codec == "same" {
 		r.Codec = ""
 	}
@@ -205,7 +208,8 @@ func (m *codecMeter) sampleEntries(c *codecNode) error {
 			return err
 		}
 		codec := cmp.Or(m.request.Codec, c.configured.Name)
-		requestedSize, err := e.As(codec, c.configured.BloatBytes+m.request.BloatBytes, c.configured.Fields+m.request.Fields)
+		requestedSize, err := e.As(codec, c.configured.BloatBytes+m.request.BloatBytes,
+			c.configured.Fields+m.request.Fields)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,10 @@ func newBench(base *fault.Bench) *Bench {
 	b.codecs.Apply = b.setCodec
 	b.Storms.Apply = b.setStorm
 	b.skews.Apply = fault.PerNode(base, b.setSkew)
-	for _, reapply := range []func(context.Context, string) error{b.locks.Again, b.codecs.Again, b.skews.Again, b.Storms.Again} {
+	for _, reapply := range []func(context.Context, string) error{
+		b.locks.Again, b.codecs.Again, b.skews.Again,
+		b.Storms.Again,
+	} {
 		b.OnStart(reapply)
 	}
 	return b
@@ -50,7 +53,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
 			Doses: append(fault.Times("add", 1, 2, 5, 20, 100),
-				fault.Dose{"add_ns": int64(5 * time.Millisecond), "which": "read"}, fault.Dose{"add_ns": int64(5 * time.Millisecond), "busy": true}),
+				fault.Dose{"add_ns": int64(5 * time.Millisecond), "which": "read"},
+				fault.Dose{"add_ns": int64(5 * time.Millisecond), "busy": true}),
 		},
 	},
 	{
@@ -58,7 +62,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: agentSource("lock.convoy", (*Bench).injectConvoy, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
-			Doses: []fault.Dose{convoyDose(5, 0), convoyDose(5, 3), convoyDose(10, 0), convoyDose(20, 1), convoyDose(80, 0)},
+			Doses: []fault.Dose{
+				convoyDose(5, 0), convoyDose(5, 3), convoyDose(10, 0), convoyDose(20, 1),
+				convoyDose(80, 0),
+			},
 		},
 	},
 	{
@@ -88,7 +95,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Print: printSkew,
 			Doses: append(fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
-				fault.Dose{"rate": 0.5}, fault.Dose{"rate": 1.0}, fault.Dose{"rate": 10.0}, fault.Dose{"rate": 10.0, "direction": "back"}, fault.Dose{"rate": 50.0}),
+				fault.Dose{"rate": 0.5}, fault.Dose{"rate": 1.0}, fault.Dose{"rate": 10.0}, fault.Dose{
+					"rate":      10.0,
+					"direction": "back",
+				}, fault.Dose{"rate": 50.0}),
 		},
 	},
 	{
@@ -111,7 +121,10 @@ func stormDoses(mib ...int64) (out []fault.Dose) {
 }
 
 func convoyDose(millis, contenders int64) fault.Dose {
-	return fault.Dose{"hold_ns": millis * int64(time.Millisecond), "period_ns": int64(100 * time.Millisecond), "contenders": contenders}
+	return fault.Dose{
+		"hold_ns": millis * int64(time.Millisecond), "period_ns": int64(100 * time.Millisecond),
+		"contenders": contenders,
+	}
 }
 
 func printConvoy(r *fault.Row, _, v fault.Dose) {

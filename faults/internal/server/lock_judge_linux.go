@@ -61,7 +61,8 @@ func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (w
 			side.requests, fault.Signed(addedLatency), 100*q, len(side.current), fault.Signed(addedHold),
 			fault.Short(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
 		busy := float64(side.now.SumNS) / float64(current.duration*time.Duration(max(current.locks.Shards, 1)))
-		saturated := current.duration > 0 && busy > saturationThreshold && addedLatency > maxWaitHolds*time.Duration(j.request.AddNS)
+		saturated := current.duration > 0 && busy > saturationThreshold &&
+			addedLatency > maxWaitHolds*time.Duration(j.request.AddNS)
 		if saturated {
 			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f%% of the time, "+
 				"and requests queue for it", 100*min(busy, 1)))
@@ -87,7 +88,8 @@ func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturat
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
 	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
-		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(addedLatency), fault.Short(add),
+		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(addedLatency),
+			fault.Short(add),
 			fault.Short(add-wait), fault.Short(maxLatency))
 	case addedHold < want-lowTol || addedHold > want+highTol:
 		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.Signed(addedHold),
@@ -197,7 +199,8 @@ func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) 
 		bad = fmt.Sprintf("writes blocked for %s (requested %s), tolerance -%s +%s", fault.Short(got),
 			fault.Short(want), fault.Short(lowTol), fault.Short(highTol))
 	case applyWait < minApplyWait:
-		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)", fault.Short(applyWait),
+		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)",
+			fault.Short(applyWait),
 			fault.Short(want))
 	}
 	return why, bad

@@ -184,7 +184,8 @@ func TestConvoyJudgeEstimatesFullLength(t *testing.T) {
 				writes: took, duration: (rounds - 1) * 150 * ms,
 				locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}},
 			}, values)
-		if got := time.Duration(values["p50_ns"].(int64)); (got-want).Abs() > 100*time.Microsecond+want/100 || bad != "" {
+		if got := time.Duration(values["p50_ns"].(int64)); (got-want).Abs() > 100*time.Microsecond+want/100 ||
+			bad != "" {
 			t.Errorf("convoy of %s: %s measured (%s)", want, got, bad)
 		}
 	}

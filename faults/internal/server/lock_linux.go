@@ -37,7 +37,8 @@ func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 // convoyOf converts the parameters of lock.convoy to a request.
 func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 	c := kvserver.LockConvoy{
-		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")), Contenders: int64(d.Float("contenders")), Busy: d.Bool("busy"),
+		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")),
+		Contenders: int64(d.Float("contenders")), Busy: d.Bool("busy"),
 	}
 	if c.HoldNS <= 0 || c.PeriodNS <= 0 || c.Contenders < 0 || 10*c.HoldNS*(1+c.Contenders) > 9*c.PeriodNS {
 		return kvserver.LockRequest{}, fmt.Errorf("lock.convoy: %d tasks that hold the lock for %v each, every %v: "+

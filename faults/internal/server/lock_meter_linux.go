@@ -76,7 +76,8 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 			err = ctx.Err()
 			break
 		}
-		if m.baseline, err = m.sampleSince(ctx, from, locks); err != nil || (!time.Now().Before(end) && m.hasBaseline()) {
+		if m.baseline, err = m.sampleSince(ctx, from, locks); err != nil ||
+			(!time.Now().Before(end) && m.hasBaseline()) {
 			break
 		}
 		if time.Since(end) > 10*lockBaselineDuration {
@@ -215,7 +216,8 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		if all, err = m.sampleSince(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		tooFew = slices.ContainsFunc(all, func(l lockSample) bool { return min(len(l.writes), len(l.reads)) < minLockRequests })
+		tooFew = slices.ContainsFunc(all,
+			func(l lockSample) bool { return min(len(l.writes), len(l.reads)) < minLockRequests })
 		if !tooFew || try == 4 {
 			break
 		}

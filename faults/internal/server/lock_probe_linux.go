@@ -83,7 +83,9 @@ func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause prob
 }
 
 // startLoop starts a goroutine that runs do, and restarts it after each error until ctx ends.
-func (p *lockProbe) startLoop(ctx context.Context, s *requestLog, pause time.Duration, do func(context.Context, time.Duration) error) {
+func (p *lockProbe) startLoop(
+	ctx context.Context, s *requestLog, pause time.Duration, do func(context.Context, time.Duration) error,
+) {
 	p.wg.Go(func() {
 		for ctx.Err() == nil {
 			err := do(ctx, pause)
@@ -245,7 +247,10 @@ func (p *lockProbe) dial(ctx context.Context, addr string) (*respConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &respConn{Conn: c, addr: addr, in: bufio.NewReader(c), stop: context.AfterFunc(ctx, func() { c.Close() })}, nil
+	return &respConn{
+		Conn: c, addr: addr, in: bufio.NewReader(c),
+		stop: context.AfterFunc(ctx, func() { c.Close() }),
+	}, nil
 }
 
 func (l *respConn) Close() error {

@@ -32,7 +32,8 @@ func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	case (r.OffsetNS == 0) == (r.Rate == 0):
 		return r, errors.New("clock.skew: set either add or rate")
 	case r.Rate <= -1:
-		return r, fault.Refuse("use less than 100%", "a drift of -%v%% would stop or reverse the clock", d.Float("rate"))
+		return r, fault.Refuse("use less than 100%", "a drift of -%v%% would stop or reverse the clock",
+			d.Float("rate"))
 	}
 	return r, nil
 }

@@ -202,15 +202,20 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["gap_max_ns"] = int64(worst)
 		values["gap_p50_ns"] = int64(usual)
 		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
-			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), scanGrowth/(1<<20), heap/(1<<20), rssGrowth/(1<<20),
+			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), scanGrowth/(1<<20), heap/(1<<20),
+			rssGrowth/(1<<20),
 			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
 		// The next GC cycle also scans what the node allocates between two cycles.
 		allocBetweenCycles := d.Float("gogc") / 100 * heap
-		if off := scanGrowth - heap; off < -max(ballastRelTolerance*heap, ballastAbsTolerance) || off > max(ballastRelTolerance*heap, ballastAbsTolerance)+allocBetweenCycles || rssGrowth < (1-ballastRelTolerance)*heap {
+		if off := scanGrowth - heap; off < -max(ballastRelTolerance*heap, ballastAbsTolerance) ||
+			off > max(ballastRelTolerance*heap, ballastAbsTolerance)+allocBetweenCycles ||
+			rssGrowth < (1-ballastRelTolerance)*heap {
 			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
 			// the heap is still growing
-			if rssGrowth < (1-ballastRelTolerance)*heap && float64(now.rss-m.last[i].rss) > ballastRelTolerance*rssGrowth {
-				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(rssGrowth, heap/10), 2*heap))
+			if rssGrowth < (1-ballastRelTolerance)*heap &&
+				float64(now.rss-m.last[i].rss) > ballastRelTolerance*rssGrowth {
+				values = run.MarkTooShort(values,
+					fault.LongEnough(now.when.Sub(m.begun), max(rssGrowth, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
@@ -279,7 +284,8 @@ func stormRemains(request kvserver.StormRequest, before, during, from, now storm
 	case during.scanBytes-before.scanBytes < request.HeapBytes/2:
 		return "", false
 	case during.scanBytes-now.scanBytes < request.HeapBytes/2:
-		return fmt.Sprintf("the scannable heap is still %d MiB above baseline", (now.scanBytes-before.scanBytes)>>20), true
+		return fmt.Sprintf("the scannable heap is still %d MiB above baseline",
+			(now.scanBytes-before.scanBytes)>>20), true
 	}
 	return "", true
 }

@@ -24,7 +24,8 @@ func TestGCStormOnStarvedHostIsNotReportedAsHealed(t *testing.T) {
 		{"usual GOGC, ballast stays", 100, stormSample{scanBytes: heap}, stormSample{gogc: 100, scanBytes: heap}, true, true},
 		{"usual GOGC, ballast gone", 100, stormSample{scanBytes: heap}, idle, false, true},
 	} {
-		still, known := stormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during, idle, tt.now)
+		still, known := stormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during,
+			idle, tt.now)
 		if (still != "") != tt.still || known != tt.known {
 			t.Errorf("%s: still %q, known %v", tt.name, still, known)
 		}

@@ -50,9 +50,13 @@ type Load struct {
 
 func (a Load) args() []string {
 	return []string{
-		"_tenant", "-burn", strconv.Itoa(a.Burn), "-hold", strconv.FormatInt(a.Hold, 10), "-grab", strconv.FormatInt(a.Grab, 10),
-		"-churn", strconv.FormatInt(a.Churn, 10), "-dirty=" + strconv.FormatBool(a.Dirty), "-sync=" + strconv.FormatBool(a.Sync),
-		"-pace", strconv.FormatInt(a.Pace, 10), "-fsyncs", strconv.FormatInt(a.Fsyncs, 10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.Many), "-udp", a.UDP, "-bits", strconv.FormatInt(a.Bits, 10),
+		"_tenant", "-burn", strconv.Itoa(a.Burn), "-hold", strconv.FormatInt(a.Hold,
+			10), "-grab", strconv.FormatInt(a.Grab, 10),
+		"-churn", strconv.FormatInt(a.Churn, 10), "-dirty=" + strconv.FormatBool(a.Dirty), "-sync=" +
+			strconv.FormatBool(a.Sync),
+		"-pace", strconv.FormatInt(a.Pace, 10), "-fsyncs", strconv.FormatInt(a.Fsyncs,
+			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.Many), "-udp", a.UDP, "-bits",
+		strconv.FormatInt(a.Bits, 10),
 		"-probe=" + strconv.FormatBool(a.Probe), "-remain=" + strconv.FormatBool(a.Remain),
 	}
 }
@@ -236,7 +240,8 @@ func sendDatagrams(to string, bits int64) error {
 	for {
 		due := int64(time.Since(began).Seconds() * float64(bits) / frameBits)
 		for n := 0; sent < due && n < 256; n++ {
-			if _, err := c.Write(buf); err != nil && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ENOBUFS) {
+			if _, err := c.Write(buf); err != nil && !errors.Is(err, syscall.ECONNREFUSED) &&
+				!errors.Is(err, syscall.ENOBUFS) {
 				return err
 			}
 			sent++
@@ -293,12 +298,14 @@ func probeMemory() error {
 			b[at*pageSize]++
 			at++
 		}
-		if to := monotonicNanos(ts); n < len(gaps) && (rounds == probeWarmupRounds || to-from >= int64(minReportedStall)) {
+		if to := monotonicNanos(ts); n < len(gaps) &&
+			(rounds == probeWarmupRounds || to-from >= int64(minReportedStall)) {
 			gaps[n] = MemoryGap{from, to}
 			n++
 		}
 		if n > 0 {
-			_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(unix.Stdout), uintptr(unsafe.Pointer(&gaps)), uintptr(n)*unsafe.Sizeof(gaps[0]))
+			_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(unix.Stdout), uintptr(unsafe.Pointer(&gaps)),
+				uintptr(n)*unsafe.Sizeof(gaps[0]))
 			switch errno {
 			case 0:
 				n = 0

@@ -70,9 +70,12 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 	}
 	switch {
 	case len(sites) == 0:
-		return nil, &fault.NoEventError{Similar: t.similarFunctions(), Why: n.Name() + " has no function with that name; " +
-			"inlined functions, Java methods, and those of stripped C programs or of programs without valid section " +
-			"headers have no address"}
+		return nil, &fault.NoEventError{
+			Similar: t.similarFunctions(),
+			Why: n.Name() + " has no function with that name; " +
+				"inlined functions, Java methods, and those of stripped C programs or of programs without valid section " +
+				"headers have no address",
+		}
 	case len(sites) > maxFunctions:
 		return nil, &fault.NoEventError{Similar: t.names, Why: fmt.Sprintf(
 			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}

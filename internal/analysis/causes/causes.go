@@ -169,7 +169,8 @@ func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
 		return false
 	}
 	top := q.Suspects[0]
-	return slices.Contains(slices.Concat(groups...), top.Culprit) && (top.Share == nil || max(*top.Share, q.Lead) >= share)
+	return slices.Contains(slices.Concat(groups...), top.Culprit) &&
+		(top.Share == nil || max(*top.Share, q.Lead) >= share)
 }
 
 // blamesOtherThan reports whether the strongest resource suspect explains at least half of the window and is a resource

@@ -114,7 +114,8 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		addJSON(run.StacksFile, sample)
 	}
 	for when, text := range s.log {
-		add("nodes/"+cmp.Or(s.logNode, "n1")+"/stderr.log", runStart.Add(time.Duration(secondsToNS(when))).Format("2006-01-02T15:04:05.000Z ")+text)
+		add("nodes/"+cmp.Or(s.logNode, "n1")+"/stderr.log",
+			runStart.Add(time.Duration(secondsToNS(when))).Format("2006-01-02T15:04:05.000Z ")+text)
 	}
 	return Read(files, history.NewTable(ops))
 }
@@ -199,8 +200,9 @@ func TestExplain(t *testing.T) {
 			blamed: "locks", want: "hot_key",
 		},
 		{
-			name: "a fault beside a hot key", simulation: simulation{change: hotKeyDuring(wholeRun), service: slowServiceTime(4e6)},
-			blamed: "disk", want: "disk",
+			name:       "a fault beside a hot key",
+			simulation: simulation{change: hotKeyDuring(wholeRun), service: slowServiceTime(4e6)},
+			blamed:     "disk", want: "disk",
 		},
 		{
 			name: "values grow", blamed: "serialization", want: "large_values", wantEvidence: "from 256B to 256KiB",
@@ -220,7 +222,8 @@ func TestExplain(t *testing.T) {
 			blamed: "cpu", want: "large_values",
 		},
 		{
-			name: "a snapshot", window: afterStall, blamed: "gc", want: "background", wantEvidence: "snapshot for 1s from 4.1s",
+			name: "a snapshot", window: afterStall, blamed: "gc", want: "background",
+			wantEvidence: "snapshot for 1s from 4.1s",
 			simulation: simulation{
 				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
 			},
@@ -241,7 +244,8 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
-			name: "a handover before a shutdown", window: Span{secondsToNS(4), secondsToNS(4.5)}, want: "down", wantEvidence: "exited at 5.3s",
+			name: "a handover before a shutdown", window: Span{secondsToNS(4), secondsToNS(4.5)}, want: "down",
+			wantEvidence: "exited at 5.3s",
 			simulation: simulation{
 				stalls: []Span{{secondsToNS(4.1), secondsToNS(4.3)}},
 				events: append([]run.Event{leaderAt(4.3, "n2", 2)}, downFor(Span{secondsToNS(5.3), secondsToNS(8)})...),
@@ -257,7 +261,8 @@ func TestExplain(t *testing.T) {
 		{
 			name: "a snapshot during a fault", blamed: "disk", want: "disk",
 			simulation: simulation{
-				service: slowServiceTime(45e5), log: map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
+				service: slowServiceTime(45e5),
+				log:     map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
 			},
 		},
 		{
@@ -281,7 +286,8 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
-			name: "an election after a failed write", window: afterStall, want: "disk", wantEvidence: "input/output error",
+			name: "an election after a failed write", window: afterStall, want: "disk",
+			wantEvidence: "input/output error",
 			simulation: simulation{
 				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
 				log: map[float64]string{4.1: "failed to commit logs: input/output error"},
@@ -299,8 +305,9 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
-			name: "a failover", window: afterStall, blamed: "down", want: "down", wantEvidence: "n2 won the election at 5.1s",
-			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
+			name: "a failover", window: afterStall, blamed: "down", want: "down",
+			wantEvidence: "n2 won the election at 5.1s",
+			simulation:   simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
 			name: "an election after a hung disk", window: afterStall, blamed: "disk", want: "disk",
@@ -325,8 +332,9 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
-			name: "a quota", blamed: "locks", want: "refused", wantEvidence: "n1 refused 300 writes: database space exceeded",
-			simulation: simulation{change: failWrites(slowdownSpan, "n1: database space exceeded")},
+			name: "a quota", blamed: "locks", want: "refused",
+			wantEvidence: "n1 refused 300 writes: database space exceeded",
+			simulation:   simulation{change: failWrites(slowdownSpan, "n1: database space exceeded")},
 		},
 		{name: "another message", simulation: simulation{change: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
 		{
@@ -366,7 +374,8 @@ func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 func TestRefusalsReturnsPeriodsOfRejectedWrites(t *testing.T) {
 	t.Parallel()
 	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.evidence(t).Refusals()
-	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 || got[0].length() > slowdownSpan.length() {
+	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 ||
+		got[0].length() > slowdownSpan.length() {
 		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
 	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).evidence(t).Refusals(); got != nil {

@@ -110,7 +110,8 @@ func (q *windowAnalysis) deviceIsFast() bool {
 		return false
 	}
 	latency := q.Suspects[0].Signals[0]
-	return latency.Unit == "ns" && latency.Now < slowDeviceLatency && 5*latency.Now < float64(higherMedian(&q.load.service))
+	return latency.Unit == "ns" && latency.Now < slowDeviceLatency &&
+		5*latency.Now < float64(higherMedian(&q.load.service))
 }
 
 // slowDeviceLatency is the latency, in ns, from which a disk or a link counts as slow under any load.
@@ -214,7 +215,8 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 	// neither case inflates the size.
 	size := received / max(now.writes, now.writesSent, 1)
 	before := m.growth(clientBytes, q.Baseline...) / max(q.baselineLoad.writes, 1)
-	if now.writes < minOps/2 || size < notableValueSize || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
+	if now.writes < minOps/2 || size < notableValueSize || size < 4*before ||
+		m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}
 	// the baseline had hardly any writes, so only the read/write mix may have changed
@@ -222,7 +224,8 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 		return nil
 	}
 	s := q.newSuspect(run.CulpritLargeValues, confidenceLikely, q.loadShare(), fmt.Sprintf(
-		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size), formatBytes(received/onset.seconds())))
+		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size),
+		formatBytes(received/onset.seconds())))
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 
@@ -243,8 +246,9 @@ func (q *windowAnalysis) detectLargeValues() *run.Suspect {
 	if fixed > 0.25 {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.loadShare(), fmt.Sprintf("values had %s each, %s/s in all",
-		formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
+	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.loadShare(),
+		fmt.Sprintf("values had %s each, %s/s in all",
+			formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
 	// the time is spread over many resources, and only the link delay is independent of the value size
 	if len(q.Suspects) == 0 {
 		*s.Share = 1 - fixed

@@ -151,7 +151,8 @@ func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
 // precedence.
 func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
 	slow := q.baselineLoad != nil && q.load.latency[1].Quantile(0.5) > 2*q.baselineLoad.latency[1].Quantile(0.5)
-	if q.blames(0.3, outageCulprits) || (slow && q.blames(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
+	if q.blames(0.3, outageCulprits) ||
+		(slow && q.blames(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
 		return nil
 	}
 	return q.refusalSuspect(refusedOther, confidencePossible)

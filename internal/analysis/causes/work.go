@@ -64,7 +64,8 @@ func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
 	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.blames(0.5, externalCulprits) {
 		// A slow resource stretches routine work until it covers the whole window.
 		covers := affected.ops > 0.8*q.impact.total.ops
-		if covers && baselineRuns > 1 && len(timed) > 2 && q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+		if covers && baselineRuns > 1 && len(timed) > 2 &&
+			q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 			return nil
 		}
 		confidence = confidencePossible

@@ -35,7 +35,8 @@ func (s server) stateOf(w run.RequestWait) run.State {
 	switch {
 	case root == run.Throttled, root == run.OnMemory, root == run.NotRunning:
 		return root
-	case hasAnyPrefix(w.By, gcThreadPrefixes), s.gcHeavy && w.In == "futex" && (root == run.OnCPU || root == run.Runnable):
+	case hasAnyPrefix(w.By, gcThreadPrefixes), s.gcHeavy && w.In == "futex" &&
+		(root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:
 		return s.blockedState(w, root)

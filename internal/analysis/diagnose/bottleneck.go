@@ -190,7 +190,8 @@ func (a *timeAccount) export() run.Account {
 			}
 			// GC and codecs have no limit of their own: their utilization is that of the CPUs
 			ownLimit := m.state != run.InGC && m.state != run.InCodec
-			if c := culpritByState[m.state]; r.load >= saturatedUtilization && ownLimit && !slices.Contains(x.Saturated, c) {
+			if c := culpritByState[m.state]; r.load >= saturatedUtilization && ownLimit &&
+				!slices.Contains(x.Saturated, c) {
 				x.Saturated = append(x.Saturated, c)
 			}
 		}
@@ -199,7 +200,8 @@ func (a *timeAccount) export() run.Account {
 		}
 		out.Nodes = append(out.Nodes, x)
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(a.links), func(x, y linkEnds) int { return slices.Compare(x[:], y[:]) }) {
+	for _, k := range slices.SortedFunc(maps.Keys(a.links),
+		func(x, y linkEnds) int { return slices.Compare(x[:], y[:]) }) {
 		l := a.links[k]
 		if a.nodes[k[0]] == nil {
 			k = linkEnds{k[1], k[0]}

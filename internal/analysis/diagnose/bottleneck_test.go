@@ -92,7 +92,8 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 	for culprit, perSecond := range map[string]map[run.Series]float64{
 		run.CulpritThrottling: {{Source: run.CgroupSource, Name: run.CgroupThrottledTime}: 8e8},
 		run.CulpritDisk: {
-			{Source: run.KernelSource, Name: run.KernelSync}: 9e8, {Source: run.KernelSource, Name: run.KernelSyncs}: 45,
+			{Source: run.KernelSource, Name: run.KernelSync}:  9e8,
+			{Source: run.KernelSource, Name: run.KernelSyncs}: 45,
 		},
 		run.CulpritCPU: {},
 	} {
@@ -117,11 +118,15 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 // TestStageTimeIsCappedByItsMeter checks that a network stage counts only up to what the link's meter allows, because
 // the stage also includes the wait for a late receiver.
 func TestStageTimeIsCappedByItsMeter(t *testing.T) {
-	a := &timeAccount{period: period{latency: 30e6}, stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
-		{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
-		{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
-	}}}}
-	got := a.withStages([]wait{{state: run.OnLink, direct: 1e5, ns: 1e5}, {state: run.InDisk, direct: 4e6, ns: 4e6}}, nil)
+	a := &timeAccount{
+		period: period{latency: 30e6},
+		stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
+			{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
+			{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
+		}}},
+	}
+	got := a.withStages([]wait{{state: run.OnLink, direct: 1e5, ns: 1e5}, {state: run.InDisk, direct: 4e6, ns: 4e6}},
+		nil)
 	if got[0].ns != 2e5 || got[1].ns != 7e6 {
 		t.Errorf("%+v, want 0.2ms for the link and 7ms for the disk", got)
 	}

@@ -92,7 +92,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 		baselines = complement(span{o.ops[0].due, o.end}, busy)
 	}
 	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
-	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 && (mostlyFailed(o.opsDue(all)) || o.causes.Backlog(all.export())) {
+	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 &&
+		(mostlyFailed(o.opsDue(all)) || o.causes.Backlog(all.export())) {
 		f := o.examineWhole(all)
 		f.failing = true
 		return []*finding{f}
@@ -126,7 +127,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 func (g *candidate) widen(slow []span, all []*candidate) bool {
 	was := g.span
 	for _, s := range slow {
-		if was.overlap(s) > 0 && !slices.ContainsFunc(all, func(x *candidate) bool { return x != g && x.overlap(s) > 0 }) {
+		if was.overlap(s) > 0 &&
+			!slices.ContainsFunc(all, func(x *candidate) bool { return x != g && x.overlap(s) > 0 }) {
 			g.span = span{min(g.from, s.from+scanStep), max(g.to, s.to-scanStep)}
 		}
 	}
@@ -136,7 +138,8 @@ func (g *candidate) widen(slow []span, all []*candidate) bool {
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
 // work.
 func (o *Observed) explainedByLoadOrWork(f *finding) bool {
-	if f.before == nil || (!f.severe && f.length() <= maxNoiseDuration) || (f.impactFactor == 1 && f.latencyRatio() < 3) {
+	if f.before == nil || (!f.severe && f.length() <= maxNoiseDuration) ||
+		(f.impactFactor == 1 && f.latencyRatio() < 3) {
 		return false
 	}
 	f.impactFactor = max(f.impactFactor, f.latencyRatio())
@@ -232,7 +235,8 @@ func (f *finding) severity() float64 {
 	}
 	factor := 1.0
 	if f.before != nil && len(f.impact) > 0 {
-		factor = degradation(slices.MaxFunc(f.impact, func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) }))
+		factor = degradation(slices.MaxFunc(f.impact,
+			func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) }))
 	}
 	if f.failing {
 		factor = max(factor, 100)

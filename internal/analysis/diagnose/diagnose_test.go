@@ -30,13 +30,16 @@ const (
 
 // usualRates holds the growth per second of each counter on every node outside the fault.
 var usualRates = map[string]float64{
-	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8, "sched.wait_ns": 5e7, "host.busy_ns": 8e8,
+	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8,
+	"sched.wait_ns": 5e7, "host.busy_ns": 8e8,
 	"runtime.gc_pause_ns": 1e5, "runtime.gc_pause_count": 2, "runtime.gc_cpu_ns": 2e6,
 	"device.fsync_ns": 1e8, "device.fsync_count": 200,
-	"runtime.lock_apply_wait_ns": 1e4, "runtime.lock_apply_wait_count": 200, "runtime.lock_apply_hold_ns": 2e6, "runtime.lock_apply_hold_count": 200,
-	"tcp.interface_sent_bytes": 3e5, "tcp.interface_received_bytes": 3e5,
+	"runtime.lock_apply_wait_ns": 1e4, "runtime.lock_apply_wait_count": 200, "runtime.lock_apply_hold_ns": 2e6,
+	"runtime.lock_apply_hold_count": 200,
+	"tcp.interface_sent_bytes":      3e5, "tcp.interface_received_bytes": 3e5,
 	"tcp.client_received_bytes": 1e5, "tcp.peer_sent_bytes": 1e4, "tcp.peer_received_bytes": 1e5,
-	"runtime.codec_encode_ns": 1e6, "runtime.codec_encode_count": 200, "runtime.codec_decode_ns": 1e6, "runtime.codec_decode_count": 200,
+	"runtime.codec_encode_ns": 1e6, "runtime.codec_encode_count": 200, "runtime.codec_decode_ns": 1e6,
+	"runtime.codec_decode_count": 200,
 }
 
 var usualGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.stopped": 0, "link.to_n1_ns": 5e4, "link.to_n2_ns": 5e4, "link.to_n3_ns": 5e4}
@@ -47,7 +50,8 @@ func (w syntheticRun) observed() *Observed {
 	var packer opPacker
 	for at := int64(0); at < runEnd; at += 2e6 {
 		op := history.Op{Kind: history.Get, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5 + int64(rng.ExpFloat64()*3e5)}
-		now := (at >= faultStart && at < faultEnd) || (w.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset)
+		now := (at >= faultStart && at < faultEnd) ||
+			(w.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset)
 		if at%4e6 == 0 {
 			op.Kind = history.Put
 			op.Return += 1e6
@@ -71,7 +75,8 @@ func (w syntheticRun) observed() *Observed {
 				if v, ok := w.faultRates[node+" "+name]; ok && at >= faultStart && at < faultEnd {
 					r = v
 				}
-				if v, ok := w.secondFaultRates[node+" "+name]; ok && at >= faultStart+secondFaultOffset && at < faultEnd+secondFaultOffset {
+				if v, ok := w.secondFaultRates[node+" "+name]; ok && at >= faultStart+secondFaultOffset &&
+					at < faultEnd+secondFaultOffset {
 					r = v
 				}
 				// the leader sends more to its peers than it receives
@@ -322,7 +327,8 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 		}
 		o.nodes["n1"]["link.to_"+to+"_sent"], o.nodes["n1"]["link.to_"+to+"_arrived"] = sent, arrived
 	}
-	if d := o.Diagnose(Options{}); formatDiagnosis(d) != "named network@n1 leader" || !strings.Contains(d.Text, "packet loss") {
+	if d := o.Diagnose(Options{}); formatDiagnosis(d) != "named network@n1 leader" ||
+		!strings.Contains(d.Text, "packet loss") {
 		t.Error(d.Text)
 	}
 }

@@ -71,7 +71,8 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 	open := map[cause][]episode{}      // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
-		if e.length() >= minSlowTime || (e.length() > minEpisodeLength && e.direct >= significantWait) || e.state == run.NotRunning {
+		if e.length() >= minSlowTime || (e.length() > minEpisodeLength && e.direct >= significantWait) ||
+			e.state == run.NotRunning {
 			out = append(out, e)
 		}
 		delete(open, c)
@@ -86,7 +87,8 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 			switch {
 			case w.imposed && w.direct >= max(minAddedWait, noiseDrift*w.baseline):
 			case !w.mayBeNoise() && w.direct >= max(minAddedWait, 10*w.baseline):
-			case w.direct < max(threshold, 2*w.baseline), w.mayBeNoise() && w.direct < max(2*significantWait, 3*w.baseline):
+			case w.direct < max(threshold, 2*w.baseline), w.mayBeNoise() &&
+				w.direct < max(2*significantWait, 3*w.baseline):
 				continue
 			}
 			c := w.episodeCause()
@@ -147,12 +149,14 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 		return stats.UpperQuantile(v, q), true
 	}
 	base := &timeAccount{names: all[0].names, nodes: map[string]*nodeAccount{}}
-	base.latency, _ = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
+	base.latency, _ = quantile(typicalQuantile,
+		func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
 	base.foreignCPU, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.foreignCPU, true })
 	base.hostFsync, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.hostFsync, a.hostFsync > 0 })
 	for _, name := range base.names {
 		n := &nodeAccount{readings: make([]reading, len(meters))}
-		n.cpus, _ = quantile(1-typicalQuantile, func(a *timeAccount) (float64, bool) { return a.nodes[name].cpus, true })
+		n.cpus, _ = quantile(1-typicalQuantile,
+			func(a *timeAccount) (float64, bool) { return a.nodes[name].cpus, true })
 		for i := range meters {
 			n.readings[i].wait, n.readings[i].known = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) {
 				return a.reading(name, i).wait, a.reading(name, i).known
@@ -219,7 +223,8 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 			switch k := slices.IndexFunc(out, touches); {
 			case k < 0:
 				rest = append(rest, s)
-			case slices.ContainsFunc(out, func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
+			case slices.ContainsFunc(out,
+				func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
 				// The group is an outage. The rest of s is noise before the outage, or its backlog.
 			case 2*covered < s.length() && (i == 0 || (covered == out[k].length() && !out[k].severe)):
 				all := &candidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s

@@ -92,7 +92,8 @@ func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Sus
 func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
 		Culprit: culpritByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
-		Shared: w.host && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to, Evidence: []string{},
+		Shared: w.host && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to,
+		Evidence: []string{},
 	}
 	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episodeCause() }); i >= 0 {
 		s.Onset = max(f.episodes[i].from, f.from)
@@ -279,7 +280,8 @@ func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 				if culpritByState[m.state] != culprit || !now.known {
 					continue
 				}
-				unchanged = unchanged && now.load < saturatedUtilization && m.rise(now, before) <= max(minAddedWait, minImpact*before.wait)
+				unchanged = unchanged && now.load < saturatedUtilization &&
+					m.rise(now, before) <= max(minAddedWait, minImpact*before.wait)
 				if !m.partial && !now.sampled && now.wait > maxWait {
 					maxWait = now.wait
 					highest = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}

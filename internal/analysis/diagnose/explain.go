@@ -185,7 +185,8 @@ func (f *finding) divideAddedLatency() (waits []wait, unexplained, total float64
 	if f.topWaitExplains(waits, total) {
 		return waits, unexplained, total
 	}
-	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].load >= saturatedUtilization && all[0].ns > minMainShare*latency &&
+	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].load >= saturatedUtilization &&
+		all[0].ns > minMainShare*latency &&
 		!all[0].mayBeNoise() && total > 0 {
 		all[0].ns *= total / latency
 		all[0].part *= total / latency
@@ -262,7 +263,8 @@ func (f *finding) reportable() bool {
 	switch {
 	case len(named) > 0 && named[0].imposed, f.severe && f.now.latency > outageLatency, f.requestsProveSlowdown():
 		return true
-	case len(named) > 0 && !named[0].mayBeNoise() && (f.hasLastingEpisode(named[0]) || !slices.Contains(hostStates, named[0].state)):
+	case len(named) > 0 && !named[0].mayBeNoise() &&
+		(f.hasLastingEpisode(named[0]) || !slices.Contains(hostStates, named[0].state)):
 		return f.length() > minSlowTime
 	}
 	marked := len(named) > 0 && ((f.latencyRatio() > 2 && named[0].direct >= named[0].baseline) ||
@@ -301,7 +303,8 @@ func nearestBaseline(baselines []span, s span) span {
 			c.to = min(c.to, c.from+maxComparedBaseline)
 		}
 		distance := max(c.from-s.to, s.from-c.to, 0)
-		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(distance); w > bestScore && c.length() >= minStatsWindow/2 {
+		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(distance); w > bestScore &&
+			c.length() >= minStatsWindow/2 {
 			best = c
 			bestScore = w
 		}

@@ -106,7 +106,8 @@ func diagnoseWithFlows(w syntheticRun, usual, during []requestFlow) run.Diagnosi
 	if usual == nil {
 		usual = []requestFlow{clientFlow()}
 	}
-	o.requests = slices.Concat(samplesOf(span{0, faultStart}, usual...), samplesOf(span{faultStart, faultEnd}, during...),
+	o.requests = slices.Concat(samplesOf(span{0, faultStart}, usual...),
+		samplesOf(span{faultStart, faultEnd}, during...),
 		samplesOf(span{faultEnd, runEnd}, usual...))
 	return o.Diagnose(Options{BlackBox: true})
 }
@@ -144,7 +145,8 @@ func TestTracedRequestsIdentifyCulpritAndNode(t *testing.T) {
 		{
 			name: "an inner link", want: "network n2 n3",
 			during: append(one("peer peer=n2"),
-				nodeFlow("n1", "n2", 0, parsePart(30, "peer peer=n3")), nodeFlow("n2", "n3", 30e6, parsePart(0.1, "cpu"))),
+				nodeFlow("n1", "n2", 0, parsePart(30, "peer peer=n3")), nodeFlow("n2", "n3", 30e6,
+					parsePart(0.1, "cpu"))),
 		},
 		{
 			name: "a small pool before a healthy peer", usual: calling, want: "locks n1", shows: "pool",

@@ -39,7 +39,8 @@ func locationOf(frames string, on bool) codeLocation {
 		names = names[:i]
 	}
 	for _, name := range names {
-		if (kind == run.StackGC || kind == run.StackSerialization) && !strings.HasPrefix(name, "[") && run.StackKind(name, on) == kind {
+		if (kind == run.StackGC || kind == run.StackSerialization) && !strings.HasPrefix(name, "[") &&
+			run.StackKind(name, on) == kind {
 			p.function = name
 			break
 		}
@@ -54,7 +55,8 @@ func locationOf(frames string, on bool) codeLocation {
 
 // entersKernel reports whether a function is an entry point of system calls or interrupts.
 func entersKernel(name string) bool {
-	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") || strings.HasPrefix(name, "el0")
+	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") ||
+		strings.HasPrefix(name, "el0")
 }
 
 // isProgramFunction reports whether a function probably belongs to the program, and not to its language runtime or the
@@ -62,7 +64,8 @@ func entersKernel(name string) bool {
 func isProgramFunction(name string) bool {
 	name += ";"
 	return !slices.ContainsFunc([]string{
-		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::", "pthread_", "clock_", "futex",
+		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::",
+		"pthread_", "clock_", "futex",
 		"fsync;", "fdatasync;", "read;", "write;", "pread", "pwrite", "syscall;",
 		"epoll_", "poll;", "ppoll;", "select;", "nanosleep;", "os::",
 	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
@@ -86,7 +89,9 @@ type locationIncrease struct {
 
 // largestIncrease returns the node's location whose thread time rose most over the baselines, among those that wanted
 // accepts. ok is false if none rose by more than sampling noise.
-func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted func(codeLocation) bool) (best locationIncrease, ok bool) {
+func (o *Observed) largestIncrease(
+	node string, s span, baselines []span, wanted func(codeLocation) bool,
+) (best locationIncrease, ok bool) {
 	// count the samples of "on.gc", which is always recorded; a location is recorded only while a thread is there
 	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
@@ -114,7 +119,8 @@ func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted
 		if r.now-r.before <= 2*math.Sqrt(r.now/numSamples) || r.now < 2*r.before {
 			continue
 		}
-		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before), cmp.Compare(best.function, r.function)) > 0 {
+		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before),
+			cmp.Compare(best.function, r.function)) > 0 {
 			best = r
 			ok = true
 		}
@@ -125,7 +131,8 @@ func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted
 // functionSignal returns a signal that names the function in which a cause shows most. It returns false if the stacks
 // show no such function.
 func (o *Observed) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
-	r, ok := o.largestIncrease(c.node, s, baselines, func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
+	r, ok := o.largestIncrease(c.node, s, baselines,
+		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{
 		Name: "threads blocked in " + r.function, Node: c.node, Before: r.before, Now: r.now,
 		Unit: "count", Why: "the function with the largest increase in stack samples",

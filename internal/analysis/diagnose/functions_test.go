@@ -37,7 +37,8 @@ func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
 	for at := int64(1e9); at <= runEnd; at += 1e9 {
 		for _, node := range o.storeNodes() {
 			s := run.StackSample{T: at, For: 1e9, Node: node, On: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
-			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > faultStart && at <= faultEnd {
+			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > faultStart &&
+				at <= faultEnd {
 				if on {
 					s.On = append(s.On, more)
 				} else {

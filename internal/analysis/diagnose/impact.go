@@ -166,7 +166,8 @@ func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impac
 		impact = append(impact, run.Felt{What: n.name, Before: usual, Now: current, Unit: n.unit})
 		var deviations []float64
 		for i, c := range all {
-			if x := math.Abs(math.Log(n.value(windowStats[i]) / n.typicalNear(windowStats, all, c, i))); !math.IsNaN(x) && !math.IsInf(x, 0) {
+			if x := math.Abs(math.Log(n.value(windowStats[i]) / n.typicalNear(windowStats, all, c,
+				i))); !math.IsNaN(x) && !math.IsInf(x, 0) {
 				deviations = append(deviations, x)
 			}
 		}

@@ -136,7 +136,8 @@ func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
 func TestTimeline(t *testing.T) {
 	files, table := longRunWithSlowDisk(100e9, []span{{40e9, 60e9}})
 	defer table.Close()
-	files[run.EventsFile].Data = append(files[run.EventsFile].Data, `{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)
+	files[run.EventsFile].Data = append(files[run.EventsFile].Data,
+		`{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)
 	got, err := Timeline(files, 5)
 	if err != nil || len(got) != 5 {
 		t.Fatalf("%d accounts, want 5: %v", len(got), err)

@@ -62,7 +62,8 @@ var meters = []meter{
 	{
 		state: run.InDisk, name: "fsync latency", unit: "ns", why: "mean duration of one fsync call, without queueing",
 		read: func(w window) reading {
-			return coalesce(w.timedCalls("device.fsync"), w.timedCalls("kernel.fsync"), w.sampledThreads("threads.in_fsync").perRequest(w))
+			return coalesce(w.timedCalls("device.fsync"), w.timedCalls("kernel.fsync"),
+				w.sampledThreads("threads.in_fsync").perRequest(w))
 		},
 	},
 	{
@@ -90,7 +91,8 @@ var meters = []meter{
 		state: run.OnLocks, name: "state lock wait and hold time per batch", unit: "ns",
 		why: "requests waited for a lock in the process",
 		read: func(w window) reading {
-			return largestWait(addReadings(w.timedCalls("runtime.lock_apply_wait"), w.timedCalls("runtime.lock_apply_hold")),
+			return largestWait(addReadings(w.timedCalls("runtime.lock_apply_wait"),
+				w.timedCalls("runtime.lock_apply_hold")),
 				w.timedCalls("runtime.lock_read_wait"))
 		},
 	},
@@ -117,7 +119,10 @@ var meters = []meter{
 		state: run.OnLink, name: clientRTTName, unit: "ns",
 		why: "the link delayed packets, whatever the processes did", read: readClientRTT,
 	},
-	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: readPacketLoss},
+	{
+		state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted",
+		read: readPacketLoss,
+	},
 	{
 		state: run.OnLink, name: "retransmitted segments", unit: "share", why: "its connections lost packets",
 		// a slow peer also causes some retransmissions
@@ -125,7 +130,8 @@ var meters = []meter{
 	},
 	{
 		state: run.OnLink, name: "time that its connections waited for a retransmission", unit: "share",
-		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: readBlackholed,
+		why: "its own segments were not acknowledged, although probe packets passed", partial: true,
+		read: readBlackholed,
 	},
 	{
 		state: run.OnLink, name: "new connections to its peers", unit: "per_s",
@@ -191,13 +197,15 @@ func readFileIO(w window) reading {
 		r.wait = w.workPerRequest(r.load)
 		return r
 	}
-	calls := addReadings(addReadings(w.share("kernel.file_read_ns"), w.share("kernel.file_write_ns")), w.share("kernel.file_other_ns"))
+	calls := addReadings(addReadings(w.share("kernel.file_read_ns"), w.share("kernel.file_write_ns")),
+		w.share("kernel.file_other_ns"))
 	asleep := calls.busy * blocked.busy / max(calls.busy+w.share("kernel.fsync_ns").busy, blocked.busy, 1e-9)
 	return reading{known: true, value: asleep, busy: asleep, load: min(asleep, 1)}.perRequest(w)
 }
 
 func readGCCPU(w window) reading {
-	return w.withCPULoad(coalesce(w.stall("runtime.gc_cpu_ns"), w.stall("sched.gc_run_ns"), w.stacks("on.gc", stallWait)))
+	return w.withCPULoad(coalesce(w.stall("runtime.gc_cpu_ns"), w.stall("sched.gc_run_ns"),
+		w.stacks("on.gc", stallWait)))
 }
 
 func readCodecCalls(w window) reading {

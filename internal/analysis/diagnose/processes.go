@@ -104,8 +104,9 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	slices.SortStableFunc(overLimit, func(a, b resourceCost) int { return cmp.Compare(b.cost, a.cost) })
 	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.o, stolen), overLimit)...)
 	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
-		d.Missing = append(d.Missing, fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
-			"a CPU and can look like any wait", precisePercent(stolen)))
+		d.Missing = append(d.Missing,
+			fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
+				"a CPU and can look like any wait", precisePercent(stolen)))
 	}
 	for i := range d.Suspects {
 		d.Suspects[i].Onset = account.Start

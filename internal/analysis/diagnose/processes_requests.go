@@ -175,7 +175,8 @@ func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
 			continue
 		}
 		lead := measured[0]
-		vague := lead.Confidence < confidenceLikely && (lead.Culprit == run.CulpritBlocked || lead.Culprit == run.CulpritLocks)
+		vague := lead.Confidence < confidenceLikely &&
+			(lead.Culprit == run.CulpritBlocked || lead.Culprit == run.CulpritLocks)
 		switch {
 		case w.culprit == run.CulpritLocks:
 		case slices.Contains(outer, w.culprit) && w.node == lead.Node,

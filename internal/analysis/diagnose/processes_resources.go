@@ -95,7 +95,8 @@ func (u *processUsage) throttling() resourceCost {
 		w.addEvidence("throttled %s of the time", precisePercent(share))
 	}
 	if u.Quota > 0 {
-		w.addEvidence("uses %s of a CPU with a quota of %s; throttled in %s of the periods", precisePercent(v["sched.run_ns"]),
+		w.addEvidence("uses %s of a CPU with a quota of %s; throttled in %s of the periods",
+			precisePercent(v["sched.run_ns"]),
 			precisePercent(u.Quota/100), precisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
 	}
 	return w
@@ -120,7 +121,8 @@ func (u *processUsage) cpu() resourceCost {
 	saturated := busiest >= saturatedLimit || running >= saturatedLimit*cpus
 	w := resourceCost{
 		culprit: run.CulpritCPU, cost: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
-		exceeds: saturated || (queued >= waitingLimit && waitPerWakeup >= runQueueLimit) || (queued >= 0.5 && queued >= 2*running),
+		exceeds: saturated || (queued >= waitingLimit && waitPerWakeup >= runQueueLimit) ||
+			(queued >= 0.5 && queued >= 2*running),
 	}
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
 		w.cost = min(max(w.cost, diskLimit/2), assumedStallLength)
@@ -196,8 +198,10 @@ func (u *processUsage) disk() resourceCost {
 		w.addEvidence("fsync takes %s on average, %s times a second", formatNS(v["kernel.fsync_ns"]/syncs),
 			quantity.Digits(syncs*1e9))
 	}
-	w.addEvidence("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)", precisePercent(blocked),
-		precisePercent(v["kernel.fsync_ns"]), precisePercent(v["kernel.file_read_ns"]), precisePercent(v["kernel.file_write_ns"]),
+	w.addEvidence("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)",
+		precisePercent(blocked),
+		precisePercent(v["kernel.fsync_ns"]), precisePercent(v["kernel.file_read_ns"]),
+		precisePercent(v["kernel.file_write_ns"]),
 		precisePercent(v["kernel.file_other_ns"]))
 	return w
 }
@@ -217,14 +221,18 @@ func (u *processUsage) memoryStallShare() float64 {
 
 func (u *processUsage) memory() resourceCost {
 	v, share := u.values, u.memoryStallShare()
-	w := resourceCost{culprit: run.CulpritMemory, cost: min(share, 1) * assumedStallLength, exceeds: share >= stalledLimit}
+	w := resourceCost{
+		culprit: run.CulpritMemory, cost: min(share, 1) * assumedStallLength,
+		exceeds: share >= stalledLimit,
+	}
 	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", precisePercent(share),
 		quantity.Digits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceeds && share > 0 && pressure >= pressureLimit {
 		// Reclaim writes pages out and reads them again, so add the disk wait to the cost of memory.
 		w.cost = pressure*assumedStallLength + u.disk().cost
 		w.exceeds = true
-		w.evidence = slices.Insert(w.evidence, 0, "its cgroup is under memory pressure "+precisePercent(pressure)+" of the time")
+		w.evidence = slices.Insert(w.evidence, 0,
+			"its cgroup is under memory pressure "+precisePercent(pressure)+" of the time")
 	}
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
 		w.addEvidence("the cgroup uses %s of its limit of %s", precisePercent(used/float64(u.MemoryLimit)),
@@ -249,7 +257,8 @@ func (u *processUsage) locks() resourceCost {
 	w := resourceCost{culprit: run.CulpritLocks, exceeds: waiting >= 0.5 && count*1e9 >= 2}
 	if w.exceeds {
 		w.cost = waiting / count
-		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.Digits(waiting), formatNS(w.cost))
+		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.Digits(waiting),
+			formatNS(w.cost))
 	}
 	return w
 }

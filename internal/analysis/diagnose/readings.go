@@ -119,7 +119,10 @@ func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 // noise does not produce a suspect.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
 	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
-	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(lowerBound, 1), wait: wait(lowerBound)}
+	return reading{
+		known: true, sampled: true, value: mean, busy: mean, load: min(lowerBound, 1),
+		wait: wait(lowerBound),
+	}
 }
 
 // coalesce returns the first known reading, or an unknown reading if there is none.

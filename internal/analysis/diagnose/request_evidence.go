@@ -187,9 +187,10 @@ var waitTexts = map[string]string{
 	"blocked/message": "waiting for another client", "blocked/client": "waiting for its own client",
 	"blocked/memory": "in a memory stall", "blocked/stopped": "stopped",
 	"peer": "waiting for a reply", "peer/connect": "in a TCP handshake", "peer/noreply": "in a call without a reply",
-	"peer/relayed": "waiting for an acknowledgement",
-	"unsent/nagle": "unsent, held by Nagle's algorithm until the peer's delayed ACK",
-	"unsent/cork":  "unsent, held by TCP_CORK or MSG_MORE", "unsent/window": "unsent, because the receiver did not read",
+	"peer/relayed":      "waiting for an acknowledgement",
+	"unsent/nagle":      "unsent, held by Nagle's algorithm until the peer's delayed ACK",
+	"unsent/cork":       "unsent, held by TCP_CORK or MSG_MORE",
+	"unsent/window":     "unsent, because the receiver did not read",
 	"unsent/congestion": "unsent, held by congestion control or retransmission",
 }
 

@@ -40,7 +40,8 @@ func (o *Observed) slowPeriods() (severe, moderate []span) {
 	}
 	typicalLate := stats.UpperQuantile(around, 0.5)
 	mild := o.mildlySlowWindows(numWindows)
-	severe = o.spansWhere(numWindows, func(i int) bool { return failed[i] || mean[i] >= max(3*usual, usual+2*minAddedWait) })
+	severe = o.spansWhere(numWindows,
+		func(i int) bool { return failed[i] || mean[i] >= max(3*usual, usual+2*minAddedWait) })
 	moderate = o.spansWhere(numWindows, func(i int) bool {
 		return mild[i] || (late[i] > 0 && around[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
 	})
@@ -84,7 +85,8 @@ func mostlyFailed(ops []op) bool {
 		all[c]++
 		failed[c] += btoi(!ops[i].is(isOK))
 	}
-	return slices.ContainsFunc([]int{0, 1}, func(c int) bool { return all[c] >= minQuantileOps/4 && failed[c] > all[c]/2 })
+	return slices.ContainsFunc([]int{0, 1},
+		func(c int) bool { return all[c] >= minQuantileOps/4 && failed[c] > all[c]/2 })
 }
 
 // spansWhere returns the union of the scan windows whose index satisfies match.
@@ -146,7 +148,8 @@ func (o *Observed) mildlySlowWindows(numWindows int) []bool {
 	}
 	for _, typical := range logs {
 		for i, current := range typical {
-			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-driftWindows):min(numWindows, i+driftWindows)]), math.IsNaN)
+			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-driftWindows):min(numWindows, i+driftWindows)]),
+				math.IsNaN)
 			// below the median, because a fault may be active for most of the time
 			usual := stats.UpperQuantile(near, 0.35)
 			// estimates the standard deviation, assuming a normal distribution

@@ -43,7 +43,8 @@ func TestSlowPeriodsFromClientLatency(t *testing.T) {
 			}
 			continue
 		}
-		if len(got) != 1 || math.Abs(float64(got[0].from-faultStart)) > 1e9 || math.Abs(float64(got[0].to-faultEnd)) > 1e9 {
+		if len(got) != 1 || math.Abs(float64(got[0].from-faultStart)) > 1e9 ||
+			math.Abs(float64(got[0].to-faultEnd)) > 1e9 {
 			t.Errorf("%s: %v, want one from %v to %v", tt.name, got, faultStart, faultEnd)
 		}
 	}
@@ -59,7 +60,8 @@ func TestFailedWritesNeverBecomeBaseline(t *testing.T) {
 		}
 	}
 	much := clientSpans(o)
-	if len(much) != 1 || math.Abs(float64(much[0].from-faultStart)) > 1e9 || math.Abs(float64(much[0].to-runEnd)) > 1e9 {
+	if len(much) != 1 || math.Abs(float64(much[0].from-faultStart)) > 1e9 ||
+		math.Abs(float64(much[0].to-runEnd)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
 	}
 	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {

@@ -98,7 +98,9 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 
 // stageRise returns how much longer the stages of a state took than in base: the total, and the name and increase of
 // the stage that rose most. ok is false without trace records.
-func (a *timeAccount) stageRise(state run.State, base *timeAccount) (sum float64, stage string, maxRise float64, ok bool) {
+func (a *timeAccount) stageRise(
+	state run.State, base *timeAccount,
+) (sum float64, stage string, maxRise float64, ok bool) {
 	if a.stages == nil || (base != nil && base.stages == nil) {
 		return 0, "", 0, false
 	}

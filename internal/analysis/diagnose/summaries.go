@@ -23,7 +23,8 @@ func timedRoundTrips(fsys fs.FS, summaries *history.Table, load span) *history.T
 	}
 	table := &history.Table{}
 	_, err := history.Scan(fsys, func(op *history.Op) {
-		if op.Kind == history.ToolRequest && op.Phase == history.Background && load.from <= op.Due && op.Due <= load.to {
+		if op.Kind == history.ToolRequest && op.Phase == history.Background && load.from <= op.Due &&
+			op.Due <= load.to {
 			measured := *op
 			measured.Phase = ""
 			table.Add(&measured)

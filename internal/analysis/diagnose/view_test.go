@@ -15,9 +15,11 @@ import (
 func TestViewExposesOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{
-		run.ManifestFile, run.ScenarioFile, run.PlanFile, run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile,
+		run.ManifestFile, run.ScenarioFile, run.PlanFile, run.HistoryFile, run.SpoolFile, run.TelemetryFile,
+		run.StacksFile,
 		run.ResultFile, run.SummaryFile, run.JUnitFile, run.CleanupFile, "load.log",
-		"nodes/n1/notes/stages.bin", "nodes/n1/stderr.log", "nodes/n1/data/log", "nodes/n1/notes/more/x", "violations/1.txt",
+		"nodes/n1/notes/stages.bin", "nodes/n1/stderr.log", "nodes/n1/data/log", "nodes/n1/notes/more/x",
+		"violations/1.txt",
 	} {
 		files[name] = &fstest.MapFile{Data: []byte("secret")}
 	}

@@ -163,7 +163,8 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 	for _, w := range all {
 		if w.direct >= similarWaitShare*largest.direct {
 			similar++
-			if x, y := a.nodes[w.node].requestShare, a.nodes[origin.node].requestShare; x > y || (x == y && w.node == a.leader) {
+			if x, y := a.nodes[w.node].requestShare, a.nodes[origin.node].requestShare; x > y ||
+				(x == y && w.node == a.leader) {
 				origin = w
 			}
 		}
@@ -186,8 +187,10 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 		origin.host = false
 		origin.imposed = true
 	}
-	origin.imposed = origin.imposed || (slices.Contains(imposedStates, origin.state) && !origin.mayBeSideEffect()) || origin.isReclaim()
-	if origin.state == run.OnLink && a.leader != "" && origin.node != a.leader && a.nodes[origin.node].requestShare == 0 {
+	origin.imposed = origin.imposed || (slices.Contains(imposedStates, origin.state) && !origin.mayBeSideEffect()) ||
+		origin.isReclaim()
+	if origin.state == run.OnLink && a.leader != "" && origin.node != a.leader &&
+		a.nodes[origin.node].requestShare == 0 {
 		origin.peer = a.leader
 	}
 	return origin

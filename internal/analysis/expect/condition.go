@@ -24,7 +24,8 @@ func (e *evaluation) evalCondition() {
 		e.setInconclusive(r, "%s", why)
 		return
 	}
-	if _, faulty := e.source.Phase("fault"); !faulty && e.sentence.Check == Compare && e.sentence.Period.Name == "" && !e.sentence.FromHeal() {
+	if _, faulty := e.source.Phase("fault"); !faulty && e.sentence.Check == Compare && e.sentence.Period.Name == "" &&
+		!e.sentence.FromHeal() {
 		// otherwise the query would measure the whole run
 		e.setInconclusive(run.TooLittle, "the run has no such period (during faults)")
 		return
@@ -71,7 +72,8 @@ func (e *evaluation) compareRatio(m metric.Measurement) {
 		scale = 100
 		unit = "%"
 	}
-	e.compareWithLimit(m.Value/base.Value*scale, e.sentence.Limit.Ratio.Value, unit, e.sentence.Subject()+" "+m.Text+" vs "+base.Text)
+	e.compareWithLimit(m.Value/base.Value*scale, e.sentence.Limit.Ratio.Value, unit,
+		e.sentence.Subject()+" "+m.Text+" vs "+base.Text)
 	low, high := m.Bounds()
 	baseLow, baseHigh := base.Bounds()
 	e.requirePrecision(low/baseHigh*scale, high/max(baseLow, math.SmallestNonzeroFloat64)*scale)
@@ -137,9 +139,11 @@ func (e *evaluation) compareWithLimit(observed, limit float64, unit, explanation
 	e.result.Unit = unit
 	switch unit {
 	case "x":
-		explanation += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.sentence.Cmp, formatNumber(limit))
+		explanation += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.sentence.Cmp,
+			formatNumber(limit))
 	case "%":
-		explanation += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.Digits(observed), e.sentence.Cmp, formatNumber(limit))
+		explanation += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.Digits(observed), e.sentence.Cmp,
+			formatNumber(limit))
 	case "ns":
 		explanation += fmt.Sprintf(", limit %s %s", e.sentence.Cmp, quantity.Duration(time.Duration(limit)))
 	case "bytes", "bytes_per_s":

@@ -37,7 +37,8 @@ func (e *evaluation) evalDiagnosis() {
 		return
 	}
 	for _, s := range t.Suspects {
-		if s.Culprit == e.sentence.Culprit && (e.sentence.At == "" || e.sentence.At == s.Role || strings.EqualFold(e.sentence.At, s.Node)) {
+		if s.Culprit == e.sentence.Culprit &&
+			(e.sentence.At == "" || e.sentence.At == s.Role || strings.EqualFold(e.sentence.At, s.Node)) {
 			e.passIf(true, "the diagnosis names %s, confidence %.2f", formatSuspect(s), s.Confidence)
 			return
 		}

@@ -156,7 +156,8 @@ func TestEvalSetsObservedValueAndLimit(t *testing.T) {
 			t.Errorf("%s: %+v", tt.in, got)
 			continue
 		}
-		if diff := cmp.Diff([]any{tt.observed, tt.limit, tt.unit}, []any{*got.Observed, *got.Limit, got.Unit}); diff != "" {
+		if diff := cmp.Diff([]any{tt.observed, tt.limit, tt.unit},
+			[]any{*got.Observed, *got.Limit, got.Unit}); diff != "" {
 			t.Errorf("%s: %s", tt.in, diff)
 		}
 	}
@@ -167,7 +168,8 @@ func TestEvalSetsObservedValueAndLimit(t *testing.T) {
 func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 	dependent := []string{
 		"p99 during f1 < 1h", "p99 < 1h", "errors during disk.delay < 100%", "errors < 100%", "throughput > 0/s",
-		"leader_changes < 100", "time_to_recover(f1) < 1h", "p99 in recovery < 1h", "errors in run < 100%", "diagnosis is disk",
+		"leader_changes < 100", "time_to_recover(f1) < 1h", "p99 in recovery < 1h", "errors in run < 100%",
+		"diagnosis is disk",
 	}
 	independent := []string{"p99 in baseline < 1h", "errors in warmup < 100%", "linearizable", "no acknowledged write is lost"}
 	for _, tt := range []struct {
@@ -220,13 +222,15 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 		{"no baseline", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "p99 < 3x baseline", run.Inconclusive, "the run has no baseline"},
 		{"no baseline, recovery", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
 		{
-			"interrupted before the recovery", func(n *metric.Source) { n.Phases = n.Phases[:3] }, "p99 in recovery < 3s",
+			"interrupted before the recovery", func(n *metric.Source) { n.Phases = n.Phases[:3] },
+			"p99 in recovery < 3s",
 			run.Inconclusive, "no such period",
 		},
 		{"no phases at all", func(n *metric.Source) { n.Phases = nil }, "p99 < 3s", run.Inconclusive, "no such period"},
 		{"checker unknown", func(n *metric.Source) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
 		{
-			"checker silent", func(n *metric.Source) { n.Consistency = run.Consistency{} }, "linearizable", run.Inconclusive,
+			"checker silent", func(n *metric.Source) { n.Consistency = run.Consistency{} }, "linearizable",
+			run.Inconclusive,
 			"no result",
 		},
 		{"nothing checked", func(n *metric.Source) { n.Consistency.Ops = 0 }, "linearizable", run.Inconclusive, "no operation"},
@@ -242,7 +246,8 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 		},
 		{"nothing acknowledged", func(n *metric.Source) { n.Durability.Acknowledged = 0 }, "no acknowledged write is lost", run.Inconclusive, "no write"},
 		{
-			"not recovered, with time", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 5s",
+			"not recovered, with time", func(n *metric.Source) { n.Faults[0].Recovery = -1 },
+			"time_to_recover(f1) < 5s",
 			run.Fail, "f1 had not recovered when the run ended 16s after the heal",
 		},
 		{"not recovered, hoped so", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
@@ -255,12 +260,14 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 		{"diagnosed", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
 		{"diagnosed by node", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
-			"diagnosed wrongly", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}), "diagnosis is disk",
+			"diagnosed wrongly", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}),
+			"diagnosis is disk",
 			run.Fail, "diagnosis: it was cpu",
 		},
 		{"the second of two", withDiagnosis(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
 		{
-			"diagnosed nothing", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass,
+			"diagnosed nothing", func(n *metric.Source) { n.Diagnosis.Answer = run.None },
+			"diagnosis is none", run.Pass,
 			"no client impact",
 		},
 		{
@@ -289,7 +296,12 @@ func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 
 func TestUnion(t *testing.T) {
 	got := metric.Union([]metric.Span{
-		{Start: 5, End: 7}, {Start: 1, End: 3}, {Start: 2, End: 4}, {Start: 7, End: 9}, {Start: 20, End: 30}, {Start: 21, End: 22},
+		{Start: 5, End: 7},
+		{Start: 1, End: 3},
+		{Start: 2, End: 4},
+		{Start: 7, End: 9},
+		{Start: 20, End: 30},
+		{Start: 21, End: 22},
 	})
 	if diff := cmp.Diff([]metric.Span{{Start: 1, End: 4}, {Start: 5, End: 9}, {Start: 20, End: 30}}, got); diff != "" {
 		t.Error(diff)

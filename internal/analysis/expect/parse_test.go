@@ -141,7 +141,8 @@ func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 		}
 		runes := append([]rune(e.Text), ' ', ' ')
 		at := string(runes[e.Start : e.Start+e.Width])
-		if at != tt.at || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) || (tt.hint == "" && e.Hint != "") {
+		if at != tt.at || !strings.Contains(e.Msg, tt.msg) || !strings.Contains(e.Hint, tt.hint) ||
+			(tt.hint == "" && e.Hint != "") {
 			t.Errorf("Parse(%q) at %q: %s (%s)\nwant at %q: %s (%s)", tt.in, at, e.Msg, e.Hint, tt.at, tt.msg, tt.hint)
 		}
 	}
@@ -154,7 +155,8 @@ func FuzzParse(f *testing.F) {
 	f.Add("time_to_catch_up(n3) after f2 < 10s")
 	for _, s := range []string{
 		"linearizable", "no acknowledged write is lost", "p99(put) during disk.delay < 3x baseline", "errors = 0",
-		"throughput in recovery > 80% of baseline", "time_to_recover(f1) < 5s", "diagnosis during f1 is disk@n2", "service p999 < 5ms",
+		"throughput in recovery > 80% of baseline", "time_to_recover(f1) < 5s", "diagnosis during f1 is disk@n2",
+		"service p999 < 5ms",
 		"P99.95 < .5 Sec", "leader_changes in run <= 1", "p99(put) durign ü < 5",
 	} {
 		f.Add(s)

@@ -182,7 +182,8 @@ func (c *collector) addRecord(r record) error {
 	case op == nil:
 		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.f)
 	case op.f != h.f:
-		return h.errorf("process %d completes a :%s, but its operation of line %d is a :%s", h.process, h.f, op.line, op.f)
+		return h.errorf("process %d completes a :%s, but its operation of line %d is a :%s", h.process, h.f,
+			op.line, op.f)
 	}
 	delete(c.pending, h.process)
 	op.Return = now
@@ -206,7 +207,10 @@ func (c *collector) addRecord(r record) error {
 // several operations.
 func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
 	c.lastID = max(int64(h.line), c.lastID+1)
-	op := &collectedOp{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, clientEvent: *h}
+	op := &collectedOp{
+		Op:          invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown},
+		clientEvent: *h,
+	}
 	op.steps = slices.Clone(h.steps)
 	return op
 }

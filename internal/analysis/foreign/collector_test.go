@@ -107,7 +107,8 @@ func serialHistory(syntax string, n int) string {
 func TestTxnScannerKeepsLineNumbers(t *testing.T) {
 	for _, syntax := range []string{"edn", "json"} {
 		in := serialHistory(syntax, modelGuessEvents)
-		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, "append ok") {
+		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got,
+			"append ok") {
 			t.Errorf("%s: %s", syntax, got)
 		}
 		want := fmt.Sprintf("line %d: the file ends", 2*modelGuessEvents)

@@ -95,7 +95,8 @@ func (f *finder) walk(dir string, depth int) error {
 	}
 	report := Source{Path: dir}
 	for _, e := range entries {
-		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
+		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdFile); path != "" &&
+			strings.HasPrefix(e.Name(), "client-") {
 			report.Clients = append(report.Clients, path)
 		}
 	}
@@ -117,7 +118,8 @@ func (f *finder) walk(dir string, depth int) error {
 		}
 	}
 	if path := firstExistingFile(dir, jepsenBinaries...); path != "" && len(f.found) == foundBefore {
-		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, joinWithOr(jepsenFiles))
+		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path,
+			joinWithOr(jepsenFiles))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil

@@ -386,7 +386,8 @@ func (r *ednReader) parseAtom(w string) (any, error) {
 		// a big integer is the same value with or without the suffix N
 		return symbol(strings.TrimPrefix(whole, "+")), nil
 	}
-	if c := w[0]; unicode.IsLetter(rune(c)) || strings.IndexByte("+-.*!_?$%&=<>/0123456789", c) >= 0 || c >= utf8.RuneSelf {
+	if c := w[0]; unicode.IsLetter(rune(c)) || strings.IndexByte("+-.*!_?$%&=<>/0123456789", c) >= 0 ||
+		c >= utf8.RuneSelf {
 		return symbol(w), nil
 	}
 	return nil, r.errorf("%q is not a value", abbreviate([]byte(w)))

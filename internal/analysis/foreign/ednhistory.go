@@ -160,7 +160,8 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 		return nil, err
 	}
 	d := v.(dict)
-	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) && (e.typ == "invoke" || e.typ == "ok") {
+	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) &&
+		(e.typ == "invoke" || e.typ == "ok") {
 		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
 			"these; --model mutex ignores the value", abbreviate([]byte(formatEDN(v))))
 	}

@@ -42,8 +42,9 @@ func readEtcd(r io.Reader, b *builder) error {
 		return err
 	}
 	e := &etcdReader{
-		b: b, ops: ops, values: map[etcdVersion]*string{}, readRevisions: map[[2]string]int64{}, putCounts: map[[2]string]int{},
-		writes: map[string][]etcdWrite{}, putsByLease: map[int64][]etcdWrite{}, grantCounts: map[int64]int{},
+		b: b, ops: ops, values: map[etcdVersion]*string{}, readRevisions: map[[2]string]int64{},
+		putCounts: map[[2]string]int{},
+		writes:    map[string][]etcdWrite{}, putsByLease: map[int64][]etcdWrite{}, grantCounts: map[int64]int{},
 		renumberedClients: map[int]int{},
 	}
 	b.h.names = map[int64]string{}

@@ -85,13 +85,15 @@ func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 	}
 	for want, in := range map[string]*etcdReport{
 		`line 8: unknown field "Serializable"`: one().read(a + `,"Serializable":true`),
-		`line 1: unknown field "IgnoreValue"`: start().op(1, txnOf("", `{"Type":"put-operation","Put":{"IgnoreValue":true}}`),
+		`line 1: unknown field "IgnoreValue"`: start().op(1,
+			txnOf("", `{"Type":"put-operation","Put":{"IgnoreValue":true}}`),
 			`"Error":"timeout"`),
 		`line 8: unknown field "More"`: one().op(3, `"Type":"range","Range":{`+a+`}`, `"Range":{"More":true}`),
 		"empty at the start":           start().put("b", "1", 6).read(a, "a", "old", 4),
 		"the files of all clients":     start().read(keys, "a", "", 2),
 	} {
-		if _, err := Read(strings.NewReader(in.String()), Options{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Read(strings.NewReader(in.String()), Options{}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want an error with %q", err, want)
 		}
 	}
@@ -176,7 +178,8 @@ func TestReportOfCorrectEtcdAlwaysPasses(t *testing.T) {
 				output = apply()
 				output += fmt.Sprintf(`,"Revision":%d`, s.rev)
 			}
-			fmt.Fprintf(&in, `{"ClientId":%d,"Input":{%s},"Call":%d,"Output":{%s},"Return":%d}`+"\n", i, input, call, output, end)
+			fmt.Fprintf(&in, `{"ClientId":%d,"Input":{%s},"Call":%d,"Output":{%s},"Return":%d}`+"\n", i, input, call,
+				output, end)
 		}
 		h, err := Read(strings.NewReader(in.String()), Options{})
 		if err != nil {

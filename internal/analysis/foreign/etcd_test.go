@@ -23,11 +23,13 @@ func (r *etcdReport) op(client int, input, output string) *etcdReport {
 const putStep = `{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q}}}`
 
 func (r *etcdReport) put(key, value string, rev int) *etcdReport {
-	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`, fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
+	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+		fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
 }
 
 func (r *etcdReport) timedOutPut(key, value string) *etcdReport {
-	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`, `"Error":"timed out"`)
+	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+		`"Error":"timed out"`)
 }
 
 func (r *etcdReport) del(key string, deleted int) *etcdReport {
@@ -49,7 +51,8 @@ func (r *etcdReport) read(request string, found ...any) *etcdReport {
 	for i := 0; i < len(found); i += 3 {
 		kvs = append(kvs, fmt.Sprintf(`{"Key":%q,"Value":{"Value":%q},"ModRevision":%d}`, found[i:i+3]...))
 	}
-	return r.op(3, `"Type":"range","Range":{`+request+`}`, fmt.Sprintf(`"Range":{"KVs":[%s],"Count":%d},"Revision":9`, strings.Join(kvs, ","), len(kvs)))
+	return r.op(3, `"Type":"range","Range":{`+request+`}`,
+		fmt.Sprintf(`"Range":{"KVs":[%s],"Count":%d},"Revision":9`, strings.Join(kvs, ","), len(kvs)))
 }
 
 func TestEtcdReports(t *testing.T) {
@@ -80,8 +83,12 @@ func TestEtcdReports(t *testing.T) {
 		{"a refused match", start().put("a", "1", 2).cas("a", 2, "2", false), notLinearizable},
 		{"a refused match of a value written twice", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), linearizable},
 		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
-		{"a transaction of two puts, one lost", start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep+","+putStep, "a", "1", "b", "2")+`]}`, `"Txn":{"Results":[{},{}]},"Revision":2`).
-			read(all, "a", "1", 2), notLinearizable},
+		{
+			"a transaction of two puts, one lost",
+			start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep+","+putStep, "a", "1", "b",
+				"2")+`]}`, `"Txn":{"Results":[{},{}]},"Revision":2`).
+				read(all, "a", "1", 2), notLinearizable,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := Read(strings.NewReader(tt.in.String()), Options{})
@@ -109,7 +116,8 @@ func TestEtcdReports(t *testing.T) {
 		{"no JSON", start().put("a", "1", 2).String() + "{\n]", 9, "invalid character"},
 	} {
 		_, err := Read(strings.NewReader(tt.in), Options{})
-		if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d: ", tt.line)) || !strings.Contains(err.Error(), tt.want) {
+		if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d: ", tt.line)) ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v; want line %d with %q", tt.name, err, tt.line, tt.want)
 		}
 	}

@@ -38,7 +38,10 @@ type builder struct {
 }
 
 func newBuilder(h *History) *builder {
-	return &builder{h: h, openOps: map[string]int{}, openFunctions: map[string]string{}, clientNumbers: map[string]int{}, lastTime: -1}
+	return &builder{
+		h: h, openOps: map[string]int{}, openFunctions: map[string]string{},
+		clientNumbers: map[string]int{}, lastTime: -1,
+	}
 }
 
 // addInitialState records the state before the first event as a write by the special client -1.
@@ -48,7 +51,8 @@ func (b *builder) addInitialState(init *string) error {
 	case init != nil && *init == "nil" && b.h.Model != Mutex:
 		return nil
 	case init != nil && (b.h.Model == KV || b.h.Model == AppendList || b.h.Model == Mutex):
-		return fmt.Errorf("--init: model %s starts %s", b.h.Model, map[Model]string{KV: "absent", AppendList: "empty", Mutex: "free"}[b.h.Model])
+		return fmt.Errorf("--init: model %s starts %s", b.h.Model,
+			map[Model]string{KV: "absent", AppendList: "empty", Mutex: "free"}[b.h.Model])
 	case init != nil:
 		v = *init
 	case b.h.startsAsZero():
@@ -152,7 +156,8 @@ func (e *event) checkMatchesInvocation(op *history.Op, line int) error {
 			e.op.Kind, e.op.Key, line, op.Kind, op.Key)
 	}
 	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
-		if (op.Kind != history.Get && (v.asked == nil) != (v.done == nil)) || (v.asked != nil && v.done != nil && *v.asked != *v.done) {
+		if (op.Kind != history.Get && (v.asked == nil) != (v.done == nil)) ||
+			(v.asked != nil && v.done != nil && *v.asked != *v.done) {
 			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind,
 				stringOrNil(v.done), line, stringOrNil(v.asked))
 		}

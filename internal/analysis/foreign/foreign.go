@@ -337,7 +337,8 @@ func detectFormat(br *bufio.Reader) (Format, error) {
 	}
 	return "", &history.LineError{
 		Line: number,
-		Err:  fmt.Errorf("%q is not the start of a known history format: want %s", abbreviate(line), joinWithOr(Formats)),
+		Err: fmt.Errorf("%q is not the start of a known history format: want %s", abbreviate(line),
+			joinWithOr(Formats)),
 	}
 }
 
@@ -358,7 +359,8 @@ func isKVLog(head []byte) bool {
 		}
 		_, key := d[":key"].(ednString)
 		_, value := d[":value"].(ednString)
-		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || (!value && d[":value"] != nil) {
+		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) ||
+			(!value && d[":value"] != nil) {
 			return false
 		}
 		sawOp = true
@@ -387,7 +389,10 @@ func abbreviate(b []byte) string {
 }
 
 // kindsByModel lists, separated by spaces, the kinds of operation that each model allows.
-var kindsByModel = map[Model]string{KV: "get put cas append delete", CASRegister: "get put cas", AppendList: "get append"}
+var kindsByModel = map[Model]string{
+	KV: "get put cas append delete", CASRegister: "get put cas",
+	AppendList: "get append",
+}
 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {
 	allowedKinds, ok := kindsByModel[h.Model]
@@ -417,7 +422,8 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 	if err == nil && firstInvalid >= 0 {
 		err = &history.LineError{
 			Line: h.Line(firstInvalid),
-			Err:  fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, joinWithOr(strings.Fields(allowedKinds))),
+			Err: fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model,
+				joinWithOr(strings.Fields(allowedKinds))),
 		}
 	}
 	return err

@@ -39,29 +39,74 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 		{"knossos: and as nothing else", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{}, EDN, notLinearizable},
 		{"knossos: unless it is said", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{Init: init("1")}, EDN, linearizable},
 		{"knossos: a start of nil", `{:process 1 :type :invoke :f :cas :value [nil 2]} {:process 1 :type :ok :f :cas :value [nil 2]}`, Options{Init: init("nil")}, EDN, linearizable},
-		{"knossos: a read of nil constrains nothing", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1}
-			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value nil}]`, Options{}, EDN, linearizable},
+		{
+			"knossos: a read of nil constrains nothing",
+			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1}
+			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value nil}]`,
+			Options{},
+			EDN,
+			linearizable,
+		},
 		{"knossos: a failed cas did not happen, it is no mismatch", `({:process 1, :type :invoke, :f :cas, :value [0 1]} {:process 1, :type :fail, :f :cas, :value [0 1]})`, Options{}, EDN, linearizable},
-		{"knossos: a failed write is not read", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :fail :f :write :value 1}
-			{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}]`, Options{}, EDN, notLinearizable},
-		{"knossos: info may happen later", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value :timed-out}
+		{
+			"knossos: a failed write is not read",
+			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :fail :f :write :value 1}
+			{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}]`,
+			Options{},
+			EDN,
+			notLinearizable,
+		},
+		{
+			"knossos: info may happen later",
+			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value :timed-out}
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}
-			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 1}]`, Options{}, EDN, linearizable},
-		{"knossos: but not be undone", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value nil, :error "x;y)"}
+			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 1}]`,
+			Options{},
+			EDN,
+			linearizable,
+		},
+		{
+			"knossos: but not be undone",
+			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value nil, :error "x;y)"}
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 1} ; a comment ]
-			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}]`, Options{}, EDN, notLinearizable},
-		{"edn: keys of jepsen.independent", `{:process 1 :type :invoke :f :write :value [7 1]} {:process 1 :type :ok :f :write :value [7 1]}
+			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}]`,
+			Options{},
+			EDN,
+			notLinearizable,
+		},
+		{
+			"edn: keys of jepsen.independent",
+			`{:process 1 :type :invoke :f :write :value [7 1]} {:process 1 :type :ok :f :write :value [7 1]}
 			{:process 2 :type :invoke :f :read :value [7 nil]} {:process 2 :type :ok :f :read :value [7 1]}
-			{:process 2 :type :invoke :f :read :value [8 nil]} {:process 2 :type :ok :f :read :value [8 nil]}`, Options{}, EDN, linearizable},
+			{:process 2 :type :invoke :f :read :value [8 nil]} {:process 2 :type :ok :f :read :value [8 nil]}`,
+			Options{},
+			EDN, linearizable,
+		},
 		{"edn: and their tag", `{:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :fail :f :cas :value [7 [1 2]]}
 			{:process 2 :type :invoke :f :read :value #jepsen.independent.Tuple[7 nil]} {:process 2 :type :ok :f :read :value #jepsen.independent.Tuple[7 2]}`, Options{}, EDN, notLinearizable},
-		{"edn: many keys, and no read", `{:process 1 :type :invoke :f :write :value [7 0]} {:process 1 :type :ok :f :write :value [7 0]}
-			{:process 1 :type :invoke :f :cas :value [7 [0 1]]} {:process 1 :type :ok :f :cas :value [7 [0 1]]}`, Options{}, EDN, linearizable},
-		{"edn: many keys, named", `{:process 1 :type :invoke :f :write :key :a :value 1} {:process 1 :type :ok :f :write :key :a :value 1}
+		{
+			"edn: many keys, and no read",
+			`{:process 1 :type :invoke :f :write :value [7 0]} {:process 1 :type :ok :f :write :value [7 0]}
+			{:process 1 :type :invoke :f :cas :value [7 [0 1]]} {:process 1 :type :ok :f :cas :value [7 [0 1]]}`,
+			Options{},
+			EDN, linearizable,
+		},
+		{
+			"edn: many keys, named",
+			`{:process 1 :type :invoke :f :write :key :a :value 1} {:process 1 :type :ok :f :write :key :a :value 1}
 			{:process 1 :type :invoke :f :write :key :b :value 2} {:process 1 :type :ok :f :write :key :b :value 2}
-			{:process 1 :type :invoke :f :read :key :a} {:process 1 :type :ok :f :read :key :a :value 1}`, Options{}, EDN, linearizable},
-		{"edn: a list by its words", `{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
-			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1]}`, Options{}, EDN, linearizable},
+			{:process 1 :type :invoke :f :read :key :a} {:process 1 :type :ok :f :read :key :a :value 1}`,
+			Options{},
+			EDN, linearizable,
+		},
+		{
+			"edn: a list by its words",
+			`{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
+			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1]}`,
+			Options{},
+			EDN,
+			linearizable,
+		},
 		{"edn: a mutex by its words", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{}, EDN, notLinearizable},
 		{"edn: a mutex by how it is left", `{:process 1 :type :invoke :f :release} {:process 1 :type :ok :f :release}`, Options{}, EDN, notLinearizable},
 		{"edn: what the nemesis does is of no model", `{:process :nemesis :type :info :f :kill :value [:n1 nil]} {:process :nemesis :type :info :f :lock :value [:n1 ["n2"]]}` + writeThenRead("1", "1"), Options{}, EDN, linearizable},
@@ -69,8 +114,13 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 		{"edn: the order counts where times are equal", `{:process 1 :type :invoke :f :write :value 1 :time 5} {:process 1 :type :ok :f :write :value 1 :time 7} {:process 2 :type :invoke :f :read :time 7} {:process 2 :type :ok :f :read :value 0 :time 9}`, Options{}, EDN, notLinearizable},
 		{"edn: and of those who overlap it says nothing", `{:process 1 :type :invoke :f :write :value 1 :time 0} {:process 2 :type :invoke :f :read :time 0} {:process 1 :type :ok :f :write :value 1 :time 0} {:process 2 :type :ok :f :read :value 0 :time 0}`, Options{}, EDN, linearizable},
 		{"edn: tags, sets, what is skipped, the nemesis", `#jepsen.history.Op{:process 1 :type :invoke :f :read :x #{1 2} #_#_ :y "z"} {:process :nemesis :type :info :f :kill} {:process 1 :type :ok :f :read :value 0 :e \newline}`, Options{}, EDN, linearizable},
-		{"edn: keys of a map of registers", `{:process 1 :type :invoke :f :write :value ["a" 1]} {:process 1 :type :ok :f :write :value ["a" 1]}
-			{:process 1 :type :invoke :f :read :value ["b" nil]} {:process 1 :type :ok :f :read :value ["b" 1]}`, Options{Model: KV}, EDN, notLinearizable},
+		{
+			"edn: keys of a map of registers",
+			`{:process 1 :type :invoke :f :write :value ["a" 1]} {:process 1 :type :ok :f :write :value ["a" 1]}
+			{:process 1 :type :invoke :f :read :value ["b" nil]} {:process 1 :type :ok :f :read :value ["b" 1]}`,
+			Options{Model: KV},
+			EDN, notLinearizable,
+		},
 		{"edn: maps differ by what is in them", writeThenRead(`{:a 1, :b {:c 2}}`, `{:a 1, :b {:c 3}}`), Options{}, EDN, notLinearizable},
 		{"edn: maps have no order", writeThenRead(`{:a 1, :b 2}`, `{:b 2, :a 1}`), Options{}, EDN, linearizable},
 		{"edn: sets have no order", writeThenRead(`#{1 2}`, `#{2 1}`), Options{}, EDN, linearizable},
@@ -79,20 +129,44 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 		{"edn: characters of two halves", writeThenRead(`"\uD83D\uDE00"`, `"\uD83D\uDE01"`), Options{}, EDN, notLinearizable},
 		{"edn: an escape is what it stands for", writeThenRead(`"\uD83D\uDE00"`, `"😀"`), Options{}, EDN, linearizable},
 		{"edn: integers beyond 64 bits", writeThenRead(`99999999999999999999N`, `+99999999999999999999`), Options{}, EDN, linearizable},
-		{"edn: a string is no number, as a key", `{:process 1 :type :invoke :f :write :value ["1" 5]} {:process 1 :type :ok :f :write :value ["1" 5]}
-			{:process 1 :type :invoke :f :read :value [1 nil]} {:process 1 :type :ok :f :read :value [1 5]}`, Options{Model: KV}, EDN, notLinearizable},
+		{
+			"edn: a string is no number, as a key",
+			`{:process 1 :type :invoke :f :write :value ["1" 5]} {:process 1 :type :ok :f :write :value ["1" 5]}
+			{:process 1 :type :invoke :f :read :value [1 nil]} {:process 1 :type :ok :f :read :value [1 5]}`,
+			Options{Model: KV},
+			EDN, notLinearizable,
+		},
 		{"edn: packed", gzipped(writeThenRead("1", "2")), Options{}, EDN, notLinearizable},
 		{"edn: a byte order mark", "\ufeff" + writeThenRead("1", "1"), Options{}, EDN, linearizable},
-		{"append-list", `{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
+		{
+			"append-list", `{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
 			{:process 1 :type :invoke :f :append :value 2} {:process 1 :type :ok :f :append :value 2}
-			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1 2]}`, Options{Model: AppendList}, EDN, linearizable},
-		{"append-list: one is lost", `{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
+			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1 2]}`,
+			Options{Model: AppendList},
+			EDN, linearizable,
+		},
+		{
+			"append-list: one is lost",
+			`{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
 			{:process 1 :type :invoke :f :append :value 2} {:process 1 :type :ok :f :append :value 2}
-			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [2]}`, Options{Model: AppendList}, EDN, notLinearizable},
-		{"append-list: 1 2 is not 12", `{:process 1 :type :invoke :f :append :value 12} {:process 1 :type :ok :f :append :value 12}
-			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1 2]}`, Options{Model: AppendList}, EDN, notLinearizable},
-		{"mutex", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 1 :type :invoke :f :release} {:process 1 :type :ok :f :release}
-			{:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{Model: Mutex}, EDN, linearizable},
+			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [2]}`,
+			Options{Model: AppendList},
+			EDN, notLinearizable,
+		},
+		{
+			"append-list: 1 2 is not 12",
+			`{:process 1 :type :invoke :f :append :value 12} {:process 1 :type :ok :f :append :value 12}
+			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1 2]}`,
+			Options{Model: AppendList},
+			EDN, notLinearizable,
+		},
+		{
+			"mutex", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 1 :type :invoke :f :release} {:process 1 :type :ok :f :release}
+			{:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`,
+			Options{Model: Mutex},
+			EDN,
+			linearizable,
+		},
 		{"mutex: held twice", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{Model: Mutex}, EDN, notLinearizable},
 		{"jepsen: nil is a value", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, notLinearizable},
 		{"jepsen: a failed cas is a mismatch", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, notLinearizable},
@@ -101,11 +175,22 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 		{"jepsen: dates, threads, other lines", "2020-01-01 00:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:read\tnil\nINFO  jepsen.core - Starting\nINFO  jepsen.util - :nemesis\t:info\t:start\tnil\nINFO  jepsen.util - 0 :ok :read 3\n", Options{}, JepsenLog, notLinearizable},
 		{"kv-log: absent reads as empty", `{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" + `{:process 0, :type :ok, :f :get, :key "1", :value ""}`, Options{}, KVLog, linearizable},
 		{"kv-log: an append", `{:process 0, :type :invoke, :f :append, :key "1", :value "x"}` + "\n" + `{:process 0, :type :ok, :f :append, :key "1", :value "x"}` + "\n" +
-			`{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" + `{:process 0, :type :ok, :f :get, :key "1", :value "y"}`, Options{}, KVLog, notLinearizable},
-		{"edn: a time that goes back is that of the one before", `{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 1 :type :invoke :f :read :time 1900}
-			{:process 0 :type :ok :f :write :value 1 :time 3000} {:process 1 :type :ok :f :read :value 1 :time 2999}`, Options{}, EDN, linearizable},
-		{"edn: and its order still counts", `{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 0 :type :ok :f :write :value 1 :time 3000}
-			{:process 1 :type :invoke :f :read :time 1900} {:process 1 :type :ok :f :read :value 0 :time 1950}`, Options{}, EDN, notLinearizable},
+			`{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" +
+			`{:process 0, :type :ok, :f :get, :key "1", :value "y"}`, Options{}, KVLog, notLinearizable},
+		{
+			"edn: a time that goes back is that of the one before",
+			`{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 1 :type :invoke :f :read :time 1900}
+			{:process 0 :type :ok :f :write :value 1 :time 3000} {:process 1 :type :ok :f :read :value 1 :time 2999}`,
+			Options{},
+			EDN, linearizable,
+		},
+		{
+			"edn: and its order still counts",
+			`{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 0 :type :ok :f :write :value 1 :time 3000}
+			{:process 1 :type :invoke :f :read :time 1900} {:process 1 :type :ok :f :read :value 0 :time 1950}`,
+			Options{},
+			EDN, notLinearizable,
+		},
 		{"kv-log: a time that goes back", `{:process 0, :type :invoke, :f :put, :key "1", :value "x", :time 9}` + "\n" + `{:process 0, :type :ok, :f :put, :key "1", :value "x", :time 7}`, Options{}, KVLog, linearizable},
 		{"edn: nil is the absent key", writeThenReadKey("1", "nil"), Options{}, EDN, notLinearizable},
 		{"edn: nil counts if the register starts as nil", writeThenRead("1", "nil"), Options{Init: init("nil")}, EDN, notLinearizable},
@@ -117,18 +202,38 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 		{"edn: the new one", versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[2 1]"), Options{}, EDN, linearizable},
 		{"edn: two writes of one version", versionedHistory("[nil 1]", "[1 1]", "[nil 2]", "[1 2]", "[1 2]"), Options{}, EDN, notLinearizable},
 		{"edn: versions that go back", versionedHistory("[nil 1]", "[2 1]", "[nil 2]", "[1 2]", "[2 1]"), Options{}, EDN, notLinearizable},
-		{"edn: a version that a write without an answer made", `{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
-			versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[2 3]"), Options{}, EDN, notLinearizable},
-		{"edn: and was found in time", `{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
-			versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[3 1]"), Options{}, EDN, linearizable},
-		{"edn: a cas with versions", `{:process 1 :type :invoke :f :write :value [7 [nil 1]]} {:process 1 :type :ok :f :write :value [7 [1 1]]}
+		{
+			"edn: a version that a write without an answer made",
+			`{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
+				versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[2 3]"),
+			Options{},
+			EDN, notLinearizable,
+		},
+		{
+			"edn: and was found in time",
+			`{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
+				versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[3 1]"),
+			Options{},
+			EDN, linearizable,
+		},
+		{
+			"edn: a cas with versions",
+			`{:process 1 :type :invoke :f :write :value [7 [nil 1]]} {:process 1 :type :ok :f :write :value [7 [1 1]]}
 			{:process 1 :type :invoke :f :cas :value [7 [nil [1 2]]]} {:process 1 :type :ok :f :cas :value [7 [2 [1 2]]]}
-			{:process 2 :type :invoke :f :read :value [7 [nil nil]]} {:process 2 :type :ok :f :read :value [7 [1 1]]}`, Options{}, EDN, notLinearizable},
+			{:process 2 :type :invoke :f :read :value [7 [nil nil]]} {:process 2 :type :ok :f :read :value [7 [1 1]]}`,
+			Options{},
+			EDN, notLinearizable,
+		},
 		{"jepsen: a failed cas with an error just did not happen", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
 		{"jepsen: a time-out says nothing", logLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
 		{"jepsen: many keys", logLines("0 :invoke :write [7 3]", "0 :ok :write [7 3]", "1 :invoke :read [8 nil]", "1 :ok :read [8 3]"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: the console of today", "INFO [2025-03-02 10:00:00,101] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t3\nINFO [2025-03-02 10:00:00,104] jepsen worker 0 - jepsen.util 0\t:ok\t:write\t3\n" +
-			"java.net.ConnectException: Connection refused\n\tat java.net.Socket.connect(Socket.java:1)\nINFO [x] jepsen node n1 - jepsen.util :nemesis\t:info\t:kill\t{:n1 1}\n0\t:ok\t:write\t3\n", Options{}, JepsenLog, linearizable},
+		{
+			"jepsen: the console of today",
+			"INFO [2025-03-02 10:00:00,101] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t3\nINFO [2025-03-02 10:00:00,104] jepsen worker 0 - jepsen.util 0\t:ok\t:write\t3\n" +
+				"java.net.ConnectException: Connection refused\n\tat java.net.Socket.connect(Socket.java:1)\nINFO [x] jepsen node n1 - jepsen.util :nemesis\t:info\t:kill\t{:n1 1}\n0\t:ok\t:write\t3\n",
+			Options{},
+			JepsenLog, linearizable,
+		},
 		{"jepsen: history.txt", "0\t:invoke\t:write\t3\n0\t:ok\t:write\t3\n:nemesis\t:info\t:kill\tnil\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t4\n", Options{}, JepsenLog, notLinearizable},
 		{"brownout: a list", "[" + jsonGet("") + ",\n" + strings.Replace(jsonGet("v"), `1,"client":1`, `2,"client":2`, 1) + "]", Options{}, Brownout, notLinearizable},
 		{"brownout: objects over several lines", strings.ReplaceAll(jsonGet("v"), ",", ",\n"), Options{}, Brownout, notLinearizable},
@@ -164,7 +269,8 @@ func writeThenRead(written, found string) string {
 
 // writeThenReadKey is like writeThenRead, but for key 7 of a map of registers.
 func writeThenReadKey(written, found string) string {
-	return strings.ReplaceAll(writeThenRead("[7 "+written+"]", "[7 "+found+"]"), ":f :read}", ":f :read :value [7 nil]}")
+	return strings.ReplaceAll(writeThenRead("[7 "+written+"]", "[7 "+found+"]"), ":f :read}",
+		":f :read :value [7 nil]}")
 }
 
 // versionedHistory returns a history of two writes and a read on a register whose values have versions.
@@ -283,7 +389,8 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(`{:process 0, :type :invoke, :f :append, :key "1", :value "x"}`), "append-list")
 	f.Add([]byte("0\t:invoke\t:write\t[7 3]\n0\t:info\t:write\t[7 3]\t:timeout\n0\t:invoke\t:read\t[7 nil]\n"), "")
 	f.Add([]byte(versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[2 1]")), "")
-	f.Add([]byte(new(etcdReport).put("a", "1", 2).cas("a", 2, "2", true).read(`"Start":"a","End":"z"`, "a", "2", 3).String()), "")
+	f.Add([]byte(new(etcdReport).put("a", "1", 2).cas("a", 2, "2", true).read(`"Start":"a","End":"z"`, "a", "2",
+		3).String()), "")
 	f.Fuzz(func(t *testing.T, in []byte, model string) {
 		h, err := Read(bytes.NewReader(in), Options{Model: Model(model)})
 		// the readers of these histories leave validation to the checker
@@ -308,7 +415,8 @@ func TestIgnoredNilReadsAreCounted(t *testing.T) {
 
 func TestClientNumbersMatchProcessNumbers(t *testing.T) {
 	call := func(process int, end string) string {
-		return fmt.Sprintf("{:process %d :type :invoke :f :read} {:process %d :type :%s :f :read :value 0}\n", process, process, end)
+		return fmt.Sprintf("{:process %d :type :invoke :f :read} {:process %d :type :%s :f :read :value 0}\n", process,
+			process, end)
 	}
 	h, err := Read(strings.NewReader(call(7, "ok")+call(2, "info")+call(2, "ok")+call(7, "ok")), Options{})
 	if err != nil {
@@ -327,7 +435,8 @@ func TestBlankLinesAreSkippedButCountInLineNumbers(t *testing.T) {
 	line := func(op, client int, kind string) string {
 		return fmt.Sprintf(`{"op":%d,"client":%d,"key":"k","kind":%q,"outcome":"unknown","due_ns":1,"call_ns":%d,"return_ns":%d,"node":"n1"}`+"\n", op, client, kind, op, op)
 	}
-	in := "\n\r\n" + line(1, 1, "get") + line(2, 2, "get") + " \n\n\n" + line(3, 3, "delete") + line(4, 1, "get") + "\n\n"
+	in := "\n\r\n" + line(1, 1, "get") + line(2, 2, "get") + " \n\n\n" + line(3, 3, "delete") + line(4, 1, "get") +
+		"\n\n"
 	h, err := Read(strings.NewReader(in), Options{})
 	if err != nil || len(h.Ops) != 4 {
 		t.Fatalf("%d operations, %v", len(h.Ops), err)
@@ -337,10 +446,12 @@ func TestBlankLinesAreSkippedButCountInLineNumbers(t *testing.T) {
 			t.Errorf("operation %d is on line %d, want %d", i+1, got, want)
 		}
 	}
-	if _, err := Read(strings.NewReader(in), Options{Model: CASRegister}); err == nil || !strings.HasPrefix(err.Error(), "line 8: kind \"delete\"") {
+	if _, err := Read(strings.NewReader(in), Options{Model: CASRegister}); err == nil ||
+		!strings.HasPrefix(err.Error(), "line 8: kind \"delete\"") {
 		t.Errorf("a delete of a cas-register: %v", err)
 	}
-	if _, err := Read(strings.NewReader(in+"{}"), Options{}); err == nil || !strings.HasPrefix(err.Error(), "line 12: ") {
+	if _, err := Read(strings.NewReader(in+"{}"), Options{}); err == nil ||
+		!strings.HasPrefix(err.Error(), "line 12: ") {
 		t.Errorf("a bad line after blank ones: %v", err)
 	}
 }
@@ -378,7 +489,8 @@ func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
 			}
 		}
 	}
-	_, err := Read(strings.NewReader(strings.ReplaceAll(logLines("0 :invoke :write 1", "0 :ok :write 1"), "\n", "\r")), Options{})
+	_, err := Read(strings.NewReader(strings.ReplaceAll(logLines("0 :invoke :write 1", "0 :ok :write 1"), "\n", "\r")),
+		Options{})
 	if err == nil || !strings.Contains(err.Error(), `the lines end in \r alone`) {
 		t.Errorf("lines that end in \\r: %v", err)
 	}

@@ -14,7 +14,10 @@ import (
 )
 
 // unsupportedCompression maps magic numbers to the names of compression formats that cannot be read.
-var unsupportedCompression = map[string]string{"\x28\xb5\x2f\xfd": "zstd", "\xfd7zXZ\x00": "xz", "BZh": "bzip2", "PK\x03\x04": "zip"}
+var unsupportedCompression = map[string]string{
+	"\x28\xb5\x2f\xfd": "zstd", "\xfd7zXZ\x00": "xz", "BZh": "bzip2",
+	"PK\x03\x04": "zip",
+}
 
 // decodeInput returns the content of r as UTF-8, decoding gzip and UTF-16 if needed, and the size of the content, or 0
 // if the size is unknown. UTF-16 is supported because PowerShell's > operator writes it.
@@ -64,7 +67,8 @@ func peek(br *bufio.Reader) ([]byte, error) {
 // rejectCROnly returns an error for a file with bare \r line endings, which would be read as a single line.
 func rejectCROnly(br *bufio.Reader) error {
 	head, err := peek(br)
-	if err == nil && !history.IsSpool(head) && !bytes.Contains(head, []byte("\n")) && bytes.Contains(bytes.TrimRight(head, "\r"), []byte("\r")) {
+	if err == nil && !history.IsSpool(head) && !bytes.Contains(head, []byte("\n")) &&
+		bytes.Contains(bytes.TrimRight(head, "\r"), []byte("\r")) {
 		err = errors.New(`the lines end in \r alone: want \n or \r\n`)
 	}
 	return err

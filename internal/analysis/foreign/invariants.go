@@ -74,7 +74,8 @@ func (c *collector) splitKeys() ([]string, error) {
 	for i, op := range c.ops {
 		pair, _ := op.value.([]any)
 		if len(pair) != 2 {
-			return nil, op.errorf(":value %s: want [key value], as the reads have", abbreviate([]byte(formatEDN(op.value))))
+			return nil, op.errorf(":value %s: want [key value], as the reads have",
+				abbreviate([]byte(formatEDN(op.value))))
 		}
 		keys[i] = formatEDN(pair[0])
 		op.value = pair[1]

@@ -25,7 +25,8 @@ var syntaxes = map[string]func(process int, typ, f, value string) string{
 		return fmt.Sprintf("INFO\t[jepsen worker 0] jepsen.print: %d\t:%s\t:%s\t%s", p, typ, f, jsonToEDN(v))
 	},
 	"log in json": func(p int, typ, f, v string) string {
-		return fmt.Sprintf(`{"message":%q,"logger_name":"jepsen.print"}`, fmt.Sprintf("%d\t:%s\t:%s\t%s", p, typ, f, jsonToEDN(v)))
+		return fmt.Sprintf(`{"message":%q,"logger_name":"jepsen.print"}`,
+			fmt.Sprintf("%d\t:%s\t:%s\t%s", p, typ, f, jsonToEDN(v)))
 	},
 }
 
@@ -98,7 +99,8 @@ func TestOtherWorkloadsAreNotJudgedAsRegisters(t *testing.T) {
 		}
 	}
 	reentrant := formatHistory("edn", []testOp{same("acquire", `"c1"`), same("acquire", `"c1"`)})
-	if _, err := Read(strings.NewReader(reentrant), Options{}); err == nil || !strings.Contains(err.Error(), "reentrant") {
+	if _, err := Read(strings.NewReader(reentrant), Options{}); err == nil ||
+		!strings.Contains(err.Error(), "reentrant") {
 		t.Errorf("a lock with an owner: %v", err)
 	}
 }
@@ -110,12 +112,16 @@ func TestReadSkipsTextAroundEvents(t *testing.T) {
 		" :nemesis :kill :x}\n"
 	for name, in := range map[string]string{
 		"the test's options": start + formatHistory("log", stale),
-		"a long setup":       start + strings.Repeat("INFO\t[n1] jepsen.db: installing\n", 10000) + formatHistory("log", stale),
-		"a list":             "[" + strings.Join(events, ",") + "]",
-		"indentation":        "[\n" + strings.NewReplacer("{", "{\n  ", `,"`, ",\n  \"").Replace(strings.Join(events, ",\n")) + "]",
-		"the nemesis":        `{"process":"nemesis","type":"info","f":"start","value":"a\/b"}` + formatHistory("json", stale),
-		"1.0 for 1":          strings.Replace(formatHistory("json", stale), "[7,1]", "[7.0,1e0]", 1),
-		"Clojure's objects":  `{:process :nemesis :type :info :f :x :value [#"\d\"" #'a/b #:a{:b 1}]}` + formatHistory("edn", stale),
+		"a long setup": start + strings.Repeat("INFO\t[n1] jepsen.db: installing\n", 10000) +
+			formatHistory("log", stale),
+		"a list": "[" + strings.Join(events, ",") + "]",
+		"indentation": "[\n" +
+			strings.NewReplacer("{", "{\n  ", `,"`, ",\n  \"").Replace(strings.Join(events, ",\n")) + "]",
+		"the nemesis": `{"process":"nemesis","type":"info","f":"start","value":"a\/b"}` +
+			formatHistory("json", stale),
+		"1.0 for 1": strings.Replace(formatHistory("json", stale), "[7,1]", "[7.0,1e0]", 1),
+		"Clojure's objects": `{:process :nemesis :type :info :f :x :value [#"\d\"" #'a/b #:a{:b 1}]}` +
+			formatHistory("edn", stale),
 	} {
 		h, err := Read(strings.NewReader(in), Options{})
 		if err != nil {

@@ -31,7 +31,8 @@ func (r *ednReader) parseJSONAtom(w string) (any, error) {
 	f, err := strconv.ParseFloat(w, 64)
 	switch {
 	case err != nil || math.IsNaN(f) || math.IsInf(f, 0):
-		return nil, r.errorf("%q is not a JSON value: want a number, a string, true, false or null", abbreviate([]byte(w)))
+		return nil, r.errorf("%q is not a JSON value: want a number, a string, true, false or null",
+			abbreviate([]byte(w)))
 	case f == math.Trunc(f) && math.Abs(f) < 1<<53:
 		return int64(f), nil
 	}
@@ -53,7 +54,8 @@ func asEDN(v any) any {
 		if !ok {
 			continue
 		}
-		if s, text := v.(ednString); text && (name == "type" || name == "f" || (name == "process" && nameOf(s) == "nemesis")) {
+		if s, text := v.(ednString); text &&
+			(name == "type" || name == "f" || (name == "process" && nameOf(s) == "nemesis")) {
 			v = keyword(":" + nameOf(s))
 		}
 		d[":"+name] = v

@@ -51,7 +51,8 @@ func readLog(r io.Reader, yield func(record) bool) error {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		if d == nil {
-			if bytes.Contains(line.Text, []byte(runCompleteMessage)) && bytes.Contains(line.Text, []byte("jepsen.core")) {
+			if bytes.Contains(line.Text, []byte(runCompleteMessage)) &&
+				bytes.Contains(line.Text, []byte("jepsen.core")) {
 				completedLine = line.Number
 			}
 			continue
@@ -141,7 +142,8 @@ func (form *logForm) parseOperation(line string) (dict, error) {
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
-		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", abbreviate([]byte(line)))
+		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE",
+			abbreviate([]byte(line)))
 	}
 	d[":f"] = keyword(f)
 	return d, parseLogValue(d, rest)

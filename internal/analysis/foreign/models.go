@@ -74,7 +74,8 @@ func (e *event) parseRegisterOp(h *History, f string, v any) error {
 		e.op.Value = formatValue(pair[1])
 	case ":append":
 		if _, text := v.(ednString); !text || h.Model != KV {
-			return e.errorf(":f :append of %s: model kv concatenates strings; use model append-list for lists", formatEDN(v))
+			return e.errorf(":f :append of %s: model kv concatenates strings; use model append-list for lists",
+				formatEDN(v))
 		}
 		e.op.Kind = history.Append
 		e.op.Value = formatValue(v)
@@ -190,7 +191,8 @@ func formatValue(v any) *string {
 // look like a value of another type.
 func formatKey(v any, mixed bool) string {
 	s, ok := v.(ednString)
-	if !ok || (mixed && (s == "" || strings.ContainsAny(string(s[:1]), ":[({#\"+-0123456789") || s == "nil" || s == "true" || s == "false")) {
+	if !ok || (mixed && (s == "" || strings.ContainsAny(string(s[:1]), ":[({#\"+-0123456789") || s == "nil" ||
+		s == "true" || s == "false")) {
 		return formatEDN(v)
 	}
 	return string(s)

@@ -15,7 +15,10 @@ type Words struct {
 }
 
 // jepsenFunctions maps each kind of register or list operation to Jepsen's name for it.
-var jepsenFunctions = map[history.Kind]string{history.Get: "read", history.Put: "write", history.Delete: "write", history.CAS: "cas", history.Append: "append"}
+var jepsenFunctions = map[history.Kind]string{
+	history.Get: "read", history.Put: "write", history.Delete: "write",
+	history.CAS: "cas", history.Append: "append",
+}
 
 // usesBrownoutNames reports whether operations have brownout's names and values are plain strings.
 func (w Words) usesBrownoutNames() bool {

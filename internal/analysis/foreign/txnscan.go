@@ -30,7 +30,8 @@ func (s *txnScanner) next(r *ednReader) *clientEvent {
 	s.event = clientEvent{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
 	s.values = s.values[:0]
 	s.fields = s.fields[:0]
-	if !s.skip('{') || !s.readItemsUntil('}', s.field) || s.event.process < 0 || s.event.typ == "" || len(s.event.steps) == 0 {
+	if !s.skip('{') || !s.readItemsUntil('}', s.field) || s.event.process < 0 || s.event.typ == "" ||
+		len(s.event.steps) == 0 {
 		return nil
 	}
 	r.line += bytes.Count(s.text[:s.pos], []byte("\n"))

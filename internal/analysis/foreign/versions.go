@@ -21,7 +21,10 @@ func (b *builder) useVersions() {
 	}
 	b.h.wasWrite = map[int64]bool{}
 	for _, ops := range keys {
-		v := keyVersions{b: b, ops: ops, values: map[int64]string{}, acknowledged: map[int64]bool{}, unknownWrites: map[string][]int{}, assignedVersion: map[int]int64{}}
+		v := keyVersions{
+			b: b, ops: ops, values: map[int64]string{}, acknowledged: map[int64]bool{},
+			unknownWrites: map[string][]int{}, assignedVersion: map[int]int64{},
+		}
 		if v.collect() && v.assignUnknownWrites() {
 			v.rewrite()
 		}

@@ -151,7 +151,8 @@ func (w *workloadDetector) err(m Model) error {
 	if r.maps {
 		name = "bank"
 	}
-	why := fmt.Sprintf("a read returns %s, and no operation writes such a collection", abbreviate([]byte(formatEDN(r.value))))
+	why := fmt.Sprintf("a read returns %s, and no operation writes such a collection",
+		abbreviate([]byte(formatEDN(r.value))))
 	return unsupportedWorkloadError(r.line, name+" or similar", why)
 }
 

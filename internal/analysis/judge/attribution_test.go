@@ -159,7 +159,8 @@ func TestReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 			tt.modify(st)
 			res := mustJudge(t, st.files(t))
-			if message := res.Why + strings.Join(res.Warnings, "; "); res.Reason != tt.want || !strings.Contains(message, tt.why) {
+			if message := res.Why + strings.Join(res.Warnings, "; "); res.Reason != tt.want ||
+				!strings.Contains(message, tt.why) {
 				t.Errorf("%s: %s\nwant %s: %s", res.Reason, message, tt.want, tt.why)
 			}
 		})
@@ -169,7 +170,8 @@ func TestReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 func TestDiagnosisTextForQuotaClientCrashAndOOM(t *testing.T) {
 	throttled := ""
 	for at := int64(0); at <= 12*s; at += 100 * ms {
-		throttled += fmt.Sprintf(`{"t_ns":%d,"node":"host","source":"host","values":{%q:%d}}`+"\n", at, run.HostThrottled, at/2)
+		throttled += fmt.Sprintf(`{"t_ns":%d,"node":"host","source":"host","values":{%q:%d}}`+"\n", at,
+			run.HostThrottled, at/2)
 	}
 	for _, tt := range []struct {
 		want, telemetry string

@@ -143,7 +143,8 @@ func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
 		}
 		last := lastFault(faults, nil)
 		later := func(o *history.Op) bool { return isAcknowledgedWrite(o) && o.Call > last.End }
-		return last != nil && rec.findOp(allTime, isAcknowledgedWrite) != nil && rec.findOp(span{last.End, allTime.end}, later) == nil
+		return last != nil && rec.findOp(allTime, isAcknowledgedWrite) != nil &&
+			rec.findOp(span{last.End, allTime.end}, later) == nil
 	}
 	return true
 }
@@ -218,7 +219,8 @@ func hostExcuse(f *run.FailureData) finding {
 		}
 	}
 	return cmp.Or(
-		ifAboveLimit(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLostShare),
+		ifAboveLimit(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped,
+			maxWaitLostShare),
 		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxWaitLostShare),
 		cpu,
 		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLostShare),
@@ -239,7 +241,8 @@ func (j *judgement) unhealedFault() finding {
 			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlack && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
-		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage, "memory.oom")
+		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage,
+			"memory.oom")
 		if !restarted || (probed && !endsProcess) {
 			return finding{
 				run.FaultNotHealed,

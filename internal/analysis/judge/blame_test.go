@@ -272,7 +272,8 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 		{"a loss where only reads may be stale", lost, no, yes, broken},
 		{"a stale read beside a loss", func(st *fakeRun) { stale(st); lost(st) }, no, yes, broken},
 		{
-			"a loss that may be a stale final read", func(st *fakeRun) { lost(st); addUnreadyFollower(st, nil) }, no, yes,
+			"a loss that may be a stale final read", func(st *fakeRun) { lost(st); addUnreadyFollower(st, nil) }, no,
+			yes,
 			run.GuaranteeUnknown,
 		},
 		{"a loss that is documented", lost, no, no, notPromised},

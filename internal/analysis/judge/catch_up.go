@@ -38,7 +38,8 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 		}
 		if nodes[series.Node] == nil {
 			c := &catchUpTracker{leaderPos: math.NaN(), pendingHeals: healTimesOf(series.Node, faults)}
-			c.pendingHeals = slices.DeleteFunc(c.pendingHeals, func(t int64) bool { return !rec.selectsNode(selected, series, t) })
+			c.pendingHeals = slices.DeleteFunc(c.pendingHeals,
+				func(t int64) bool { return !rec.selectsNode(selected, series, t) })
 			nodes[series.Node] = c
 		}
 		switch c := nodes[series.Node]; series.Name { // in a sample, the leader's position precedes the node's

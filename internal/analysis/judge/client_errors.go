@@ -34,7 +34,10 @@ func (t *errorTally) add(o *history.Op) {
 		if t.byText == nil {
 			t.byText = map[string]*run.ClientError{}
 		}
-		t.byText[string(t.keyBuf)] = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error), Count: 1}
+		t.byText[string(t.keyBuf)] = &run.ClientError{
+			Outcome: string(o.Outcome),
+			Text:    strings.Clone(o.Error), Count: 1,
+		}
 	}
 }
 

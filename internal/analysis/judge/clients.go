@@ -140,7 +140,8 @@ func (rec *record) newMoreClientsModel(waiting, periods []span) *moreClientsMode
 		if c.covers(o.Due) && overlapWith(waiting, o.Due, o.Due+1) > 0 {
 			due++
 		}
-		if o.Return > o.Call && c.covers(o.Call) && overlapWith(waiting, o.Call-clientTurnaround, o.Call+clientTurnaround) > 0 {
+		if o.Return > o.Call && c.covers(o.Call) &&
+			overlapWith(waiting, o.Call-clientTurnaround, o.Call+clientTurnaround) > 0 {
 			sent++
 		}
 	}
@@ -177,7 +178,8 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 		if share == 0 {
 			continue
 		}
-		if j.verdictWithChange(p, func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }) != v {
+		if j.verdictWithChange(p,
+			func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }) != v {
 			what := "the number of clients limited throughput"
 			if p.Metric.Service {
 				what = "service times were measured at a lower concurrency than requested"
@@ -208,7 +210,8 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 		why = fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
 			"all shards share; %s", load.Clients, j.rec.clientWaitAdvice(periods))
 	case load.Retries == 0 && j.rec.poolNeverFull(periods): // with retries, service times omit the earlier attempts
-		why = "the service times meet the limit, and requests waited for " + internalWaitsText + "; expect the service time"
+		why = "the service times meet the limit, and requests waited for " + internalWaitsText +
+			"; expect the service time"
 	default:
 		return ""
 	}
@@ -228,5 +231,6 @@ func (rec *record) poolNeverFull(periods []span) bool {
 	if rec.testbed.load == nil || rec.testbed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
 		return false
 	}
-	return !slices.ContainsFunc(periods, func(s span) bool { return rec.testbed.load.Pool.FullShare(s.start, s.end) > 0 })
+	return !slices.ContainsFunc(periods,
+		func(s span) bool { return rec.testbed.load.Pool.FullShare(s.start, s.end) > 0 })
 }

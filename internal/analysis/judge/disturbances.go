@@ -104,7 +104,10 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 				continue
 			}
 			why := n.withLimitMessage(durationAndStartText(p.Still), "limit").why
-			parts = append(parts, disturbance{span: s, source: sourceHostCPU, why: why, lostCPUShare: n.Share, cause: n.NoiseCause})
+			parts = append(parts, disturbance{
+				span: s, source: sourceHostCPU, why: why, lostCPUShare: n.Share,
+				cause: n.NoiseCause,
+			})
 		}
 	}
 	for len(parts) > 0 {
@@ -148,7 +151,8 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
-			return g.How == n.How && min(g.End, n.End)-max(g.Start, n.Start) > (max(g.End, n.End)-min(g.Start, n.Start))/2 && !slices.Contains(g.nodes, n.node)
+			return g.How == n.How && min(g.End, n.End)-max(g.Start,
+				n.Start) > (max(g.End, n.End)-min(g.Start, n.Start))/2 && !slices.Contains(g.nodes, n.node)
 		})
 		if i < 0 {
 			groups = append(groups, group{[]string{n.node}, n.StoodData})
@@ -278,11 +282,14 @@ func overlapWith(spans []span, start, end int64) (sum int64) {
 // lostTime returns how much of [start, end) may have been lost to the disturbances.
 func (c *correction) lostTime(start, end int64) int64 {
 	sum := float64(overlapWith(c.stalls, start, end))
-	i, _ := slices.BinarySearchFunc(c.slowdowns, start, func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
+	i, _ := slices.BinarySearchFunc(c.slowdowns, start,
+		func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
 	for ; i < len(c.slowdowns) && c.slowdowns[i].start < end; i++ {
-		sum += c.slowdowns[i].lostCPUShare * float64(max(0, min(c.slowdowns[i].end, end)-max(c.slowdowns[i].start, start)))
+		sum += c.slowdowns[i].lostCPUShare * float64(max(0,
+			min(c.slowdowns[i].end, end)-max(c.slowdowns[i].start, start)))
 	}
-	i, _ = slices.BinarySearchFunc(c.throttles, start, func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
+	i, _ = slices.BinarySearchFunc(c.throttles, start,
+		func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
 	for ; i < len(c.throttles) && c.throttles[i].start < end; i++ {
 		d := &c.throttles[i]
 		sum += min(d.lostCPUShare*float64(d.end-d.start), float64(min(d.end, end)-max(d.start, start)))
@@ -310,7 +317,8 @@ func (c *correction) callTime(o *history.Op) int64 {
 func (c *correction) outcome(o *history.Op) history.Outcome {
 	switch {
 	case c == nil || o.Outcome == history.OK:
-	case c.excusesFailure != nil && c.excusesFailure(o), c.excusesFailure == nil && c.lostTime(o.Due, max(o.Return, o.Due+10)) > 0:
+	case c.excusesFailure != nil && c.excusesFailure(o), c.excusesFailure == nil &&
+		c.lostTime(o.Due, max(o.Return, o.Due+10)) > 0:
 		return history.OK
 	}
 	return o.Outcome
@@ -319,7 +327,8 @@ func (c *correction) outcome(o *history.Op) history.Outcome {
 // explainsLeaderChange reports whether a disturbance may have caused the leader change at t. A change that a fault
 // explains, such as by killing the leader, is not attributed to a slow host.
 func (c *correction) explainsLeaderChange(t int64, explainedByFault func() bool) bool {
-	return c != nil && (overlapWith(c.afterNodeStalls, t, t+1) > 0 || (overlapWith(c.afterOtherDisturbances, t, t+1) > 0 && !explainedByFault()))
+	return c != nil && (overlapWith(c.afterNodeStalls, t, t+1) > 0 ||
+		(overlapWith(c.afterOtherDisturbances, t, t+1) > 0 && !explainedByFault()))
 }
 
 // measurableTime returns the time in spans that counts toward a rate. For a closed loop, it excludes the lost time.
@@ -344,7 +353,8 @@ func (j *judgement) decisiveDisturbance(p expectation, v run.Verdict) disturbanc
 	own, base := expect.Periods(p.Sentence, j.metricSource())
 	overlapping := func(spans []metric.Span) []disturbance {
 		merged := mergeSpans(spans)
-		return slices.DeleteFunc(slices.Clone(all), func(d disturbance) bool { return overlapWith(merged, d.start, d.backlogEnd()) == 0 })
+		return slices.DeleteFunc(slices.Clone(all),
+			func(d disturbance) bool { return overlapWith(merged, d.start, d.backlogEnd()) == 0 })
 	}
 	changesVerdict := func(ds []disturbance) bool {
 		return len(ds) > 0 && j.verdictWithCorrection(p, newCorrection(ds, j.rec.plan.Load.Closed)) != v
@@ -356,7 +366,8 @@ func (j *judgement) decisiveDisturbance(p expectation, v run.Verdict) disturbanc
 			continue
 		}
 		for source := range numSources {
-			if only := slices.DeleteFunc(slices.Clone(candidates), func(d disturbance) bool { return d.source != source }); changesVerdict(only) {
+			if only := slices.DeleteFunc(slices.Clone(candidates),
+				func(d disturbance) bool { return d.source != source }); changesVerdict(only) {
 				return summarizeDisturbances(only)
 			}
 		}
@@ -438,7 +449,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 		markInconclusive(e, finding{run.TestbedLate, "testbed starved: " + n.why})
 		return true
 	}
-	queued := cmp.Or(j.tooFewClientsExcuse(p, e.Verdict), j.unsentOpsExcuse(p, e.Verdict), j.clientQueueExcuse(p, e.Verdict))
+	queued := cmp.Or(j.tooFewClientsExcuse(p, e.Verdict), j.unsentOpsExcuse(p, e.Verdict),
+		j.clientQueueExcuse(p, e.Verdict))
 	if queued != "" {
 		markInconclusive(e, finding{run.LoadNotSent, queued})
 		return true

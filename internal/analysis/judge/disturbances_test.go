@@ -98,11 +98,14 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 	}{
 		{"a stall gives a mild fault no credit", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
 		{"nor does it make it guilty", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
-		{"a run of before it was known when says what it said", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
-			st.removeFaultEffect()
-			st.stallLoadGenerator(6*s, 6300*ms)
-			delete(st.event(run.LoadEnded).Data, "still_least_ns")
-		}, run.Pass, ""},
+		{
+			"a run of before it was known when says what it said", "p99(put) during disk.delay > 5x baseline",
+			func(st *fakeRun) {
+				st.removeFaultEffect()
+				st.stallLoadGenerator(6*s, 6300*ms)
+				delete(st.event(run.LoadEnded).Data, "still_least_ns")
+			}, run.Pass, "",
+		},
 		{"a stall in the recovery", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Pass, ""},
 		{"a stall in the recovery, which is asked about", "p99(put) in recovery < 10ms", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
 		{"a stall in the baseline hides a fault", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(3*s, 3300*ms) }, run.Inconclusive, "300ms at 3s"},
@@ -127,11 +130,14 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.plan.Faults[0].Kind = "process.pause"
 			st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n2")
 		}, run.Pass, ""},
-		{"another node than the one that the fault stopped", "p99(put) during process.pause > 5x baseline", func(st *fakeRun) {
-			st.removeFaultEffect()
-			st.plan.Faults[0].Kind = "process.pause"
-			st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n3")
-		}, run.Inconclusive, "but n3 was frozen for 300ms"},
+		{
+			"another node than the one that the fault stopped", "p99(put) during process.pause > 5x baseline",
+			func(st *fakeRun) {
+				st.removeFaultEffect()
+				st.plan.Faults[0].Kind = "process.pause"
+				st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n3")
+			}, run.Inconclusive, "but n3 was frozen for 300ms",
+		},
 		{"an election after a node was stopped", "leader_changes during disk.delay = 1", func(st *fakeRun) {
 			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n2")
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
@@ -140,7 +146,9 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
 			st.addHostData("fault", run.HostData{Parts: []run.HostPart{
-				{Still: run.Still{Start: 5 * s, End: 6 * s}}, {Still: run.Still{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8}, {Still: run.Still{Start: 6500 * ms, End: 8 * s}},
+				{Still: run.Still{Start: 5 * s, End: 6 * s}},
+				{Still: run.Still{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8},
+				{Still: run.Still{Start: 6500 * ms, End: 8 * s}},
 			}})
 		}, run.Inconclusive, "but other programs used 80 % of the host's CPU time for 500ms at 6s"},
 		{"a fault that passes in spite of a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
@@ -157,19 +165,26 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.addForeignCPU(5*s, 8*s, 0.4)
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "other programs used 40 %"},
-		{"others used the CPUs when nothing is asked about", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) {
-			share := 0.4
-			st.addHostData("recovery", run.HostData{ForeignCPU: &share, Parts: []run.HostPart{{Still: run.Still{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
-		}, run.Pass, ""},
+		{
+			"others used the CPUs when nothing is asked about", "p99(put) during disk.delay < 20x baseline",
+			func(st *fakeRun) {
+				share := 0.4
+				st.addHostData("recovery",
+					run.HostData{ForeignCPU: &share, Parts: []run.HostPart{{Still: run.Still{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
+			}, run.Pass, "",
+		},
 		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *fakeRun) {
 			st.delayReplies(9*s, 9100*ms)
 			st.addHostData("recovery", run.HostData{DiskStill: []run.Still{{Start: 9 * s, End: 9100 * ms}}})
 		}, run.Inconclusive, "but the host's disk stalled for 100ms at 9s"},
-		{"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
-			st.removeFaultEffect()
-			st.delayReplies(6*s, 6300*ms)
-			st.addHostData("fault", run.HostData{DiskStill: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
-		}, run.Pass, ""},
+		{
+			"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline",
+			func(st *fakeRun) {
+				st.removeFaultEffect()
+				st.delayReplies(6*s, 6300*ms)
+				st.addHostData("fault", run.HostData{DiskStill: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
+			}, run.Pass, "",
+		},
 		{"nobody could watch the nodes", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.stallNodes(run.NodesUnwatched, 6*s, 6300*ms, "")
@@ -181,7 +196,8 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.stallLoadGenerator(6*s, 6300*ms)
 		}, run.Inconclusive, late},
 		{
-			"too few clients for the throughput", "throughput during disk.delay > 80% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Inconclusive,
+			"too few clients for the throughput", "throughput during disk.delay > 80% of baseline",
+			func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Inconclusive,
 			"but all 4 clients were busy for",
 		},
 		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
@@ -223,7 +239,8 @@ func TestLoadResultReportsWaitForFreeClients(t *testing.T) {
 		"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
 	}
-	if w := got.Waited; len(w) != 2 || w[0].Phase != "fault" || w[0].DuePerS != 50 || w[0].SentPerS > 21 || w[0].Share < 0.9 || w[0].NeverSent != 0 {
+	if w := got.Waited; len(w) != 2 || w[0].Phase != "fault" || w[0].DuePerS != 50 || w[0].SentPerS > 21 ||
+		w[0].Share < 0.9 || w[0].NeverSent != 0 {
 		t.Errorf("waited = %+v", got.Waited)
 	}
 }

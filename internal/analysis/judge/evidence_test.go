@@ -62,7 +62,8 @@ func TestHealthyShardIsNotBlamedForQueueingBehindFailedShard(t *testing.T) {
 			return o.Call + ms, history.OK
 		})
 		st.setExpectations(expectation)
-		if e := mustJudge(t, st.files(t)).Expectations[0]; e.Verdict != run.Inconclusive || e.Reason != run.LoadNotSent {
+		if e := mustJudge(t, st.files(t)).Expectations[0]; e.Verdict != run.Inconclusive ||
+			e.Reason != run.LoadNotSent {
 			t.Errorf("%s: %s: %s", expectation, e.Verdict, e.Why)
 		}
 	}
@@ -96,7 +97,8 @@ func TestWarnsAboutReplicaThatServedNothingAfterItsFault(t *testing.T) {
 			}
 		}
 		warnings := mustJudge(t, st.files(t)).Warnings
-		got := slices.ContainsFunc(warnings, func(w string) bool { return strings.HasPrefix(w, "n2 served no request") })
+		got := slices.ContainsFunc(warnings,
+			func(w string) bool { return strings.HasPrefix(w, "n2 served no request") })
 		if got != want {
 			t.Errorf("clients returned %t: warnings %q", returned, warnings)
 		}

@@ -38,7 +38,10 @@ func parseExpectations(pl *plan.Plan) []expectation {
 // evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
 func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
-		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
+		return run.Expectation{
+			Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive,
+			Reason: run.NotUnderstood, Why: oneLine(p.err.Error()),
+		}, aboutRun
 	}
 	if e, ok := j.evaluateNamedCheck(p); ok {
 		return e, aboutHistory

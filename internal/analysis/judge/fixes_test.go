@@ -27,7 +27,8 @@ func TestRegainedFraction(t *testing.T) {
 		{"no time after it", pace(2*ms, 4*ms, 500), pace(22*ms, 44*ms, 490), nil, "", math.NaN()},
 	} {
 		lost, share := regainedFraction(tt.before, tt.slow, tt.fixed)
-		if lost != tt.lost || (share == nil) != math.IsNaN(tt.share) || (share != nil && math.Abs(*share-tt.share) > 1e-9) {
+		if lost != tt.lost || (share == nil) != math.IsNaN(tt.share) ||
+			(share != nil && math.Abs(*share-tt.share) > 1e-9) {
 			t.Errorf("%s: %q %v, want %q %v", tt.name, lost, share, tt.lost, tt.share)
 		}
 	}
@@ -69,10 +70,13 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 			t.Fatalf("%s: %d fixes", tt.name, len(res.Fixes))
 		}
 		f, e := res.Fixes[0], res.Expectations[len(res.Expectations)-1]
-		if f.TookHold != tt.tookEffect || e.Verdict != tt.want || res.Verdict != tt.want || (tt.want != run.Pass && (res.Reason != run.FixNotSeen || e.Reason != run.FixNotSeen)) {
-			t.Errorf("%s: took hold %s; %s: %s; run %s: %s (%s), want %s", tt.name, f.TookHold, e.Verdict, e.Why, res.Verdict, res.Why, res.Reason, tt.want)
+		if f.TookHold != tt.tookEffect || e.Verdict != tt.want || res.Verdict != tt.want ||
+			(tt.want != run.Pass && (res.Reason != run.FixNotSeen || e.Reason != run.FixNotSeen)) {
+			t.Errorf("%s: took hold %s; %s: %s; run %s: %s (%s), want %s", tt.name, f.TookHold, e.Verdict, e.Why,
+				res.Verdict, res.Why, res.Reason, tt.want)
 		}
-		if f.At != 6500*ms || f.Done != 6600*ms || f.Before == nil || f.Slow == nil || f.Fixed == nil || f.Nodes[0] != "n2" {
+		if f.At != 6500*ms || f.Done != 6600*ms || f.Before == nil || f.Slow == nil || f.Fixed == nil ||
+			f.Nodes[0] != "n2" {
 			t.Errorf("%s: %+v", tt.name, f)
 		}
 	}

@@ -109,7 +109,8 @@ func (j *judgement) breachOfUnwrittenValue(g *run.Guarantees, at int64) run.Brea
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
 		return j.breachOfClaim(g.Consistency, at)
 	}
-	return j.breachOfClaim(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"}, at)
+	return j.breachOfClaim(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"},
+		at)
 }
 
 // breachOfClaim returns whether an anomaly at the given time breaks a claim, and the explanation.

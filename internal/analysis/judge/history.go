@@ -55,7 +55,10 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		}
 	}
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
-		return run.Consistency{}, &history.LineError{Line: h.Line(file.filePosition(e.Index)), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
+		return run.Consistency{}, &history.LineError{
+			Line: h.Line(file.filePosition(e.Index)),
+			Err:  fmt.Errorf("operation %d: %s", e.Op, e.Why),
+		}
 	}
 	if err != nil {
 		return run.Consistency{}, err
@@ -71,7 +74,8 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	for i := range c.Violations {
 		v := &c.Violations[i]
 		v.Untimed = h.Untimed
-		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil && v.Label == "phantom value" {
+		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil &&
+			v.Label == "phantom value" {
 			v.Context = append(v.Context, "if that was the initial value, set it with --init")
 		}
 	}

@@ -76,7 +76,8 @@ func (rec *record) tallyRequests(faultFree []span) map[history.Kind]*requestTall
 		}
 		t.failed++
 		t.lastError = strings.TrimPrefix(o.Error, string(o.Kind)+": ")
-		if until := min(o.Return+1, rec.loadEnd()); until > o.Call && overlapWith(faultFree, o.Call, until) == until-o.Call {
+		if until := min(o.Return+1, rec.loadEnd()); until > o.Call &&
+			overlapWith(faultFree, o.Call, until) == until-o.Call {
 			t.streak++
 			t.from = cmp.Or(t.from, o.Call)
 			t.to = o.Call

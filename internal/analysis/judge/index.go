@@ -85,7 +85,11 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 			f.End = math.MaxInt64 - faultTimeSlack
 		}
 		if family, _, _ := strings.Cut(p.Kind, "."); fired {
-			out = append(out, activeFault{span{f.Start - faultTimeSlack, f.End + faultTimeSlack}, family, f.Nodes, f.End + faultTimeSlack})
+			out = append(out, activeFault{
+				span{f.Start - faultTimeSlack, f.End + faultTimeSlack},
+				family, f.Nodes,
+				f.End + faultTimeSlack,
+			})
 		}
 		if t := f.Trigger; t != nil && t.At != 0 { // the trigger may stop its node until the fault is in place
 			held := span{t.At - faultTimeSlack, f.Start + faultTimeSlack}

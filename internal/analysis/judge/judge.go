@@ -71,7 +71,10 @@ type record struct {
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
 // there is no verdict then. The same files give the same result, except for cpu_ns.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
-	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}, dropped: &history.Table{}}
+	rec := &record{
+		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
+		dropped: &history.Table{},
+	}
 	res, err := rec.judge(ctx, opt)
 	if rec.checker != nil {
 		rec.checker.Close()
@@ -185,7 +188,8 @@ func explainMissingFile(err error) error {
 
 func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
 	res := run.Result{
-		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number, Seed: rec.plan.Seed,
+		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number,
+		Seed:       rec.plan.Seed,
 		Target:     rec.effectiveTarget(),
 		Phases:     rec.phaseResults(),
 		Cleanup:    run.Cleanup{Residue: rec.residue},
@@ -257,7 +261,10 @@ func (rec *record) earlyStop() *run.Stopped {
 		return nil
 	}
 	v := rec.testbed.violation
-	return &run.Stopped{Why: e.Text, Op: v.Op, Returned: v.Returned, Found: v.Found - v.Returned, StoppedIn: e.T - v.Returned}
+	return &run.Stopped{
+		Why: e.Text, Op: v.Op, Returned: v.Returned, Found: v.Found - v.Returned,
+		StoppedIn: e.T - v.Returned,
+	}
 }
 
 func cloneOrEmpty(m map[string]any) map[string]any {

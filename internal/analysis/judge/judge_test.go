@@ -325,11 +325,13 @@ func TestVerdict(t *testing.T) {
 		{"met expectations on a host whose disk stands still", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *fakeRun) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
 		{
-			"a late wire", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive,
+			"a late wire", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 },
+			run.Inconclusive,
 			"testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)",
 		},
 		{
-			"a wire that lost packets", func(st *fakeRun) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive,
+			"a wire that lost packets", func(st *fakeRun) { st.event(run.WireReport).Data["lost"] = 3.0 },
+			run.Inconclusive,
 			"testbed starved: the link emulator was overloaded and dropped 3 packets",
 		},
 		{"a part of the testbed died", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
@@ -377,7 +379,8 @@ func TestVerdict(t *testing.T) {
 			"fault f1 disk.delay was not verified as healed",
 		},
 		{
-			"a fault whose heal nobody looked at", func(st *fakeRun) { st.removeEvents(run.FaultVerified) }, run.Inconclusive,
+			"a fault whose heal nobody looked at", func(st *fakeRun) { st.removeEvents(run.FaultVerified) },
+			run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
 		{"no final read of a key", func(st *fakeRun) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
@@ -410,7 +413,8 @@ func TestVerdict(t *testing.T) {
 			}
 		}, run.Pass, "3 of 3 expectations met"},
 		{"an unsteady baseline matters where something is compared with it", func(st *fakeRun) {
-			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Phase == "" && o.Due > 2*s && o.Due < 4*s && o.Kind == history.Get })
+			st.ops = slices.DeleteFunc(st.ops,
+				func(o history.Op) bool { return o.Phase == "" && o.Due > 2*s && o.Due < 4*s && o.Kind == history.Get })
 			for i := range st.ops {
 				if o := &st.ops[i]; o.Due > 3*s && o.Due < 5*s {
 					o.Return += 9 * ms
@@ -481,17 +485,20 @@ func TestPhaseAndFaultMetricsOfHealthyRun(t *testing.T) {
 	if base.Start != s || base.End != 5*s || res.Phases[3].End != 12*s {
 		t.Errorf("baseline %d to %d, recovery until %d", base.Start, base.End, res.Phases[3].End)
 	}
-	if all := base.Ops["all"]; all.OK != 200 || all.Response.N != 200 || all.Rate != 50 || base.Ops["put"].OK+base.Ops["get"].OK != 200 {
+	if all := base.Ops["all"]; all.OK != 200 || all.Response.N != 200 || all.Rate != 50 ||
+		base.Ops["put"].OK+base.Ops["get"].OK != 200 {
 		t.Errorf("baseline = %+v, want 200 operations at 50/s", all)
 	}
 	if p := fault.Ops["put"].Response; p.P50 < 22*ms || p.P99 > 24*ms || fault.Ops["put"].Service.P50 >= p.P50 {
 		t.Errorf("puts in the fault: %+v, service p50 %d", p, fault.Ops["put"].Service.P50)
 	}
 	f := res.Faults[0]
-	if f.Recovery < 0 || f.Recovery > 300*ms || f.Bit != run.BitYes || f.Healed != run.HealedYes || f.Provider != "fuse" || f.Nodes[0] != "n2" {
+	if f.Recovery < 0 || f.Recovery > 300*ms || f.Bit != run.BitYes || f.Healed != run.HealedYes ||
+		f.Provider != "fuse" || f.Nodes[0] != "n2" {
 		t.Errorf("fault = %+v", f)
 	}
-	if res.LeaderChanges != 0 || res.Load.OfferedPerS != 50 || res.Wire.Scheduling != "fifo" || res.Host.FsyncP50 != 900_000 {
+	if res.LeaderChanges != 0 || res.Load.OfferedPerS != 50 || res.Wire.Scheduling != "fifo" ||
+		res.Host.FsyncP50 != 900_000 {
 		t.Errorf("leader changes %d, load %+v, wire %+v, host %+v", res.LeaderChanges, res.Load, res.Wire, res.Host)
 	}
 }
@@ -528,7 +535,8 @@ func TestPerShardMetricsAndExpectations(t *testing.T) {
 	}
 	st.plan.Expect = nil
 	for shard := range 3 {
-		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: fmt.Sprintf("p50(put) of shard %d during disk.delay < 20ms", shard), Line: 30 + shard, Col: 5})
+		st.plan.Expect = append(st.plan.Expect,
+			plan.Expectation{Text: fmt.Sprintf("p50(put) of shard %d during disk.delay < 20ms", shard), Line: 30 + shard, Col: 5})
 	}
 	res := mustJudge(t, st.files(t))
 	for _, p := range res.Phases {
@@ -536,11 +544,13 @@ func TestPerShardMetricsAndExpectations(t *testing.T) {
 		for shard, o := range p.Shards {
 			sum += o.Response.N
 			if late := o.Response.P50 >= 20*ms; p.Name == "fault" && o.Response.N > 0 && late != (shard == slow) {
-				t.Errorf("shard %d has a p50 of %d ns while the fault lasts; %d is the slow one", shard, o.Response.P50, slow)
+				t.Errorf("shard %d has a p50 of %d ns while the fault lasts; %d is the slow one", shard,
+					o.Response.P50, slow)
 			}
 		}
 		if len(p.Shards) != 3 || sum != p.Ops["all"].Response.N {
-			t.Errorf("%s: %d operations on %d shards, want %d on 3", p.Name, sum, len(p.Shards), p.Ops["all"].Response.N)
+			t.Errorf("%s: %d operations on %d shards, want %d on 3", p.Name, sum, len(p.Shards),
+				p.Ops["all"].Response.N)
 		}
 	}
 	seen := map[run.Verdict]int{}
@@ -549,7 +559,8 @@ func TestPerShardMetricsAndExpectations(t *testing.T) {
 		if shard == slow {
 			want = run.Fail
 		}
-		if (e.Verdict == run.Inconclusive && strings.Contains(e.Why, "no put operation")) || strings.Contains(e.Why, "only 0") {
+		if (e.Verdict == run.Inconclusive && strings.Contains(e.Why, "no put operation")) ||
+			strings.Contains(e.Why, "only 0") {
 			continue // the five keys may not cover every shard
 		}
 		if seen[e.Verdict]++; e.Verdict != want {
@@ -604,7 +615,8 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 			f[run.HistoryFile].Data = f[run.HistoryFile].Data[:len(f[run.HistoryFile].Data)-20]
 		}, "history.jsonl:605: the file is truncated in this line"},
 		{"a bad line", func(f fstest.MapFS) {
-			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":3,`), []byte(`{"op":"3",`), 1)
+			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":3,`),
+				[]byte(`{"op":"3",`), 1)
 		}, "history.jsonl:3: op: "},
 		{"an operation twice", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":4,`), []byte(`{"op":3,`), 1)
@@ -619,7 +631,8 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 			f[run.EventsFile].Data = append(f[run.EventsFile].Data, `{"t_ns":1,"type":"note","colour":1}`...)
 		}, `events.jsonl:15: json: unknown field "colour"`},
 		{"a plan of another version", func(f fstest.MapFS) {
-			f[run.PlanFile].Data = bytes.Replace(f[run.PlanFile].Data, []byte(plan.Schema), []byte("brownout.plan/9"), 1)
+			f[run.PlanFile].Data = bytes.Replace(f[run.PlanFile].Data, []byte(plan.Schema),
+				[]byte("brownout.plan/9"), 1)
 		}, `plan.json: schema "brownout.plan/9", this program reads "brownout.plan/1"`},
 		{
 			"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] },
@@ -646,7 +659,8 @@ func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
 	st.event(run.LoadEnded).Data["sent"], st.event(run.LoadEnded).Data["unsent"] = 590, 10
 	mustJudge(t, st.files(t))
 	st.ops = st.ops[5:]
-	if _, err := Judge(t.Context(), st.files(t), Options{}); err == nil || !strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
+	if _, err := Judge(t.Context(), st.files(t), Options{}); err == nil ||
+		!strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
 		t.Errorf("Judge = %v", err)
 	}
 	st.event(run.RunEnded).Text = "the load generator ended" // the count of a generator that failed is not checked
@@ -675,7 +689,8 @@ func TestResidueListsCleanupJournalEntriesNotReverted(t *testing.T) {
 func TestStandaloneHistoryVerdicts(t *testing.T) {
 	const put = `{"op":1,"client":1,"key":"k","kind":"put","value":"a","outcome":"ok","due_ns":0,"call_ns":0,"return_ns":1,"node":"n1"}` + "\n"
 	get := func(v string) string {
-		return `{"op":2,"client":1,"key":"k","kind":"get","result":` + v + `,"outcome":"ok","due_ns":2,"call_ns":2,"return_ns":3,"node":"n1"}` + "\n"
+		return `{"op":2,"client":1,"key":"k","kind":"get","result":` + v +
+			`,"outcome":"ok","due_ns":2,"call_ns":2,"return_ns":3,"node":"n1"}` + "\n"
 	}
 	unknownPut := func(n int) string {
 		return fmt.Sprintf(`{"op":%d,"client":%d,"key":"k","kind":"put","value":"a","outcome":"unknown","due_ns":0,"call_ns":0,"return_ns":1,"node":"n1"}`+"\n", 10+n, 10+n)
@@ -699,7 +714,8 @@ func TestStandaloneHistoryVerdicts(t *testing.T) {
 			}
 		})
 	}
-	if _, err := History(t.Context(), strings.NewReader(put+put), foreign.Options{}, Options{}); err == nil || !strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
+	if _, err := History(t.Context(), strings.NewReader(put+put), foreign.Options{}, Options{}); err == nil ||
+		!strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
 		t.Errorf("History of a number used twice = %v", err)
 	}
 }
@@ -731,7 +747,8 @@ func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
 		t.Errorf("without a cache: %+v", got)
 	}
 	st.addEvent(run.Event{T: 13 * s, Type: run.CacheReport, Data: map[string]any{
-		"writes": 900.0, "failed": 7.0, "dropped": 2.0, "retried": 11.0, "late": 5.0, "wait_mean_ns": 3e6, "wait_max_ns": 9e6,
+		"writes": 900.0, "failed": 7.0, "dropped": 2.0, "retried": 11.0, "late": 5.0, "wait_mean_ns": 3e6,
+		"wait_max_ns": 9e6,
 	}})
 	want := run.Downstream{Writes: 900, Failed: 7, Dropped: 2, Retried: 11, Late: 5, WaitMean: 3e6, WaitMax: 9e6}
 	if got := mustJudge(t, st.files(t)).Downstream; got == nil || *got != want {

@@ -82,7 +82,8 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 		out.Why = starvation.why
 	case late > limit && !rec.testbed.hasStallTimes():
 		out.Verdict = loadStarved
-		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
+		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)),
+			quantity.Time(int64(limit)))
 	case !rec.testbed.hasStallTimes() && total > 0 && float64(out.Dropped) > maxDroppedShare*float64(total):
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
@@ -102,7 +103,8 @@ func (rec *record) diskStallExcuse(p expectation) finding {
 		return finding{}
 	}
 	for _, h := range rec.testbed.hosts {
-		if f := valueOrZero(h.DiskStalled); f > maxDiskStalled && rec.judgedWithoutFaults(h.phase, diskStallingFaults) && harderIfSlowIn(p.Sentence, h.phase) {
+		if f := valueOrZero(h.DiskStalled); f > maxDiskStalled &&
+			rec.judgedWithoutFaults(h.phase, diskStallingFaults) && harderIfSlowIn(p.Sentence, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
 				f*100, phaseText(h.phase), maxDiskStalled*100, quantity.Time(valueOrZero(h.FsyncMax)))}
@@ -141,10 +143,11 @@ var (
 // judgedWithoutFaults reports whether a phase is judged and no fault of the given families can explain a slow host in
 // it.
 func (rec *record) judgedWithoutFaults(phase string, families []string) bool {
-	return phase == "baseline" || (isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
-		family, _, _ := strings.Cut(f.Kind, ".")
-		return slices.Contains(families, family)
-	}))
+	return phase == "baseline" ||
+		(isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
+			family, _, _ := strings.Cut(f.Kind, ".")
+			return slices.Contains(families, family)
+		}))
 }
 
 // isJudgedPhase reports whether measurements from a phase affect the verdict.
@@ -163,7 +166,8 @@ func (rec *record) downstreamMetrics() *run.Downstream {
 		return nil
 	}
 	return &run.Downstream{
-		Writes: int64(c.Writes), Failed: int64(c.Failed), Dropped: int64(c.Dropped), Retried: int64(c.Retried), Late: int64(c.Late),
+		Writes: int64(c.Writes), Failed: int64(c.Failed), Dropped: int64(c.Dropped), Retried: int64(c.Retried),
+		Late:     int64(c.Late),
 		WaitMean: int64(c.WaitMean), WaitMax: int64(c.WaitMax),
 	}
 }

@@ -196,7 +196,8 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		}
 	}
 	e.LoadRates = rates(e.Start, e.End, requested, offered, sent)
-	if mismatch == "" && !withinTolerance(offered, requested, max(entryTolerance, perSecondTolerance/float64(len(t.seconds)))) {
+	if mismatch == "" && !withinTolerance(offered, requested,
+		max(entryTolerance, perSecondTolerance/float64(len(t.seconds)))) {
 		mismatch = describeRates(e.LoadRates)
 	}
 	if mismatch != "" {
@@ -246,7 +247,10 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 		names = append(names, hotShare)
 	}
 	for _, name := range names {
-		s := run.LoadShare{Name: name, Requested: min(t.requested[name]/requested, 1), Offered: t.observed[name] / t.due}
+		s := run.LoadShare{
+			Name: name, Requested: min(t.requested[name]/requested, 1),
+			Offered: t.observed[name] / t.due,
+		}
 		e.Shares = append(e.Shares, s)
 		off := s.Offered - s.Requested
 		if name == hotShare {

@@ -17,7 +17,8 @@ func (j *judgement) metricSource() metric.Source {
 	n := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
 		Length: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
-		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
+		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
+		Diagnosis: j.res.Diagnosis,
 	}
 	n.Recovery = j.res.Recovery
 	n.Load = j.rec.plan.Load.Source()
@@ -160,7 +161,8 @@ func (rec *record) leaderChanges() (out []leaderChange) {
 		if event.node == "" || event.allLeaders != nil {
 			continue
 		}
-		if previous, hasPrevious := last[event.shard]; hasPrevious && (event.node != previous.node || event.term != previous.term) && event.at >= 0 {
+		if previous, hasPrevious := last[event.shard]; hasPrevious &&
+			(event.node != previous.node || event.term != previous.term) && event.at >= 0 {
 			out = append(out, leaderChange{event.at, strconv.Itoa(event.shard)})
 		}
 		last[event.shard] = event
@@ -182,7 +184,8 @@ func (rec *record) countLeaderChanges(shard string, spans []metric.Span) int {
 			return rec.faultActive("", run.Still{Start: c.at - int64(hangThreshold), End: c.at},
 				slices.Concat(stopFaults, partitionFaults))
 		}
-		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) && (shard == "" || shard == c.shard) {
+		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&
+			(shard == "" || shard == c.shard) {
 			n++
 		}
 	}

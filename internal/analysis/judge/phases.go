@@ -177,7 +177,10 @@ func (t *opTally) add(o *history.Op, d Deadline) {
 }
 
 func (t *opTally) metrics(seconds float64) run.Ops {
-	out := run.Ops{OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response), Service: quantiles(&t.service)}
+	out := run.Ops{
+		OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response),
+		Service: quantiles(&t.service),
+	}
 	out.Late = t.late
 	out.Aborts = t.aborts
 	out.Queued = t.queued
@@ -191,7 +194,10 @@ func (t *opTally) metrics(seconds float64) run.Ops {
 }
 
 func quantiles(h *stats.Hist) run.Quantiles {
-	return run.Quantiles{P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99), P999: h.Quantile(0.999), Max: h.Max(), N: h.N()}
+	return run.Quantiles{
+		P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99), P999: h.Quantile(0.999),
+		Max: h.Max(), N: h.N(),
+	}
 }
 
 // allKinds is the name under which operations of every kind are counted together.
@@ -203,7 +209,8 @@ const allKinds = "all"
 func Numbers(
 	ops *history.Table, d Deadline, numShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
-	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start, end)
+	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start,
+		end)
 }
 
 // opMetricsForTarget is like [Numbers], but takes the shards from a target.
@@ -349,7 +356,8 @@ func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 		case run.FaultChanged:
 			if len(e.Nodes) > 0 {
 				f.RoleMoved = joinReasons(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
-				f.Nodes = append(f.Nodes, slices.DeleteFunc(slices.Clone(e.Nodes), func(n string) bool { return slices.Contains(f.Nodes, n) })...)
+				f.Nodes = append(f.Nodes, slices.DeleteFunc(slices.Clone(e.Nodes),
+					func(n string) bool { return slices.Contains(f.Nodes, n) })...)
 			}
 		}
 	}

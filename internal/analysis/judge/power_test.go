@@ -76,7 +76,8 @@ func TestVerdictNamesThePowerLossModel(t *testing.T) {
 func TestBrokenGuaranteeMentionsPOSIXUnderStrictPowerLossModel(t *testing.T) {
 	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee"}
 	for names, want := range map[float64]bool{0: false, 2: true} {
-		got := qualifyForStrictModel(broken, []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
+		got := qualifyForStrictModel(broken,
+			[]run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
 		if strings.Contains(got.Text, "POSIX") != want {
 			t.Errorf("with %v names that only the strict model took: %q", names, got.Text)
 		}

@@ -65,7 +65,8 @@ func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 		}
 		p := rec.shardProgress(s, faultFreeGaps[shard], noWrite)
 		p.Shard = shard
-		order := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
+		order := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict),
+			int(p.End-p.Start-(worst.End-worst.Start)))
 		if !found || order > 0 {
 			worst = p
 			found = true
@@ -138,7 +139,8 @@ func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, 
 		return excused
 	case drained.End > drained.Start && drained.End == wholeRun.longest.End:
 		drained.Verdict = progressStalled
-		drained.Why = noWrite + " was acknowledged " + spanText(span{drained.Start, drained.End}) + ", while a backlog drained"
+		drained.Why = noWrite + " was acknowledged " + spanText(span{drained.Start, drained.End}) +
+			", while a backlog drained"
 		return drained
 	}
 	longest = wholeRun.longest
@@ -284,7 +286,8 @@ func (rec *record) compareReplicas() run.Replicas {
 			missing = append(missing, r.node+": "+r.why)
 			continue
 		}
-		out.States = append(out.States, run.Replica{Node: r.node, Shard: valueOrZero(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
+		out.States = append(out.States,
+			run.Replica{Node: r.node, Shard: valueOrZero(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
 	}
 	sets := map[string]string{} // replica set by node name
 	for _, n := range rec.nodes {

@@ -107,13 +107,16 @@ func TestProgressAndReplicaVerdicts(t *testing.T) {
 				st.addEvent(shardDigestEvent("n2", shard, 9+shard, "aa"))
 			}
 		}, verdictOK, verdictOK, run.Pass, ""},
-		{"states of one shard differ", func(st *fakeRun) {
-			useThreeShards(st)
-			for shard, sum := range []string{"aa", "ab"} {
-				st.addEvent(shardDigestEvent("n1", float64(shard), 9, "aa"))
-				st.addEvent(shardDigestEvent("n2", float64(shard), 9, sum))
-			}
-		}, verdictOK, replicasDiverged, run.Violation, "replicas differ: n1 and n2 both applied the log of shard 1 up to 9"},
+		{
+			"states of one shard differ", func(st *fakeRun) {
+				useThreeShards(st)
+				for shard, sum := range []string{"aa", "ab"} {
+					st.addEvent(shardDigestEvent("n1", float64(shard), 9, "aa"))
+					st.addEvent(shardDigestEvent("n2", float64(shard), 9, sum))
+				}
+			}, verdictOK, replicasDiverged, run.Violation,
+			"replicas differ: n1 and n2 both applied the log of shard 1 up to 9",
+		},
 		{"states of different shards are not compared", func(st *fakeRun) {
 			useThreeShards(st)
 			st.addEvent(shardDigestEvent("n1", 0, 9, "aa"))
@@ -159,7 +162,8 @@ func TestProgressAndReplicaVerdicts(t *testing.T) {
 				t.Fatal(err)
 			}
 			if res.Progress.Verdict != tt.progress || res.Replicas.Verdict != tt.replicas {
-				t.Errorf("progress %+v, replicas %+v; want %s, %s", res.Progress, res.Replicas, tt.progress, tt.replicas)
+				t.Errorf("progress %+v, replicas %+v; want %s, %s", res.Progress, res.Replicas, tt.progress,
+					tt.replicas)
 			}
 			if tt.want != "" && (res.Verdict != tt.want || !strings.HasPrefix(res.Why, tt.why)) {
 				t.Errorf("verdict %s: %s; want %s: %s", res.Verdict, res.Why, tt.want, tt.why)

@@ -52,7 +52,10 @@ func (rec *record) quotaStalls() (out []disturbance) {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)
 				n := quotaNoise(p.Quota, s, p.Throttled*length, length)
-				out = append(out, disturbance{span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled, cause: n.NoiseCause})
+				out = append(out, disturbance{
+					span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled,
+					cause: n.NoiseCause,
+				})
 			}
 		}
 	}

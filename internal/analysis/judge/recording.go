@@ -27,7 +27,10 @@ type Recording struct {
 
 // Open reads as much of the run in fsys as the queries need. res is the run's result.
 func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
-	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}, dropped: &history.Table{}}
+	rec := &record{
+		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
+		dropped: &history.Table{},
+	}
 	r := &Recording{rec: rec}
 	if err := rec.readForQueries(ctx, queries); err != nil {
 		return nil, errors.Join(explainMissingFile(err), r.Close())

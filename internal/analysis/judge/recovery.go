@@ -36,7 +36,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		Busy: rec.busyAfterLoad(),
 	}
 	var beforeFix *run.Recovery
-	for _, f := range slices.SortedFunc(slices.Values(res.Fixes), func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) }) {
+	for _, f := range slices.SortedFunc(slices.Values(res.Fixes),
+		func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) }) {
 		if f.At <= after.Start || f.At >= after.End {
 			continue
 		}
@@ -48,7 +49,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		}
 		r.Start = f.At
 	}
-	if _, failed := rec.lastEvent(run.StoreFailed); failed || rec.testbed.storeFailure != nil || rec.failedNodes != nil {
+	if _, failed := rec.lastEvent(run.StoreFailed); failed || rec.testbed.storeFailure != nil ||
+		rec.failedNodes != nil {
 		r.Stuck = "it was not serving when the run ended"
 	}
 	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
@@ -164,7 +166,8 @@ func (rec *record) reclassifyHang(res *run.Result) {
 	if p.Verdict == progressHang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
 		p.Why += "; " + r.Why
 	}
-	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End && 2*rec.countAbandoned(span{p.Start, p.End}) > p.Tried {
+	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End &&
+		2*rec.countAbandoned(span{p.Start, p.End}) > p.Tried {
 		p.Verdict = verdictUnknown
 		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": " + r.Why
 		if fixed {

@@ -42,7 +42,8 @@ func (rec *record) countRestarts(res *run.Result) {
 // the node.
 func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
-		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxBurst && isPolicyRestart(e) && !isUnexpectedExit(e)
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxBurst && isPolicyRestart(e) &&
+			!isUnexpectedExit(e)
 	})
 }
 

@@ -53,7 +53,8 @@ type seriesIncrease struct {
 func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Reading {
 	scan := &seriesScan{
 		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: mergeSpans(spans),
-		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{}, scrapedNames: map[string]bool{},
+		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{},
+		scrapedNames: map[string]bool{},
 	}
 	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != metric.Increase {
 		scan.correction = rec.correction
@@ -116,7 +117,8 @@ func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
 // acceptSample reports whether to include an observation that was made between from and to and is attributed to the
 // time at. If so, it marks the node as having data.
 func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
-	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) || (s.correction != nil && s.correction.lostTime(from, to) > 0) {
+	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) ||
+		(s.correction != nil && s.correction.lostTime(from, to) > 0) {
 		return false
 	}
 	s.seenNodes[series.Node] = true
@@ -272,7 +274,9 @@ func (s *seriesScan) readScraped() error {
 	})
 }
 
-func (s *seriesScan) scrapedSink(series run.Series, family string, wanted map[string]string) (_ run.Sink, cumulative bool) {
+func (s *seriesScan) scrapedSink(
+	series run.Series, family string, wanted map[string]string,
+) (_ run.Sink, cumulative bool) {
 	name, labels, _ := run.ParseSeries(series.Name)
 	for label, value := range wanted {
 		if label, negated := strings.CutSuffix(label, "!"); (labels[strings.TrimSpace(label)] == value) == negated {
@@ -366,7 +370,8 @@ func (s *seriesScan) reading() metric.Reading {
 // a role the nodes' increases add up over the whole period.
 func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
-		return max(slices.MaxFunc(s.increases, func(a, b *seriesIncrease) int { return cmp.Compare(a.duration, b.duration) }).duration, 1)
+		return max(slices.MaxFunc(s.increases,
+			func(a, b *seriesIncrease) int { return cmp.Compare(a.duration, b.duration) }).duration, 1)
 	}
 	return max(g.duration, overlapWith(s.spans, math.MinInt64/2, math.MaxInt64/2))
 }

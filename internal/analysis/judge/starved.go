@@ -321,7 +321,8 @@ func starvationNoise(parts []cpuUsage) noise {
 	n := newNoise(testbedCPU, spanText(m.span), m.span, m.testbedAndSteal(), maxTestbedCPU)
 	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+
 		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpuLabel(),
-		quantity.Time(overlapWith(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
+		quantity.Time(overlapWith(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100,
+		maxTestbedCPU*100)
 	return n
 }
 

@@ -95,7 +95,8 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 			if res.Reason != tt.want {
 				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}
-			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPU && res.Load.Verdict == loadStarved
+			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPU &&
+				res.Load.Verdict == loadStarved
 			if tt.expect != "linearizable" && blamed != (tt.want == run.TestbedLate) {
 				t.Errorf("host %+v, load %+v", res.Host, res.Load)
 			}
@@ -133,7 +134,8 @@ func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
 		part := run.HostPart{Still: run.Still{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
 		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostPart{part}})
 		h := mustJudge(t, st.files(t)).Host
-		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) || (h.Why == "") != (tt.why == "") {
+		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) ||
+			(h.Why == "") != (tt.why == "") {
 			t.Errorf("%v: %s: %s; want %s", tt.share, h.Noise, h.Why, tt.why)
 		}
 		if c := h.Cause; (c != nil) != (tt.limit > 0) || (c != nil && (c.Period != tt.period || c.Limit != tt.limit)) {

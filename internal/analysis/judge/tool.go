@@ -269,7 +269,8 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 			continue
 		}
 		resumedAt := j.rec.loadEnd()
-		if o := j.rec.findOp(span{e.at, resumedAt}, func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
+		if o := j.rec.findOp(span{e.at, resumedAt},
+			func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
 			resumedAt = o.Call
 		}
 		if overlapWith(mergeSpans(own), e.at, max(resumedAt, e.at+1)) > 0 {
@@ -311,8 +312,12 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	if len(faultFree) == 0 || faultFree[len(faultFree)-1].end != end {
 		recovery := rec.plan.Phases[len(rec.plan.Phases)-1].Name == "recovery"
 		if recovery && end-last >= max(int64(time.Second), 3*normalGap) {
-			return run.Progress{Verdict: progressStalled, Start: last, End: end, Why: fmt.Sprintf("the load tool completed no "+
-				"request in the last %s, and the timeline ended before the nodes were back", quantity.Time(end-last))}
+			return run.Progress{
+				Verdict: progressStalled, Start: last, End: end,
+				Why: fmt.Sprintf("the load tool completed no "+
+					"request in the last %s, and the timeline ended before the nodes were back",
+					quantity.Time(end-last)),
+			}
 		}
 		return run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	}
@@ -324,7 +329,8 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	})
 	p := run.Progress{Verdict: progressStalled, Start: last, End: end}
 	switch n := len(failing); {
-	case n >= 2 && end-failing[n-1].at < int64(resumeTimeout)*3/5 && failing[n-1].at-failing[0].at >= int64(time.Second):
+	case n >= 2 && end-failing[n-1].at < int64(resumeTimeout)*3/5 &&
+		failing[n-1].at-failing[0].at >= int64(time.Second):
 		p.Start = failing[0].at
 		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
 			quantity.At(p.Start), outputTail(run.Lines(failing[n-1].Output)))

@@ -78,7 +78,8 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"restarts during a fault", toolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{
 			"an outage that the summaries omit",
-			toolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles, "exited with code 2",
+			toolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles,
+			"exited with code 2",
 		},
 		{
 			"an outage in another period",
@@ -116,7 +117,8 @@ func TestLoadToolWithSummariesTakesPercentilesFromLinkCapture(t *testing.T) {
 			st.ops = append(st.ops, o)
 		}
 		res := mustJudge(t, st.files(t))
-		if all := res.Phases[1].Ops["all"]; res.Reason != run.Held || all.Response.P50 != 100 || all.OK != all.Response.N {
+		if all := res.Phases[1].Ops["all"]; res.Reason != run.Held || all.Response.P50 != 100 ||
+			all.OK != all.Response.N {
 			t.Errorf("%s: %s: %s; %+v", mean, res.Reason, res.Why, all)
 		}
 	}

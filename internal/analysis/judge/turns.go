@@ -70,7 +70,10 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 		for o := range rec.opsDuring(from, to) {
 			done := rec.correction.returnTime(o)
 			ok := rec.correction.outcome(o) == history.OK
-			if !yield(stats.Sample{Due: rec.offeredTime(o.Due), Done: rec.offeredTime(done), Latency: done - o.Due, OK: ok}) {
+			if !yield(stats.Sample{
+				Due: rec.offeredTime(o.Due), Done: rec.offeredTime(done),
+				Latency: done - o.Due, OK: ok,
+			}) {
 				return
 			}
 		}

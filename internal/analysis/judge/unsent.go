@@ -99,7 +99,8 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 		return ""
 	}
 	countsErrors := p.countsErrors()
-	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 && (!countsErrors || j.decisiveDisturbance(p, v).source == sourceLoadGenerator) {
+	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 &&
+		(!countsErrors || j.decisiveDisturbance(p, v).source == sourceLoadGenerator) {
 		return ""
 	}
 	what := "never sent"

@@ -185,7 +185,8 @@ func (j *judgement) runProblem() finding {
 	if _, outside := j.oomKills(); outside.why != "" {
 		return outside
 	}
-	if crash, invalidatesRun := j.rec.clientCrash(); invalidatesRun && (j.rec.testbed.firstFailure == nil || j.rec.testbed.firstFailure.Type != run.NodeExited) {
+	if crash, invalidatesRun := j.rec.clientCrash(); invalidatesRun &&
+		(j.rec.testbed.firstFailure == nil || j.rec.testbed.firstFailure.Type != run.NodeExited) {
 		return crash
 	}
 	if e := j.rec.testbed.firstFailure; e != nil && e.Type == run.TestbedFailed {
@@ -279,7 +280,8 @@ func (j *judgement) noReadsReason() string {
 	anyRead := j.rec.findOp(allTime, func(o *history.Op) bool {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
 	}) != nil
-	expected := slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
+	expected := slices.ContainsFunc(j.rec.expectations,
+		func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
 	if anyRead || !expected || j.rec.plan.Load.Kind != "" {
 		return ""
 	}
@@ -382,7 +384,8 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 			markInconclusive(&e, why)
 		case j.excuseIfDisturbed(p, &e):
 		case about == aboutBaseline && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
-			e.Why = joinReasons(e.Why, fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
+			e.Why = joinReasons(e.Why,
+				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
 		case about == aboutBaseline && unsteady != "":
 			e.Verdict = run.Inconclusive
 			e.Reason = run.Unsteady

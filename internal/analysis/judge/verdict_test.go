@@ -192,7 +192,9 @@ func TestStarvationExcusesThroughputOnlyUpToOfferedRate(t *testing.T) {
 }
 
 // sampledTelemetry returns telemetry of n1 with one sample every 100 ms up to the time until.
-func sampledTelemetry(t *testing.T, source string, until int64, values func(at int64) map[string]float64) *fstest.MapFile {
+func sampledTelemetry(
+	t *testing.T, source string, until int64, values func(at int64) map[string]float64,
+) *fstest.MapFile {
 	var file bytes.Buffer
 	for at := 50 * ms; at < until; at += 100 * ms {
 		if err := json.NewEncoder(&file).Encode(run.Sample{T: at, Node: "n1", Source: source, Values: values(at)}); err != nil {

@@ -7,7 +7,8 @@ import (
 
 func TestParseGate(t *testing.T) {
 	for _, text := range []string{
-		"p50(put) during f1 < +10%", "service p99 in baseline < +50%", "throughput > -5%", "trimmed_mean(get) during disk.delay < +0.5%", "errors in recovery < +1%",
+		"p50(put) during f1 < +10%", "service p99 in baseline < +50%", "throughput > -5%",
+		"trimmed_mean(get) during disk.delay < +0.5%", "errors in recovery < +1%",
 		"throughput of shard 1 > -50/s", "time_to_recover(f1) < +500ms", "max(memory) of n1 during l1 < +10MiB",
 	} {
 		q, err := ParseGate(text)

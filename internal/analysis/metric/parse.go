@@ -171,10 +171,12 @@ func (p *Parser) parseFault() (string, error) {
 	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.Text) && isEntryID(p.Peek().Text) {
 		w = p.Take()
 	}
-	if slices.Contains(faultAndActionKinds(), w.Text) || w.Text == plan.LoadKind || isEntryID(w.Text) || isEntryName(w.Text) {
+	if slices.Contains(faultAndActionKinds(), w.Text) || w.Text == plan.LoadKind || isEntryID(w.Text) ||
+		isEntryName(w.Text) {
 		return w.Text, nil
 	}
-	return "", p.Wrong(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)", faultAndActionKinds()...)
+	return "", p.Wrong(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)",
+		faultAndActionKinds()...)
 }
 
 func faultAndActionKinds() []string {
@@ -204,8 +206,9 @@ func (p *Parser) Period(follow ...string) (Period, error) {
 		}
 		fault, err := p.parseFault()
 		if err != nil {
-			return Period{}, p.Wrong(name, "a fault ("+strings.Join(faultAndActionKinds(), ", ")+", or f1) or a phase ("+
-				strings.Join(phaseNames, ", ")+")", append(faultAndActionKinds(), phaseNames...)...)
+			return Period{}, p.Wrong(name,
+				"a fault ("+strings.Join(faultAndActionKinds(), ", ")+", or f1) or a phase ("+
+					strings.Join(phaseNames, ", ")+")", append(faultAndActionKinds(), phaseNames...)...)
 		}
 		return Period{DuringFault, fault}, nil
 	case p.Accept("in"):

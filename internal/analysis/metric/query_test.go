@@ -147,7 +147,8 @@ func TestLatencyStatistics(t *testing.T) {
 		{Mean, Policy{Latencies: 101}, 0},
 		{TrimmedMean, Policy{}, 96},
 	} {
-		if got := Of(tt.name, All, Period{}).Measure(src, tt.policy); got.Value != tt.want || got.TooFew != (tt.want == 0) {
+		if got := Of(tt.name, All, Period{}).Measure(src, tt.policy); got.Value != tt.want ||
+			got.TooFew != (tt.want == 0) {
 			t.Errorf("%s with %+v: %+v, want %v", tt.name, tt.policy, got, tt.want)
 		}
 	}

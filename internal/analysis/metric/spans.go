@@ -31,13 +31,17 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	for _, f := range faults {
 		switch {
 		case !f.Fired:
-			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind,
+				reasonSuffix(f.Explanation()))
 		case f.Bit == run.BitNo:
-			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
+			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind,
+				reasonSuffix(f.Explanation()))
 		case f.Bit != run.BitYes:
-			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
+			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind,
+				reasonSuffix(f.Explanation()))
 		case f.Healed == run.HealedNo && (q.FromHeal() || q.Period.Name == "recovery"):
-			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind,
+				reasonSuffix(f.Explanation()))
 		}
 	}
 	if q.Period != Phase("fixed") {
@@ -52,7 +56,8 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 		case run.BitNo:
 			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
 		default:
-			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind, reasonSuffix(f.Why))
+			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind,
+				reasonSuffix(f.Why))
 		}
 	}
 	return "", ""

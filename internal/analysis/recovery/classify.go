@@ -65,13 +65,16 @@ func (m *Meter) Classify(r Run) run.Recovery {
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
 		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.good, Amplification: now.amplification(),
-		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed && now.queued > now.due/2,
+		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed &&
+			now.queued > now.due/2,
 	}
 	switch since, recovered := c.findRecovery(); {
 	case c.base.due*float64(baseline.length())/1e9 < minRequests:
-		c.setClass(run.RecoveryUnknown, "the baseline has fewer than %d requests: lengthen timeline.baseline", minRequests)
+		c.setClass(run.RecoveryUnknown, "the baseline has fewer than %d requests: lengthen timeline.baseline",
+			minRequests)
 	case c.overloaded(baseline):
-		c.setClass(run.Overloaded, "the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
+		c.setClass(run.Overloaded,
+			"the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
 			perSecond(c.base.good), perSecond(c.base.due), baseline.last(1).rates().backlog)
 	case len(c.observed.bins) < binsPerSecond:
 		c.setClass(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
@@ -120,7 +123,8 @@ func (c *classifier) healthy(w window) bool {
 		return r.served() >= 0.7*c.base.served()
 	}
 	const slack = 0.1 // tolerated backlog, in seconds of offered load
-	return r.served() >= healthyShare*r.due*c.base.served()/c.base.due && r.backlog <= 2*c.base.backlog+slack*c.base.due+1
+	return r.served() >= healthyShare*r.due*c.base.served()/c.base.due &&
+		r.backlog <= 2*c.base.backlog+slack*c.base.due+1
 }
 
 // abortsDominate reports whether aborts have halved the share of commits compared with the baseline. Smaller changes
@@ -191,13 +195,15 @@ func (c *classifier) classifyUnrecovered(down window) {
 		if now.amplification() >= retryStormFactor {
 			c.result.SustainedBy = run.ByRetries
 		}
-		c.setClass(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline", state,
+		c.setClass(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline",
+			state,
 			perSecond(now.aborted), perSecond(c.base.aborted))
 	case c.Closed && now.good >= c.base.good/2:
 		c.setClass(run.RecoveryUnknown, "%s; the throughput of a closed loop can vary that much with the host", state)
 	case !c.Closed && now.ok >= healthyShare*now.due:
-		c.setClass(run.RecoveryUnknown, "%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
-			"it has no spare capacity", state, c.result.Backlog)
+		c.setClass(run.RecoveryUnknown,
+			"%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
+				"it has no spare capacity", state, c.result.Backlog)
 	case c.result.PoolFull && now.ok >= healthyShare*now.ended:
 		c.setClass(run.RecoveryUnknown, "%s; the store answers what it is sent", state)
 	default:
@@ -246,7 +252,8 @@ func (c *classifier) setUnavailable() {
 		c.result.GoodputPerS = 0 // requests that were due then may have been answered after the end
 	}
 	c.result.Time = silent.end() - c.Start
-	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()), quantity.At(silent.end()))
+	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()),
+		quantity.At(silent.end()))
 }
 
 // extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
@@ -278,7 +285,8 @@ func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend
 	if all.ok >= all.due {
 		minFall = 0 // any fall counts if the store serves more than arrives
 	}
-	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, minFall, minStepShare); ok && !c.Closed {
+	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, minFall, minStepShare); ok &&
+		!c.Closed {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, perSecond(perS))
 	}
 	missing := func(r rates) float64 {
@@ -328,7 +336,8 @@ func (c *classifier) classifySustained(down window, state string) {
 	}
 	if storm {
 		c.result.SustainedBy = run.ByRetries
-		c.setClass(run.Metastable, "%s and does not improve; retries sustain the overload: %s attempts for each request",
+		c.setClass(run.Metastable,
+			"%s and does not improve; retries sustain the overload: %s attempts for each request",
 			state, quantity.Digits(c.result.Amplification))
 		return
 	}

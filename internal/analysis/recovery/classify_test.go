@@ -206,7 +206,8 @@ func TestShortStallAtEndStillCountsAsRecovered(t *testing.T) {
 		}
 		m.Add(&o)
 	}
-	if r := m.Classify(Run{Baseline: [2]int64{0, baselineEnd}, Start: 5e9, End: end}); r.Class != run.Recovered || r.Time != 0 {
+	if r := m.Classify(Run{Baseline: [2]int64{0, baselineEnd}, Start: 5e9, End: end}); r.Class != run.Recovered ||
+		r.Time != 0 {
 		t.Errorf("%+v, want recovered at once", r)
 	}
 }

@@ -157,12 +157,14 @@ func TestBreakdownsNameStageAndNode(t *testing.T) {
 			}
 		}
 		if math.Abs(slowPath.Latency-baselinePath.Latency-tt.growth) > 1 || math.Abs(sum-slowPath.Latency) > 1 {
-			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, baselinePath, slowPath, tt.growth)
+			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, baselinePath,
+				slowPath, tt.growth)
 		}
 		if largest != (Step{tt.stage, tt.node}) {
 			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, largest, tt.stage, tt.node)
 		}
-		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.closer]; a != (Closed{1, 180e3, 199}) || b != (Closed{1, tt.waited, 200}) {
+		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.closer]; a != (Closed{1, 180e3, 199}) ||
+			b != (Closed{1, tt.waited, 200}) {
 			t.Errorf("%s: quorums closed %+v, then %+v", tt.name, got[0].Quorum, got[1].Quorum)
 		}
 	}

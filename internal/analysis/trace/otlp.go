@@ -37,7 +37,8 @@ func (s *Story) lanes() []lane {
 			st.Name = prefix + st.Name
 			// Match by end time only: on the critical path a stage starts later if the previous stage had not ended
 			// yet.
-			waitedFor := slices.ContainsFunc(s.Stages, func(w Stage) bool { return w.Name == st.Name && w.Node == st.Node && w.End == st.End })
+			waitedFor := slices.ContainsFunc(s.Stages,
+				func(w Stage) bool { return w.Name == st.Name && w.Node == st.Node && w.End == st.End })
 			if !waitedFor && st.Length() > 0 {
 				l.stages = append(l.stages, st)
 			}
@@ -143,15 +144,26 @@ func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
 			switch {
 			case l.name == "":
 				add("client", otlpSpan{
-					TraceID: traceID, SpanID: root, Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Kind: 3, Start: at(s.Op.Due), End: at(max(s.Op.Return, end)),
-					Attributes: []otlpAttribute{number("brownout.op", s.Op.ID), text("brownout.outcome", string(s.Op.Outcome)), text("db.node", s.Node), number("raft.index", int64(s.Index)), number("raft.term", int64(s.Term))},
+					TraceID: traceID, SpanID: root, Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Kind: 3,
+					Start: at(s.Op.Due), End: at(max(s.Op.Return, end)),
+					Attributes: []otlpAttribute{
+						number("brownout.op", s.Op.ID),
+						text("brownout.outcome", string(s.Op.Outcome)), text("db.node", s.Node), number("raft.index",
+							int64(s.Index)), number("raft.term", int64(s.Term)),
+					},
 				})
 			case end > s.Op.Return:
 				parent = digest(8, id, s.Op.ID, l.name)
-				add(l.node, otlpSpan{TraceID: traceID, SpanID: parent, Name: l.name, Kind: 1, Start: at(start), End: at(end), Links: []otlpLink{{traceID, root}}})
+				add(l.node, otlpSpan{
+					TraceID: traceID, SpanID: parent, Name: l.name, Kind: 1, Start: at(start),
+					End: at(end), Links: []otlpLink{{traceID, root}},
+				})
 			}
 			for _, st := range l.stages {
-				add(st.Node, otlpSpan{TraceID: traceID, SpanID: digest(8, id, s.Op.ID, i), ParentID: parent, Name: st.Name, Kind: 1, Start: at(st.Start), End: at(st.End)})
+				add(st.Node, otlpSpan{
+					TraceID: traceID, SpanID: digest(8, id, s.Op.ID, i), ParentID: parent,
+					Name: st.Name, Kind: 1, Start: at(st.Start), End: at(st.End),
+				})
 				i++
 			}
 		}

@@ -38,14 +38,21 @@ func NewPerfetto(stories []*Story) Perfetto {
 		if at.pid == 0 {
 			at.pid = len(pids) + 1
 			pids[node] = at.pid
-			p.TraceEvents = append(p.TraceEvents, PerfettoEvent{Name: "process_name", Phase: "M", PID: at.pid, Args: map[string]any{"name": node}})
+			p.TraceEvents = append(p.TraceEvents,
+				PerfettoEvent{Name: "process_name", Phase: "M", PID: at.pid, Args: map[string]any{"name": node}})
 		}
 		if !named[at] {
 			named[at] = true
-			p.TraceEvents = append(p.TraceEvents, PerfettoEvent{Name: "thread_name", Phase: "M", PID: at.pid, TID: tid, Args: map[string]any{"name": name}})
+			p.TraceEvents = append(p.TraceEvents, PerfettoEvent{
+				Name: "thread_name", Phase: "M", PID: at.pid, TID: tid,
+				Args: map[string]any{"name": name},
+			})
 		}
 		us := func(ns int64) float64 { return float64(ns) / 1000 }
-		p.TraceEvents = append(p.TraceEvents, PerfettoEvent{Name: s.Name, Phase: "X", TS: us(s.Start), Dur: us(s.Length()), PID: at.pid, TID: tid, Args: args})
+		p.TraceEvents = append(p.TraceEvents, PerfettoEvent{
+			Name: s.Name, Phase: "X", TS: us(s.Start),
+			Dur: us(s.Length()), PID: at.pid, TID: tid, Args: args,
+		})
 	}
 	for i, s := range stories {
 		for j, l := range s.lanes() {
@@ -54,7 +61,8 @@ func NewPerfetto(stories []*Story) Perfetto {
 			if l.name == "" {
 				_, end := l.bounds()
 				end = max(end, s.Op.Return) // the nodes' timestamps may disagree slightly with the client's
-				slice("client", name, tid, Stage{Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Node: "client", Start: s.Op.Due, End: end},
+				slice("client", name, tid,
+					Stage{Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Node: "client", Start: s.Op.Due, End: end},
 					map[string]any{"op": s.Op.ID, "outcome": s.Op.Outcome, "node": s.Node, "index": s.Index})
 			} else {
 				name += ", " + l.name

@@ -28,7 +28,10 @@ type ackTimes struct {
 }
 
 func newQuorumTracker(spans []Span) *quorumTracker {
-	return &quorumTracker{spans: spans, entries: map[entry]*ackTimes{}, maxEntries: entriesPerSpan * max(1, min(len(spans), 4))}
+	return &quorumTracker{
+		spans: spans, entries: map[entry]*ackTimes{},
+		maxEntries: entriesPerSpan * max(1, min(len(spans), 4)),
+	}
 }
 
 // hashIndex scrambles a log index, so that the sampled indexes are not periodic.
@@ -45,7 +48,8 @@ func (q *quorumTracker) add(nd *node, r *stagefile.Record) {
 		member = slices.Index(nd.members, nd.name)
 		at = r.T[stagefile.StoreDone]
 	}
-	if at == 0 || member < 0 || member >= len(nd.members) || !slices.ContainsFunc(q.spans, func(s Span) bool { return s.contains(at) }) {
+	if at == 0 || member < 0 || member >= len(nd.members) ||
+		!slices.ContainsFunc(q.spans, func(s Span) bool { return s.contains(at) }) {
 		return
 	}
 	for i := r.A; i <= r.B; i++ {

@@ -259,7 +259,8 @@ func (n *Notes) collect(zero int64, records recordSource) error {
 		case r.Kind == stagefile.Lost:
 			n.lostRecords += r.A
 		case r.Kind == stagefile.Still:
-			if len(nd.stalls) < keepAllStallsLimit || near.overlaps(r.T[stagefile.StillFrom], r.T[stagefile.StillUntil]) {
+			if len(nd.stalls) < keepAllStallsLimit ||
+				near.overlaps(r.T[stagefile.StillFrom], r.T[stagefile.StillUntil]) {
 				nd.stalls = append(nd.stalls, *r)
 			}
 		case r.Kind == stagefile.Term:
@@ -365,7 +366,9 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 
 // find returns the first record that began between from and until, covers the log position at, and satisfies match if
 // match is not nil. It returns nil if there is none.
-func find(recs []stagefile.Record, at position, from, until int64, match func(*stagefile.Record) bool) *stagefile.Record {
+func find(
+	recs []stagefile.Record, at position, from, until int64, match func(*stagefile.Record) bool,
+) *stagefile.Record {
 	i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] >= from })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (match == nil || match(r)) {

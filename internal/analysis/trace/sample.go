@@ -106,7 +106,10 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 		seq++
 		op.Result = nil // traces do not show results
 		if n.matchesPick(op, pick) {
-			randomRanked, latencyRanked := candidate{*op, seq, sampleRank(op)}, candidate{*op, seq, math.MaxInt64 - uint64(opLatency(op))}
+			randomRanked, latencyRanked := candidate{*op, seq, sampleRank(op)}, candidate{
+				*op, seq,
+				math.MaxInt64 - uint64(opLatency(op)),
+			}
 			switch {
 			case pick.Slowest > 0:
 				n.selection.picked.add(latencyRanked)

@@ -69,7 +69,8 @@ func TestLongRunsAreSampled(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := n.Summarize()
-	if len(all) != 1 || all[0].Of != total || all[0].Sample == 0 || all[0].N >= all[0].Sample || len(n.Ops) > summarySampleTotal {
+	if len(all) != 1 || all[0].Of != total || all[0].Sample == 0 || all[0].N >= all[0].Sample ||
+		len(n.Ops) > summarySampleTotal {
 		t.Fatalf("%d operations are kept, summaries %+v", len(n.Ops), all)
 	}
 	median := float64(opLatency(&ops[total/2]))

@@ -115,7 +115,8 @@ func (s Summary) increaseOver(before Summary) *Increase {
 	for name, ns := range grown {
 		inc.Stages = append(inc.Stages, Mean{name, ns})
 	}
-	slices.SortFunc(inc.Stages, func(a, b Mean) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Stage, b.Stage)) })
+	slices.SortFunc(inc.Stages,
+		func(a, b Mean) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Stage, b.Stage)) })
 	inc.Explained = 1 - grown[Unseen]/inc.NS
 	return inc
 }
@@ -241,12 +242,17 @@ func (n *Notes) summary(g group) (Summary, bool) {
 var stageOrder = []string{
 	"waits in the client", "network from the client", "decode", "hand over",
 	"confirm leadership", "proposal queue", "encode commands", "raft takes it",
-	"leader's log: write and sync", "leader's log: encode", "leader's log: write", "leader's log: fsync", "leader's log: index", "to the senders",
-	"follower: send", "follower: network there", "follower: decode", "follower: raft takes it", "follower: write and sync",
-	"follower: encode", "follower: write", "follower: fsync", "follower: index", "follower: answer", "follower: network back",
-	"commit", "apply queue", "decode commands", "wake", "lock wait", "read", "apply", "downstream queue", "downstream", "answer queue", "encode and send", "network to the client",
+	"leader's log: write and sync", "leader's log: encode", "leader's log: write", "leader's log: fsync",
+	"leader's log: index", "to the senders",
+	"follower: send", "follower: network there", "follower: decode", "follower: raft takes it",
+	"follower: write and sync",
+	"follower: encode", "follower: write", "follower: fsync", "follower: index", "follower: answer",
+	"follower: network back",
+	"commit", "apply queue", "decode commands", "wake", "lock wait", "read", "apply", "downstream queue", "downstream",
+	"answer queue", "encode and send", "network to the client",
 	WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo,
-	"follower: " + WaitsForCPU, "follower: " + Throttled, "follower: " + Stopped, "follower: " + Collecting, "follower: " + WaitsForGo,
+	"follower: " + WaitsForCPU, "follower: " + Throttled, "follower: " + Stopped, "follower: " + Collecting,
+	"follower: " + WaitsForGo,
 }
 
 // stageRank returns the index of a stage in stageOrder. Unknown stages rank last.
@@ -326,7 +332,8 @@ func (n *Notes) Fair() []*Story {
 func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) && n.request(op) != nil {
+		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) &&
+			n.request(op) != nil {
 			out = append(out, op)
 		}
 	}

@@ -29,9 +29,11 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	var b bytes.Buffer
 	op := &s.Op
 	if n.live {
-		fmt.Fprintf(&b, "%s %s  took %s%s\n\n", op.Kind, formatCommand(op), quantity.Time(s.latency()), n.duringClause(op.Due))
+		fmt.Fprintf(&b, "%s %s  took %s%s\n\n", op.Kind, formatCommand(op), quantity.Time(s.latency()),
+			n.duringClause(op.Due))
 	} else {
-		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, formatCommand(op), op.Outcome, quantity.Time(s.latency()), float64(op.Due)/1e9, n.duringClause(op.Due))
+		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, formatCommand(op), op.Outcome,
+			quantity.Time(s.latency()), float64(op.Due)/1e9, n.duringClause(op.Due))
 	}
 	for _, sentence := range n.narrate(s) {
 		fmt.Fprintf(&b, "  %s\n", sentence)
@@ -138,7 +140,8 @@ func (n *Notes) narrate(s *Story) (out []string) {
 		d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	longest := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
 	addSentence("Longest stage: %s (%.0f %%) in %s on %s.",
-		d(longest.Length()), 100*float64(longest.Length())/float64(max(s.latency(), 1)), Label(longest.Name), longest.Node)
+		d(longest.Length()), 100*float64(longest.Length())/float64(max(s.latency(), 1)), Label(longest.Name),
+		longest.Node)
 	if u := s.Unexplained(); u > 0 {
 		addSentence("%s is not covered by any trace record.", d(u))
 	}
@@ -203,7 +206,8 @@ func (n *Notes) narrateEntry(s *Story, addSentence func(string, ...any), took fu
 	}
 	if len(s.Copies) > 0 {
 		if len(voters) >= s.Quorum {
-			addSentence("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.", strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
+			addSentence("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.",
+				strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
 		} else {
 			addSentence("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
 		}
@@ -225,7 +229,8 @@ func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
 		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, Label(s.Name), quantity.Time(s.Length()),
-			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ", max(barWidth-begin-length, 0)))
+			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ",
+				max(barWidth-begin-length, 0)))
 	}
 }
 

@@ -117,7 +117,8 @@ func TestStoryIncludesWriteThroughOnlyIfAwaited(t *testing.T) {
 			t.Errorf("downstream from %d to %d: %s, want %s", tt.begun, tt.done, got, tt.want)
 		}
 		var b bytes.Buffer
-		if err := n.Text(&b, s); err != nil || strings.Contains(b.String(), "downstream") != strings.Contains(tt.want, "downstream") {
+		if err := n.Text(&b, s); err != nil ||
+			strings.Contains(b.String(), "downstream") != strings.Contains(tt.want, "downstream") {
 			t.Errorf("%v: %s", err, b.String())
 		}
 	}
@@ -134,7 +135,8 @@ func TestStoryListsStagesOfWrite(t *testing.T) {
 	if got := formatStages(s.Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
-	if s.Quorum != 2 || s.Commit != 600_000 || len(s.Copies) != 2 || !s.Copies[0].Quorum || s.Copies[1].Quorum || s.Copies[1].Node != "n3" {
+	if s.Quorum != 2 || s.Commit != 600_000 || len(s.Copies) != 2 || !s.Copies[0].Quorum || s.Copies[1].Quorum ||
+		s.Copies[1].Node != "n3" {
 		t.Errorf("quorum %d, commit %d, copies %+v", s.Quorum, s.Commit, s.Copies)
 	}
 	var b bytes.Buffer
@@ -246,7 +248,8 @@ func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
 	recs["n1"][2].T = hostTimes(205, 207, 500) // the entry is sent before the leader's own write ends
 	recs["n2"] = nil
 	n := readExampleRun(t, recs)
-	if got := formatStages(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") || strings.Contains(got, "follower") {
+	if got := formatStages(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") ||
+		strings.Contains(got, "follower") {
 		t.Error(got)
 	}
 }
@@ -334,7 +337,8 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 			sum += m.NS
 		}
 		if s.N != 1 || s.Explained != 1 || sum != s.Response {
-			t.Errorf("%s in %s: stages sum up to %v of %v, explained %v", s.Class, s.Phase, sum, s.Response, s.Explained)
+			t.Errorf("%s in %s: stages sum up to %v of %v, explained %v", s.Class, s.Phase, sum, s.Response,
+				s.Explained)
 		}
 	}
 	var b bytes.Buffer

@@ -111,7 +111,8 @@ func TestErrorRatesAreComparedByDifference(t *testing.T) {
 func TestPairWithoutValueIsExcludedWithReason(t *testing.T) {
 	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
-	if got := decide(putMedian, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 || got.Why != "b: f1 disk.delay did not bite" {
+	if got := decide(putMedian, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 ||
+		got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
 }

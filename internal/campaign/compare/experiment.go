@@ -142,7 +142,8 @@ func (e *Experiment) End() {
 	if len(e.Looks) == 0 {
 		e.Plan(max(1, len(e.Pairs)))
 	}
-	if last := e.Looks[len(e.Looks)-1]; (len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear)) || e.Answers == nil {
+	if last := e.Looks[len(e.Looks)-1]; (len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear)) ||
+		e.Answers == nil {
 		e.updateAnswers(last.Risk)
 	}
 	e.withhold()

@@ -115,7 +115,8 @@ func TestTargetWithFailingOperationsDoesNotPass(t *testing.T) {
 		{"both hang in the same pairs", hangingStore(2), hangingStore(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if e := compareStores(t, tt.a, tt.b, tt.gates...); e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
+			if e := compareStores(t, tt.a, tt.b, tt.gates...); e.Verdict != tt.want ||
+				!strings.Contains(e.Why, tt.why) {
 				t.Errorf("%s: %s; want %s with %q", e.Verdict, e.Why, tt.want, tt.why)
 			}
 		})

@@ -40,8 +40,10 @@ func TestGatesOnZeroAndBoundedValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := decide(g, slices.Repeat([]value{tt.a}, 4), slices.Repeat([]value{tt.b}, 4), 0.01, 10)
-		if _, err := json.Marshal(got); err != nil || got.Finding != tt.want || !strings.Contains(got.Text(10), tt.text) {
-			t.Errorf("%s, %v to %v: %s, %v; want %s, %q", g, tt.a.Value, tt.b.Value, got.Text(10), err, tt.want, tt.text)
+		if _, err := json.Marshal(got); err != nil || got.Finding != tt.want ||
+			!strings.Contains(got.Text(10), tt.text) {
+			t.Errorf("%s, %v to %v: %s, %v; want %s, %q", g, tt.a.Value, tt.b.Value, got.Text(10), err,
+				tt.want, tt.text)
 		}
 	}
 }

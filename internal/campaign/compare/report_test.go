@@ -174,12 +174,13 @@ func TestReportsForCI(t *testing.T) {
 
 // TestReadRestoresSummariesOfOlderComparison includes an answer that an early look decided, and a side that stalled.
 func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
-	e := compareStores(t, healthyStore, func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
-		if pair == 6 {
-			return history.Unknown, 0
-		}
-		return slowPutStore(pair, kind, rng)
-	}, "p50(put) in baseline < +10%", "throughput > -0.001%", "p50(get) in baseline < +0%")
+	e := compareStores(t, healthyStore,
+		func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+			if pair == 6 {
+				return history.Unknown, 0
+			}
+			return slowPutStore(pair, kind, rng)
+		}, "p50(put) in baseline < +10%", "throughput > -0.001%", "p50(get) in baseline < +0%")
 	if e.Answers[0].Pairs != 4 || len(e.Pairs) != 8 {
 		t.Fatalf("%d of %d pairs", e.Answers[0].Pairs, len(e.Pairs))
 	}

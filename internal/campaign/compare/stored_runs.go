@@ -186,7 +186,8 @@ func Repeats(f StoredRun) (out []run.Result) {
 	for _, id := range run.Members(folder) {
 		fsys := run.FS(filepath.Join(folder, id))
 		m, err := run.ReadManifest(fsys)
-		if err != nil || m.Hash != f.Manifest.Hash || m.Version != f.Manifest.Version || m.Target.Version != f.Manifest.Target.Version {
+		if err != nil || m.Hash != f.Manifest.Hash || m.Version != f.Manifest.Version ||
+			m.Target.Version != f.Manifest.Target.Version {
 			continue
 		}
 		if res, err := run.ReadResult(fsys); err == nil && !res.Interrupted {

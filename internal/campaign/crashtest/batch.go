@@ -169,7 +169,8 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	const margin = 100 * time.Millisecond
 	s := b.slots[i]
 	last := len(s.entries) - 1
-	healed := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.faultIDs[i] })
+	healed := slices.IndexFunc(events,
+		func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.faultIDs[i] })
 	if healed >= 0 && last > s.mainIndex {
 		s.entries = slices.Clone(s.entries)
 		s.entries[last].At = (time.Duration(events[healed].T) - b.slotStarts[i] - margin).Round(margin / 10)

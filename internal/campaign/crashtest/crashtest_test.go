@@ -195,7 +195,8 @@ func TestPointsAreTestedBeforeTheRecordingEnds(t *testing.T) {
 			t.Errorf("%d points tested; recording: %v", r.Tested, r.Recording)
 		}
 		resumed := fakeTestbed{actions: actions}
-		if r := resumed.runCrashtest(t, dir, 0, shard.Shard{}); r.Recording || !strings.Contains(fmt.Sprint(resumed.timelines), "compact") {
+		if r := resumed.runCrashtest(t, dir, 0, shard.Shard{}); r.Recording ||
+			!strings.Contains(fmt.Sprint(resumed.timelines), "compact") {
 			t.Errorf("the resumed crashtest did not record the actions: %q", resumed.timelines)
 		}
 	})
@@ -221,7 +222,8 @@ func TestPointIsSkippedOnlyIfItLeavesAnIdenticalDisk(t *testing.T) {
 			r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 			want := fullCoverage
 			want.Identical = tt.identical
-			killed := strings.Contains(fmt.Sprint(m.timelines), `write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
+			killed := strings.Contains(fmt.Sprint(m.timelines),
+				`write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
 			if r.Coverage != want || killed != (tt.lost > 0) {
 				t.Errorf("%v: %#v; killed after the write: %v", m.measured, r.Coverage, killed)
 			}
@@ -234,7 +236,8 @@ func TestResume(t *testing.T) {
 		dir := t.TempDir()
 		part := new(fakeTestbed).runCrashtest(t, dir, 25*time.Second, shard.Shard{})
 		rest := new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{})
-		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != fullCoverage || rest.Tested != fullCoverage.PointsTried {
+		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != fullCoverage ||
+			rest.Tested != fullCoverage.PointsTried {
 			t.Errorf("%d points, then %d: %s", part.Tested, rest.Tested, rest.Coverage)
 		}
 		var spare fakeTestbed

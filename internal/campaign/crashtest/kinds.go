@@ -226,7 +226,8 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 			add(Action, c.triggerTimeout(op.First), op.Count, onNode(c.setup, op.Node))
 			continue
 		case recovering:
-			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
+			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))),
+				min(op.Count, maxNth), c.setup)
 			if op.First <= l.ready { // once the node is ready, the durable data depend on the load
 				out[len(out)-1].RecordedStart = op.Start
 				out[len(out)-1].Durable = op.Durable

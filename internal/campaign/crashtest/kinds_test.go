@@ -57,7 +57,8 @@ func TestObservedKindsAssignsSingleCallAfterRestartToRecovery(t *testing.T) {
 		{"a call that recurs", "n1", 2, 5000, 8000, Load},
 	} {
 		op := run.FileOp{
-			Node: tt.node, Start: tt.start, Op: "fsync", File: "vote", Count: 1, First: tt.first * ms, Last: tt.last * ms,
+			Node: tt.node, Start: tt.start, Op: "fsync", File: "vote", Count: 1, First: tt.first * ms,
+			Last: tt.last * ms,
 		}
 		got := observedKinds([]run.FileOp{op}, events, causes, func(Key) bool { return false })
 		if len(got) != 1 || got[0].Phase != tt.want {

@@ -78,9 +78,15 @@ var variants = []variant{
 		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
 	},
 	{name: defaultLoss, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, appliesAtStart: isFsync},
-	{name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: visibleAfterKill, appliesAtStart: visibleAfterKill},
+	{
+		name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: visibleAfterKill,
+		appliesAtStart: visibleAfterKill,
+	},
 	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, appliesTo: isWrite},
-	{name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, singleNode: true},
+	{
+		name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation,
+		singleNode: true,
+	},
 	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
 }
 
@@ -142,7 +148,8 @@ const maxMisses = 2
 // isOpen reports whether another attempt at the point may give new information.
 func (p point) isOpen() bool {
 	c := p.count()
-	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
+	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
+		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
 
 // onlyVariantToRetry returns the name of the one variant that is retried while all triggers of the kind have expired.

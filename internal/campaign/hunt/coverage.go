@@ -101,7 +101,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		if seen(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual }) {
 			t.Compared++
 		}
-		if id := s.mainFaultIDs[i]; !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
+		if id := s.mainFaultIDs[i]; !seen(events,
+			func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
 			continue // the main fault came too late, or no node had the targeted role
 		}
 		t.Played[p.Cell]++
@@ -114,7 +115,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		met := &t.Moments[at]
 		met.Plans++
 		met.Known = met.Known || m.logText == "" || len(logs) > 0
-		if seen(events, func(e run.Event) bool { return e.Type == m.event }) || seen(logs, func(e run.Event) bool { return m.logText != "" && strings.Contains(e.Text, m.logText) }) {
+		if seen(events, func(e run.Event) bool { return e.Type == m.event }) ||
+			seen(logs, func(e run.Event) bool { return m.logText != "" && strings.Contains(e.Text, m.logText) }) {
 			met.Met++
 			t.Reached[p.Cell]++
 		}
@@ -180,7 +182,8 @@ func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
 			stamp, text, _ := strings.Cut(lines.Text(), " ")
-			if !slices.ContainsFunc(moments, func(m moment) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
+			if !slices.ContainsFunc(moments,
+				func(m moment) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
 				continue
 			}
 			if t, err := time.Parse(time.RFC3339, stamp); err == nil {

@@ -40,7 +40,8 @@ func TestTally(t *testing.T) {
 		}
 		events.Write(append(b, '\n'))
 	}
-	log := zero.Add(s.planStarts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") + " [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
+	log := zero.Add(s.planStarts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") +
+		" [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
 	tally := NewTally()
 	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}})
 	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {

@@ -81,7 +81,8 @@ var moments = []moment{
 		maxLength: 3 * time.Second, event: run.LeaderChanged,
 	},
 	{
-		name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", minLength: 2 * time.Second,
+		name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}",
+		minLength: 2 * time.Second,
 		maxLength: 3500 * time.Millisecond, event: run.LeaderChanged,
 	},
 	{
@@ -97,7 +98,8 @@ var moments = []moment{
 		maxLength: 4 * time.Second, afterSetup: true, sameNode: true, logText: "nstalled remote snapshot",
 	},
 	{
-		name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", minLength: time.Second,
+		name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}",
+		minLength: time.Second,
 		maxLength: 3 * time.Second, logText: "compacting logs",
 	},
 }

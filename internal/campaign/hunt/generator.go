@@ -259,7 +259,10 @@ func (d *Generator) drawFault(r sampler, from []template, family, target string,
 	// Some combinations of values are invalid: for example, a long delay cannot be measured in a short fault.
 	var f Fault
 	for range maxDraws {
-		f = (Fault{At: at, For: r.duration(w.minLength, maxFaultLength), Kind: w.kind, Params: r.fill(w.params, target)})
+		f = (Fault{
+			At: at, For: r.duration(w.minLength, maxFaultLength), Kind: w.kind,
+			Params: r.fill(w.params, target),
+		})
 		if d.supports(f) {
 			break
 		}

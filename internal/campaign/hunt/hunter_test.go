@@ -52,7 +52,8 @@ func (m fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 	for _, e := range append(events, last...) {
 		err = errors.Join(err, json.NewEncoder(&lines).Encode(e))
 	}
-	return res, errors.Join(err, os.Mkdir(r.Dir, 0o755), os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644))
+	return res, errors.Join(err, os.Mkdir(r.Dir, 0o755),
+		os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644))
 }
 
 func TestHunter(t *testing.T) {
@@ -136,7 +137,8 @@ func TestHunter(t *testing.T) {
 			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
 		},
 		{
-			"runs that cannot be judged", func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
+			"runs that cannot be judged",
+			func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
 			run.Inconclusive, MaxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
@@ -156,14 +158,16 @@ func TestHunter(t *testing.T) {
 				var text strings.Builder
 				r.WriteText(&text)
 				if r.Verdict() != tt.verdict || r.Runs < tt.runs || !strings.Contains(text.String(), tt.text) {
-					t.Errorf("%s, %v; want %s after %d runs, and %q:\n%s", r.Verdict(), stopped, tt.verdict, tt.runs, tt.text, &text)
+					t.Errorf("%s, %v; want %s after %d runs, and %q:\n%s", r.Verdict(), stopped, tt.verdict, tt.runs,
+						tt.text, &text)
 				}
 				entries, err := os.ReadDir(h.Dir)
 				var files []string
 				for _, e := range entries {
 					files = append(files, e.Name())
 				}
-				if got := strings.Join(files, " "); err != nil || !strings.HasPrefix(got, tt.files) || (len(r.Stuck) == 0 && got != tt.files) {
+				if got := strings.Join(files, " "); err != nil || !strings.HasPrefix(got, tt.files) ||
+					(len(r.Stuck) == 0 && got != tt.files) {
 					t.Errorf("left %s, %v; want %s", got, err, tt.files)
 				}
 			})
@@ -198,7 +202,8 @@ func TestParallelPlansDoNotDependOnTiming(t *testing.T) {
 func newTestHunter(testbed Testbed, dir string) *Hunter {
 	return &Hunter{Generator: NewGenerator(1, Numbered(3), supportsAll), Lab: Lab{
 		Options: Options{Dir: dir, For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 1},
-		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(3)}, Log: func(time.Duration, string) {},
+		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(3)},
+		Log: func(time.Duration, string) {},
 	}}
 }
 

@@ -40,7 +40,8 @@ func TestSearchRespectsMaxClusters(t *testing.T) {
 		h.MaxClusters = 2
 		report, err := h.Run(t.Context())
 		if err != nil || len(report.Found) == 0 || testbed.peak != h.MaxClusters {
-			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Found), testbed.peak, err)
+			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Found),
+				testbed.peak, err)
 		}
 	})
 }

@@ -104,7 +104,9 @@ func TestCaseRecoveryTimeoutAppliesToTrialsAndLimits(t *testing.T) {
 	}
 	plan := Plan{Faults: []Fault{{For: time.Second}}}
 	s := NewSession(c, []Plan{plan, plan})
-	if got := s.Trials(s.planStarts).Recover; got != c.Recover || s.planStarts[1] <= warmupTime+time.Second+got || s.lastPlans(1).Recover != got {
-		t.Errorf("the recovery timeout is %v, and the next plan starts at %v: %+v", got, s.planStarts[1], s.lastPlans(1))
+	if got := s.Trials(s.planStarts).Recover; got != c.Recover || s.planStarts[1] <= warmupTime+time.Second+got ||
+		s.lastPlans(1).Recover != got {
+		t.Errorf("the recovery timeout is %v, and the next plan starts at %v: %+v", got, s.planStarts[1],
+			s.lastPlans(1))
 	}
 }

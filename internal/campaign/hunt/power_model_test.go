@@ -28,7 +28,8 @@ func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					testbed := fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
-						if slices.ContainsFunc(r.Faults, func(f Fault) bool { return tt.loses(f) && (r.Again || f.Strict()) }) {
+						if slices.ContainsFunc(r.Faults,
+							func(f Fault) bool { return tt.loses(f) && (r.Again || f.Strict()) }) {
 							return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 						}
 						return cleanResult, nil, nil

@@ -138,7 +138,8 @@ func (l *Lab) newFails(ctx context.Context, f *Finding, jobs int, tries *int) Fa
 			if _, err := l.Testbed.Source(c); err != nil {
 				return false, nil // the case is invalid: some settings depend on others
 			}
-			if pending, err = l.runCases(ctx, slices.Repeat([]Case{c}, jobs), f, fmt.Sprint("attempt ", *tries+1)); err != nil {
+			if pending, err = l.runCases(ctx, slices.Repeat([]Case{c}, jobs), f,
+				fmt.Sprint("attempt ", *tries+1)); err != nil {
 				return false, err
 			}
 			pendingCase = c.Set(nil)

@@ -155,7 +155,8 @@ func TestResumedHuntReproducesPendingFailure(t *testing.T) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		})
 		dir := t.TempDir()
-		if r, err := newTestHunter(testbed, dir).Run(ctx); err != nil || r.Verdict() != run.Inconclusive || len(r.Pending) != 1 {
+		if r, err := newTestHunter(testbed, dir).Run(ctx); err != nil || r.Verdict() != run.Inconclusive ||
+			len(r.Pending) != 1 {
 			t.Fatalf("%s, %v: %+v", r.Verdict(), err, r.Findings)
 		}
 		h := newTestHunter(testbed, dir)

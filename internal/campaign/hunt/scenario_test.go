@@ -62,7 +62,8 @@ func TestCaseSetOmitsOverridesThatDoNotApply(t *testing.T) {
 		"workload.load.rate=50/s expect=[]": {Target: serviceTarget, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
 		"expect=[]":                         {Target: serviceTarget, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
 	} {
-		set := slices.DeleteFunc(CaseOf(&p, 0).Set(nil), func(s string) bool { return strings.HasPrefix(s, "timeline=") })
+		set := slices.DeleteFunc(CaseOf(&p, 0).Set(nil),
+			func(s string) bool { return strings.HasPrefix(s, "timeline=") })
 		if got := strings.Join(set, " "); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
@@ -117,7 +118,8 @@ func TestRebasePathsRewritesListedFilesWithoutDotPrefix(t *testing.T) {
 	const want = "target: {file: ../compose.yaml, images: [../redis, db=../db.tar], client: redis}\n" +
 		"workload: {command: pgbench -f ../load.sql -l out.log}\n"
 	source := strings.ReplaceAll(want, "../", "")
-	if got := rebasePaths([]byte(source), dir, filepath.Join(dir, "out"), append(files, "out.log")...); string(got) != want {
+	if got := rebasePaths([]byte(source), dir, filepath.Join(dir, "out"),
+		append(files, "out.log")...); string(got) != want {
 		t.Errorf("got %swant %s", got, want)
 	}
 }

@@ -152,7 +152,8 @@ func (d *driver) launch(ctx context.Context) bool {
 		return !retired && begin(trial)
 	}
 	d.running++
-	d.findings.Started = append(d.findings.Started, Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
+	d.findings.Started = append(d.findings.Started,
+		Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
 	d.search.Store()
 	go func() {
 		ctx, cancel := context.WithCancel(ctx)
@@ -171,7 +172,8 @@ func (l *Lab) hasFinalFinding(all *Findings) bool { return !l.Collect && len(all
 
 // removeStarted removes a job from the report's list of runs in progress.
 func (d *driver) removeStarted(job *Job) {
-	d.findings.Started = slices.DeleteFunc(d.findings.Started, func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
+	d.findings.Started = slices.DeleteFunc(d.findings.Started,
+		func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
 }
 
 // finishJob passes an ended job to the search, and gives up after too many consecutive runs that tested nothing.

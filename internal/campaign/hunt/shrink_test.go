@@ -38,7 +38,8 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 			fails := func(c Case) (bool, error) {
 				tries++
 				has := func(kind string) bool {
-					return slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Kind == kind && f.For >= 600*time.Millisecond })
+					return slices.ContainsFunc(c.Faults,
+						func(f Fault) bool { return f.Kind == kind && f.For >= 600*time.Millisecond })
 				}
 				setting := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s[0] == "b=2" })
 				return has("one") && has("two") && setting && c.After >= time.Second && r.Float64() < tt.rate, nil
@@ -49,13 +50,15 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := all[len(all)-1]
-			if len(c.Faults) == 2 && (tt.rate < 1 || (len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50)) {
+			if len(c.Faults) == 2 && (tt.rate < 1 ||
+				(len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50)) {
 				correct++
 			}
 		}
 		t.Logf("rate %v: %d of 100 without a needless fault, %d tries on average", tt.rate, correct, tries/100)
 		if correct < tt.correct || tries/100 > tt.tries {
-			t.Errorf("rate %v: %d of 100 without a needless fault, want %d; %d tries, want at most %d", tt.rate, correct, tt.correct, tries/100, tt.tries)
+			t.Errorf("rate %v: %d of 100 without a needless fault, want %d; %d tries, want at most %d", tt.rate,
+				correct, tt.correct, tries/100, tt.tries)
 		}
 	}
 }
@@ -108,7 +111,8 @@ func TestReproduce(t *testing.T) {
 		{"none fails", 9, 3, Rate{N: 4 * maxReproduceRounds}},
 	} {
 		n := 0
-		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return len(c.Nodes) >= tt.from && n%2 == 0, nil })
+		c, r, err := Reproduce(cases, 4,
+			func(c Case) (bool, error) { n++; return len(c.Nodes) >= tt.from && n%2 == 0, nil })
 		if err != nil || len(c.Nodes) != tt.want || r != tt.rate {
 			t.Errorf("%s: %d nodes, %v, %v; want %d, %v", tt.name, len(c.Nodes), r, err, tt.want, tt.rate)
 		}
@@ -118,7 +122,8 @@ func TestReproduce(t *testing.T) {
 // The formatted scenario file must describe the same scenario as the one that was run.
 func TestCaseFileParsesToTheSameScenario(t *testing.T) {
 	settings, _ := Variant("kvserver", 0)
-	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings}, NewGenerator(3, Numbered(3), supportsAll).Draw(0, 2, Coverage{}))
+	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings},
+		NewGenerator(3, Numbered(3), supportsAll).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +170,8 @@ func TestWithMaxGapAndWithoutFaultsCloseGaps(t *testing.T) {
 }
 
 func TestRebasePathsRewritesOnlyExistingRelativePaths(t *testing.T) {
-	got := rebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
+	got := rebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`),
+		".", "hunts/1")
 	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}

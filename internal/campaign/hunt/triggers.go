@@ -90,7 +90,8 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
 	known = slices.Clone(known)
 	for _, s := range seen {
-		if op := (FileOp{s.Op, s.File}); s.Count >= minFrequentCalls && len(known) < maxFileOps && !slices.Contains(known, op) {
+		if op := (FileOp{s.Op, s.File}); s.Count >= minFrequentCalls && len(known) < maxFileOps &&
+			!slices.Contains(known, op) {
 			known = append(known, op)
 		}
 	}

@@ -63,7 +63,8 @@ func TestOutcomeWithOverriddenWorkload(t *testing.T) {
 			Verdict:    verdict,
 			Violations: []run.Conflict{{Label: "reordered", At: 7}},
 		}}}
-		if got := (Case{Load: builtinLoad, Expect: keyValueExpect, Workload: "watch"}).OutcomeOf(res, nil); got != want {
+		if got := (Case{Load: builtinLoad, Expect: keyValueExpect, Workload: "watch"}).OutcomeOf(res,
+			nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}
 	}

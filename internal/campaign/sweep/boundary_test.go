@@ -18,12 +18,15 @@ search: true
 
 // simulateMapSweep simulates a sweep of a store that becomes metastable above the load that criticalLoads gives for
 // each trigger. That load varies randomly from trial to trial, by the relative amount noise.
-func simulateMapSweep(t *testing.T, d *Design, noiseSeed uint64, noise float64, criticalLoads map[string]float64) (done []Trial) {
+func simulateMapSweep(
+	t *testing.T, d *Design, noiseSeed uint64, noise float64, criticalLoads map[string]float64,
+) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
 			v.Recovery = run.Recovered
-			if d.scale.value(v.Levels[1]) > criticalLoads[v.Levels[0]]*math.Exp(noise*seed.Stream(noiseSeed, v.name()).NormFloat64()) {
+			if d.scale.value(v.Levels[1]) > criticalLoads[v.Levels[0]]*math.Exp(noise*seed.Stream(noiseSeed,
+				v.name()).NormFloat64()) {
 				v.Recovery = run.Metastable
 			}
 			done = append(done, v)
@@ -48,7 +51,8 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 		}
 	}
 	if near < seeds*9/10 || runs/seeds > 32 {
-		t.Errorf("%d of %d searches are within 10 %%, with %d runs each; want 90 %%, and 32 runs", near, seeds, runs/seeds)
+		t.Errorf("%d of %d searches are within 10 %%, with %d runs each; want 90 %%, and 32 runs", near,
+			seeds, runs/seeds)
 	}
 }
 
@@ -66,7 +70,8 @@ func TestMapReportsBoundaryOutsideTestedLoads(t *testing.T) {
 }
 
 func TestMapRequiresLoadFactor(t *testing.T) {
-	if _, err := loadDesign(t, varyThreeDelays+"limits: [recovers]\n", Shard{}); err == nil || !strings.Contains(err.Error(), loadPath) {
+	if _, err := loadDesign(t, varyThreeDelays+"limits: [recovers]\n", Shard{}); err == nil ||
+		!strings.Contains(err.Error(), loadPath) {
 		t.Errorf("error %v, want one that names %s", err, loadPath)
 	}
 }

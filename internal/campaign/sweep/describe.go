@@ -35,7 +35,8 @@ func (d *Design) Label(s Setting) string {
 // whole path without "timeline.".
 func (d *Design) uniqueName(factor int, short func(path string) string) string {
 	path := d.Sweep.Factors[factor].Path
-	if slices.ContainsFunc(d.Sweep.Factors, func(f scenarios.Factor) bool { return f.Path != path && short(f.Path) == short(path) }) {
+	if slices.ContainsFunc(d.Sweep.Factors,
+		func(f scenarios.Factor) bool { return f.Path != path && short(f.Path) == short(path) }) {
 		return strings.TrimPrefix(path, "timeline.")
 	}
 	return short(path)
@@ -107,13 +108,15 @@ func (d *Design) trialDuration(done []Trial) time.Duration {
 		return 0
 	}
 	if d.Sweep.Stairs > 0 {
-		return d.Sweep.Stairs + (sc.Timeline.Warmup+sc.Timeline.Recovery+runOverhead)/time.Duration(len(d.Sweep.Factors[d.Dose].Levels))
+		return d.Sweep.Stairs + (sc.Timeline.Warmup+sc.Timeline.Recovery+
+			runOverhead)/time.Duration(len(d.Sweep.Factors[d.Dose].Levels))
 	}
 	if !d.Sweep.Standing {
 		return sc.Timeline.Length() + runOverhead
 	}
 	rest, _ := d.restAfter([]string{sc.Timeline.Faults[0].Kind})
-	return sc.Timeline.Faulty() + rest + (sc.Timeline.Length()+runOverhead)/time.Duration(len(d.settings)+len(d.controls))
+	return sc.Timeline.Faulty() + rest +
+		(sc.Timeline.Length()+runOverhead)/time.Duration(len(d.settings)+len(d.controls))
 }
 
 // Describe prints the design and the first block.
@@ -162,7 +165,10 @@ type Outline struct {
 
 // Outline returns the work that remains after the trials in done.
 func (d *Design) Outline(done []Trial) Outline {
-	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.trialDuration(done)), Shard: d.Shard, NextBlock: []string{}}
+	o := Outline{
+		Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls),
+		Each: int64(d.trialDuration(done)), Shard: d.Shard, NextBlock: []string{},
+	}
 	o.Least, o.Most = d.Runs(done)
 	for _, v := range d.Next(done) {
 		o.NextBlock = append(o.NextBlock, d.Label(v.Setting))

@@ -121,7 +121,8 @@ func (d *Design) expandSettings(allowed int) error {
 		}
 		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s",
 			formatCount(count),
-			d.Repeats().Most, formatCount(runs), FormatDuration(runs*float64(sc.Timeline.Length()+runOverhead)), limit), hint)
+			d.Repeats().Most, formatCount(runs), FormatDuration(runs*float64(sc.Timeline.Length()+runOverhead)),
+			limit), hint)
 	}
 	if rows == nil {
 		rows = [][]string{{}}
@@ -226,7 +227,8 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 			all = append(all, c)
 		}
 	}
-	seed.Stream(d.Sweep.Seed, fmt.Sprintf("block %d of a sweep", block)).Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
+	seed.Stream(d.Sweep.Seed, fmt.Sprintf("block %d of a sweep", block)).Shuffle(len(all),
+		func(i, k int) { all[i], all[k] = all[k], all[i] })
 	for _, s := range all {
 		t := tallyOf(s, done)
 		if !slices.Contains(t.blocks, block) && t.invalid <= d.Sweep.Retries {
@@ -271,7 +273,8 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	maxRepeats := d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := tallyOf(s, before)
-		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats || (t.valid >= minRepeats && d.preciseEnough(s, before)) {
+		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats ||
+			(t.valid >= minRepeats && d.preciseEnough(s, before)) {
 			continue
 		}
 		out = append(out, s)

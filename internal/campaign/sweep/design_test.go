@@ -150,7 +150,8 @@ func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
 	const sweeps = 400
 	hit := 0
 	for i := range sweeps {
-		p := pointOf(d.Metric, d.settings[0], fakeStore{noise: 0.15, seed: uint64(i), slowdown: constantSlowdown(3)}.runSweep(t, d))
+		p := pointOf(d.Metric, d.settings[0],
+			fakeStore{noise: 0.15, seed: uint64(i), slowdown: constantSlowdown(3)}.runSweep(t, d))
 		if p.Low <= 3 && 3 <= p.High {
 			hit++
 		}
@@ -168,8 +169,10 @@ func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 		return !v.Control && (v.Levels[0] == "100ms" || (v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1))
 	}}.runSweep(t, d)
 	for level, want := range map[string]tally{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
-		if got := tallyOf(Setting{Levels: []string{level}}, done); got.valid != want.valid || got.invalid != want.invalid {
-			t.Errorf("%s: %d that count and %d others, want %d and %d", level, got.valid, got.invalid, want.valid, want.invalid)
+		if got := tallyOf(Setting{Levels: []string{level}}, done); got.valid != want.valid ||
+			got.invalid != want.invalid {
+			t.Errorf("%s: %d that count and %d others, want %d and %d", level, got.valid, got.invalid, want.valid,
+				want.invalid)
 		}
 	}
 }

@@ -231,7 +231,8 @@ func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 		j.timeSlices[i].end += faultsStart
 	}
 	// If the last trial is a control, extend the run to cover it.
-	combined.Timeline.Recovery = max(combined.Timeline.Recovery, time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
+	combined.Timeline.Recovery = max(combined.Timeline.Recovery,
+		time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
 	var err error
 	j.Plan, err = scenarios.Resolve(&combined, d.Sweep.Seed+uint64(next[0].Block), version)
 	return j, err
@@ -344,7 +345,10 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 }
 
 // perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
-var perTrialReasons = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
+var perTrialReasons = []run.Reason{
+	run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet,
+	run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent,
+}
 
 // maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
 const maxBaselineRatio = 1.5
@@ -361,11 +365,15 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ot
 		if before[1] == 0 {
 			before = [2]int64{start - j.timeSlices[i].baselineLength, start}
 		}
-		for _, p := range []run.Phase{{Name: "baseline", Start: before[0], End: before[1]}, {Name: "fault", Start: start, End: end}} {
+		for _, p := range []run.Phase{
+			{Name: "baseline", Start: before[0], End: before[1]},
+			{Name: "fault", Start: start, End: end},
+		} {
 			p.Ops, _ = judge.Numbers(ops, deadline, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) && !inconclusiveBecauseReadOnly(res) {
+		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&
+			!inconclusiveBecauseReadOnly(res) {
 			why = res.Why
 		}
 		v.Excluded = cmp.Or(why, j.hostBusy(v, others))

@@ -42,7 +42,8 @@ func TestListedSettingsMaySetDifferentFields(t *testing.T) {
 		}
 		got := fmt.Sprint(strings.TrimPrefix(d.Label(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind,
 			j.Plan.Target.Config, j.Plan.Seed)
-		if got != "kind etcd, version 3.6: etcdmap[version:3.6] 7" && got != "reads lease, seed 100: kvservermap[reads:lease] 100" {
+		if got != "kind etcd, version 3.6: etcdmap[version:3.6] 7" &&
+			got != "reads lease, seed 100: kvservermap[reads:lease] 100" {
 			t.Error(got)
 		}
 	}
@@ -51,7 +52,8 @@ func TestListedSettingsMaySetDifferentFields(t *testing.T) {
 func TestSameFieldOfTwoFaultsGetsTwoColumns(t *testing.T) {
 	two := "[{at: 0s, for: 1s, disk.delay: {on: n1, add: 1ms}}, {at: 0s, for: 1s, disk.delay: {on: n2, add: 1ms}}]"
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
-	text := "version: 1\nname: two\ntimeline: {faults: " + two + "}\nvary:\n  timeline.faults[0].disk.delay.add: [1ms]\n  timeline.faults[1].disk.delay.add: [2ms]\n"
+	text := "version: 1\nname: two\ntimeline: {faults: " + two +
+		"}\nvary:\n  timeline.faults[0].disk.delay.add: [1ms]\n  timeline.faults[1].disk.delay.add: [2ms]\n"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,8 @@ func writeShard(t *testing.T, folder, name, more string, shard Shard, host strin
 }
 
 func TestMerge(t *testing.T) {
-	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays + "repeats: 4\nuntil: p50(put) / baseline ±50%\n"
+	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays +
+		"repeats: 4\nuntil: p50(put) / baseline ±50%\n"
 	for _, tt := range []struct {
 		name, more string
 		second     string  // host of the second shard
@@ -66,7 +67,8 @@ func TestMerge(t *testing.T) {
 				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.Mixed(trials)
-			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) || !strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) ||
+				!strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
 				t.Errorf("%q, %v; want %q, %q", how, err, tt.how, tt.err)
 			}
 		})

@@ -24,7 +24,8 @@ func withoutOutliers(f Metric, points []Point) (kept, suspect []Point) {
 	maxDeviation := max(outlierRatio, math.Exp(outlierSDs*estimateNoise(points)))
 	for i, p := range points {
 		median := stats.Median(nearbyValues(points, i))
-		values := slices.DeleteFunc(slices.Clone(p.values), func(v float64) bool { return maxRatio(v, median) > maxDeviation })
+		values := slices.DeleteFunc(slices.Clone(p.values),
+			func(v float64) bool { return maxRatio(v, median) > maxDeviation })
 		if p.N > 1 && maxRatio(slices.Min(p.values), slices.Max(p.values)) <= maxDeviation {
 			values = p.values // The point's trials agree with each other, so keep them all.
 		}

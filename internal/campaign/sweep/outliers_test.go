@@ -22,7 +22,8 @@ func TestOutliers(t *testing.T) {
 		}
 		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.suspect) != tt.doubts ||
 			c.Runs != countTrials(points) {
-			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs, len(c.suspect), tt.outliers, tt.doubts)
+			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs,
+				len(c.suspect), tt.outliers, tt.doubts)
 		}
 	}
 }

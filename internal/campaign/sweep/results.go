@@ -234,8 +234,10 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		more = append(more, export.Column{Name: strings.Trim(name+"_"+sc.Unit, "_"), Zero: (*float64)(nil)})
 		scales = append(scales, &sc)
 	}
-	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""}, export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
-		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""}, export.Column{Name: "machine", Zero: ""})
+	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""},
+		export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
+		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""},
+		export.Column{Name: "machine", Zero: ""})
 	more = append(more, export.Column{Name: "run_dir", Zero: ""}, export.Column{Name: "trial", Zero: ""})
 	var rows []export.Marked
 	for _, v := range trials {

@@ -59,7 +59,8 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 		}
 		z := d.Results(trials, "").Zones[0]
 		hint := strings.Contains(d.Narrow(z), "search: true")
-		if want := tt.low > 0; !z.Found || z.Between != want || hint != want || (want && (z.Low != tt.low || z.High != tt.high)) {
+		if want := tt.low > 0; !z.Found || z.Between != want || hint != want ||
+			(want && (z.Low != tt.low || z.High != tt.high)) {
 			t.Errorf("%s: %+v, hint %v; want %v to %v", tt.name, z.Crossing, hint, tt.low, tt.high)
 		}
 	}
@@ -144,7 +145,8 @@ func TestHugeSweepErrorGivesRunCountAndDuration(t *testing.T) {
 	}
 	list := "[" + strings.Join(values, ", ") + "]\n"
 	// Only the first value of each factor is parsed; most of these node counts would be errors.
-	_, err := loadDiskDelayDesign(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
+	_, err := loadDiskDelayDesign(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list,
+		1<<62)
 	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||
 		!strings.Contains(err.Error(), " years; the limit is") {
 		t.Errorf("%v", err)
@@ -177,7 +179,8 @@ func TestRunDirsListsOnlyMeasuredRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, named := range []string{dir, folder} {
-		if got, err := RunDirs(named); err != nil || !slices.Equal(got, []string{filepath.Join(dir, RunsDir, "measured")}) {
+		if got, err := RunDirs(named); err != nil ||
+			!slices.Equal(got, []string{filepath.Join(dir, RunsDir, "measured")}) {
 			t.Errorf("RunDirs(%s) = %q, %v", named, got, err)
 		}
 	}

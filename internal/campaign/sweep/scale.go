@@ -23,8 +23,14 @@ var scales = []scale{
 	newScale("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
 	newScale("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
 	newScale("percent", quantity.ParsePercent, quantity.Percent),
-	{"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err }, quantity.PerSecond},
-	{"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err }, func(v float64) string { return quantity.Rate{OfMax: v}.String() }},
+	{
+		"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err },
+		quantity.PerSecond,
+	},
+	{
+		"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err },
+		func(v float64) string { return quantity.Rate{OfMax: v}.String() },
+	},
 	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.Digits(v) + "x" }},
 }
 
@@ -37,7 +43,10 @@ func parseNumber(s string) (float64, error) {
 }
 
 func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
-	return scale{unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err }, func(v float64) string { return print(T(v)) }}
+	return scale{
+		unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err },
+		func(v float64) string { return print(T(v)) },
+	}
 }
 
 // scaleOf returns the first scale that parses all levels as positive numbers, and false if there is none.

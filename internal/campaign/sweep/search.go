@@ -35,7 +35,8 @@ func (d *Design) nextSearchSettings(before []Trial) (pending []Setting) {
 func (d *Design) searchCurve(c Curve, before []Trial) (pending []Setting) {
 	add := func(settings []Setting, repeats int) {
 		for _, s := range settings {
-			if t := tallyOf(s, before); t.valid < repeats && t.invalid <= d.Sweep.Retries && !slices.ContainsFunc(pending, s.equal) {
+			if t := tallyOf(s, before); t.valid < repeats && t.invalid <= d.Sweep.Retries &&
+				!slices.ContainsFunc(pending, s.equal) {
 				pending = append(pending, s)
 			}
 		}

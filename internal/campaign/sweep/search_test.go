@@ -25,7 +25,9 @@ func (w fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeS
 	return w
 }
 
-func findCrossings(t *testing.T, w fakeStore, more string, slowdown func(float64) float64) (found []Crossing, runs int) {
+func findCrossings(
+	t *testing.T, w fakeStore, more string, slowdown func(float64) float64,
+) (found []Crossing, runs int) {
 	t.Helper()
 	d := mustDesign(t, more)
 	done := w.withCurve(slowdown, d).runSweep(t, d)
@@ -53,7 +55,8 @@ func TestSearchFindsTheThresholds(t *testing.T) {
 		{"few visits", "200us, 10ms, 100ms", "1 to 3", fakeStore{noise: 0.01}, 280},
 		{"stalls", "200us, 10ms, 100ms", "1 to 5", fakeStore{noise: 0.01, stallRate: 0.05}, 400},
 	} {
-		d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+tt.repeats+"\n"+throughputLimits)
+		d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+
+			tt.repeats+"\n"+throughputLimits)
 		for name, slowdown := range slowdowns {
 			t.Run(tt.name+", "+name, func(t *testing.T) {
 				t.Parallel()
@@ -74,9 +77,11 @@ func TestSearchFindsTheThresholds(t *testing.T) {
 						}
 					}
 				}
-				t.Logf("%s, %s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", tt.name, name, 2*seeds, near, held, runs/seeds)
+				t.Logf("%s, %s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", tt.name,
+					name, 2*seeds, near, held, runs/seeds)
 				if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > tt.grid/8 {
-					t.Errorf("%s, %s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", tt.name, name, tt.grid/8)
+					t.Errorf("%s, %s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", tt.name,
+						name, tt.grid/8)
 				}
 			})
 		}
@@ -84,7 +89,8 @@ func TestSearchFindsTheThresholds(t *testing.T) {
 }
 
 func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
-	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+throughputLimits)
+	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+
+		throughputLimits)
 	w := fakeStore{isInvalid: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
 	done := w.withCurve(slowdowns["a threshold"], d).runSweep(t, d)
 	if r := d.Results(done, ""); r.Trials-r.Counted != 2*len(d.Limits) || !r.Zones[0].Found {
@@ -96,7 +102,8 @@ func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
 // trials can fall on the wrong side.
 func TestSearchRepeatsLowestDoseNearTheLimit(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
-	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t, d)
+	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,
+		d)
 	if got := tallyOf(Setting{Levels: []string{"1ms"}}, done); got.valid < 3 {
 		t.Errorf("%d visits of the least dose, want more than the fewest", got.valid)
 	}
@@ -112,7 +119,9 @@ func TestCrossings(t *testing.T) {
 		{"nowhere", func(float64) float64 { return 1 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && !c.Always }},
 		{"everywhere", func(float64) float64 { return 9 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && c.Always }},
 		{
-			"a curve that turns back", func(ms float64) float64 { return 1 + 8*math.Exp(-math.Pow(math.Log(ms/10), 2)) }, "throughput(put) < 50% of baseline",
+			"a curve that turns back",
+			func(ms float64) float64 { return 1 + 8*math.Exp(-math.Pow(math.Log(ms/10), 2)) },
+			"throughput(put) < 50% of baseline",
 			func(c Crossing) bool { return c.Found && c.Sure && len(c.Back) > 0 && c.Back[0] > 20e6 },
 		},
 		{
@@ -160,7 +169,8 @@ func TestConfidenceIntervalIncludesNoiseOfRepeatedTrials(t *testing.T) {
 	l := mustDesign(t, varyThreeDelays+"limits: [throughput < 90% of baseline]\n").Limits[0]
 	curve := func(repeated ...float64) (out []Point) {
 		for i, values := range [][]float64{{1.6}, {1.02}, {0.922}, {0.865}, {0.74}, repeated, {0.1}} {
-			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.withValues(l.Metric, values))
+			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.withValues(l.Metric,
+				values))
 		}
 		return out
 	}

@@ -96,7 +96,8 @@ func (d *Design) stairsJob(next []Trial, version string) (Job, error) {
 			way = rampDown
 		}
 		for _, v := range next {
-			if v.Way == way && v.Levels[d.Dose] == level && slices.Equal(d.levelsWithoutDose(v.Setting), d.levelsWithoutDose(next[0].Setting)) {
+			if v.Way == way && v.Levels[d.Dose] == level &&
+				slices.Equal(d.levelsWithoutDose(v.Setting), d.levelsWithoutDose(next[0].Setting)) {
 				j.Trials = append(j.Trials, v)
 				j.timeSlices = append(j.timeSlices, timeSlice{
 					start: int64(at + stepSettleTime), end: int64(at + d.Sweep.Stairs),

@@ -82,7 +82,8 @@ func TestTrialsOnLongRunningClusterRunInSequence(t *testing.T) {
 	}
 	for i := range j.timeSlices[1:] {
 		if rest := j.timeSlices[i+1].start - j.timeSlices[i].end; rest != 2e9 || j.timeSlices[i].baselineLength != 1e9 {
-			t.Errorf("%d ns between two visits, compared with %d ns; want 2 s and 1 s", rest, j.timeSlices[i].baselineLength)
+			t.Errorf("%d ns between two visits, compared with %d ns; want 2 s and 1 s", rest,
+				j.timeSlices[i].baselineLength)
 		}
 	}
 	if name := j.Name; !strings.HasPrefix(name, "block001-") {

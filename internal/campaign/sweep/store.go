@@ -67,10 +67,12 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	have, err := readState(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = errors.Join(run.WriteFile(filepath.Join(dir, SourceFile), source), writeJSON(filepath.Join(dir, StateFile), want))
+		err = errors.Join(run.WriteFile(filepath.Join(dir, SourceFile), source),
+			writeJSON(filepath.Join(dir, StateFile), want))
 	case err == nil:
 		if why := have.identity().Differs(want.identity()); why != "" {
-			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir, why)
+			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir,
+				why)
 		}
 	}
 	if err != nil {
@@ -155,7 +157,8 @@ func (s *Store) Run(ctx context.Context, d *Design, runner Runner, version strin
 		for i := range trials {
 			trials[i].Host = hostID()
 		}
-		if err := errors.Join(owner.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
+		if err := errors.Join(owner.MkdirAll(dir, 0o755),
+			writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
 			return done, err
 		}
 	}

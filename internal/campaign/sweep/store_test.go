@@ -27,7 +27,8 @@ func TestSweepResumesAfterKillToTheSameTable(t *testing.T) {
 	t.Parallel()
 	whole, killed := t.TempDir(), t.TempDir()
 	for _, dir := range []string{whole, killed} {
-		if err := os.WriteFile(filepath.Join(dir, "file.yaml"), []byte(baseScenario+varyThreeDelays+"repeats: 4\nuntil: p50(put) ±5%\n"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "file.yaml"),
+			[]byte(baseScenario+varyThreeDelays+"repeats: 4\nuntil: p50(put) ±5%\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -90,7 +90,8 @@ func (l Limit) crossRising(points []Point) Crossing {
 	a, b := c.bracket[0], c.bracket[1]
 	c.jumps = l.jumps(a.Mid, b.Mid)
 	if c.jumps {
-		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sideIsCertain(a) && l.sideIsCertain(b)
+		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sideIsCertain(a) &&
+			l.sideIsCertain(b)
 		return c
 	}
 	minDose := points[0].Dose
@@ -102,7 +103,8 @@ func (l Limit) crossRising(points []Point) Crossing {
 		below, above := l.doseBounds(points, at)
 		low, high = max(low, below), min(high, above)
 	}
-	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio), minDose), min(max(high, line.root()*minIntervalRatio), maxDose)
+	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio),
+		minDose), min(max(high, line.root()*minIntervalRatio), maxDose)
 	c.Sure = low >= minDose && high <= maxDose
 	c.linearRange = line.linearRange()
 	return c
@@ -113,7 +115,8 @@ func (l Limit) crossRising(points []Point) Crossing {
 func (l Limit) doseBounds(points []Point, at int) (below, above float64) {
 	above = math.Inf(1)
 	for i, p := range points {
-		if l.noise == 0 || math.Log(maxRatio(p.Mid, l.Value)) < 3*l.noise/math.Sqrt(float64(p.N)) || l.holds(p.Mid) != (i >= at) {
+		if l.noise == 0 || math.Log(maxRatio(p.Mid, l.Value)) < 3*l.noise/math.Sqrt(float64(p.N)) ||
+			l.holds(p.Mid) != (i >= at) {
 			continue
 		}
 		if i < at {
@@ -166,7 +169,8 @@ func (l Limit) sideIsCertain(p Point) bool { return p.N > 1 && l.holds(p.Low) ==
 // clearlyHolds reports whether the limit holds at a point and noise cannot be the reason. A counted event, such as an
 // election, is never treated as noise.
 func (l Limit) clearlyHolds(p Point) bool {
-	return l.holds(p.Mid) && (l.sideIsCertain(p) || l.Metric.countsEvents() || maxRatio(p.Mid, l.Value) > maxSmoothRatio)
+	return l.holds(p.Mid) &&
+		(l.sideIsCertain(p) || l.Metric.countsEvents() || maxRatio(p.Mid, l.Value) > maxSmoothRatio)
 }
 
 // maxSmoothRatio is the largest ratio between the values of two points through which a line is fitted.

@@ -56,7 +56,8 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 
 func TestTrialOnSharedClusterSeesOnlyItsOwnFaults(t *testing.T) {
 	src := metric.Source{Faults: []metric.Fault{{Fault: run.Fault{ID: "f1"}}, {Fault: run.Fault{ID: "f2", Start: 7}}}}
-	if got := (timeSlice{faults: []string{"f2"}}).withOwnFaults(src).Faults; len(got) != 1 || got[0].ID != "f1" || got[0].Start != 7 {
+	if got := (timeSlice{faults: []string{"f2"}}).withOwnFaults(src).Faults; len(got) != 1 || got[0].ID != "f1" ||
+		got[0].Start != 7 {
 		t.Errorf("%+v, want the second fault as f1", got)
 	}
 }

@@ -175,7 +175,8 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 			continue
 		}
 		choices = append(choices, f.ID)
-		if (during == "" || during == f.ID || during == f.Kind) && (chosen == nil || f.End-f.Start > chosen.End-chosen.Start) {
+		if (during == "" || during == f.ID || during == f.Kind) &&
+			(chosen == nil || f.End-f.Start > chosen.End-chosen.Start) {
 			chosen = &f
 		}
 	}
@@ -206,7 +207,10 @@ func timelineNotes(p *plan.Plan, held []plan.Fault) (notes []string) {
 		name string
 		n    int
 	}{
-		{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}, {"checks", len(p.Checks)},
+		{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}, {
+			"checks",
+			len(p.Checks),
+		},
 	} {
 		if part.n > 0 {
 			omitted = append(omitted, "the "+part.name)

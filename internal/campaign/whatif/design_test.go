@@ -93,7 +93,8 @@ timeline:
 			t.Errorf("%q: held %v, want %s; notes %q", during, ids, want, w.Notes)
 		}
 	}
-	if _, err := design(t, scenario, Options{During: "f4"}); err == nil || !strings.Contains(err.Error(), "f1, f2, f3") {
+	if _, err := design(t, scenario, Options{During: "f4"}); err == nil ||
+		!strings.Contains(err.Error(), "f1, f2, f3") {
 		t.Errorf("a kill cannot be held: %v", err)
 	}
 }

@@ -118,7 +118,8 @@ func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise
 			gain = 1 - remaining
 		}
 		if subject.Delay != "" {
-			extrapolated = min(max(scale*(t.delayed[i].value/base-remaining), -maxExtrapolation*remaining), maxExtrapolation*remaining)
+			extrapolated = min(max(scale*(t.delayed[i].value/base-remaining), -maxExtrapolation*remaining),
+				maxExtrapolation*remaining)
 		}
 		shares = append(shares, gain+extrapolated)
 		gains = append(gains, gain)
@@ -138,7 +139,10 @@ func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise
 	if share-half <= 0 && share+half >= maxNoisyShare {
 		return fmt.Errorf("too noisy: the share is between 0 and %.0f %%; use a longer --for", 100*min(share+half, 1))
 	}
-	out.rank, out.Share, out.Interval = share, new(clampShare(share)), &Interval{clampShare(share - half), clampShare(share + half)}
+	out.rank, out.Share, out.Interval = share, new(clampShare(share)), &Interval{
+		clampShare(share - half),
+		clampShare(share + half),
+	}
 	if gain, _ := trimmedMean(gains, 0); credited {
 		out.Removed = new(clampShare(gain))
 	}
@@ -211,7 +215,8 @@ func (r *record) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (s
 		minRise = before * plan.CPUSlowdown / 4
 		scale = 1 / plan.CPUSlowdown
 	}
-	evidence := fmt.Sprintf("%s %s → %s (requested %s)", costName(subject), formatNanos(before), formatNanos(after), requested)
+	evidence := fmt.Sprintf("%s %s → %s (requested %s)", costName(subject), formatNanos(before),
+		formatNanos(after), requested)
 	if after-before <= minRise {
 		return 0, errors.New("the delay was not verified: " + evidence)
 	}

@@ -186,7 +186,8 @@ func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 		events := dir[run.EventsFile]
 		events.Data = bytes.Join(bytes.SplitAfter(events.Data, []byte("\n"))[:lines], nil)
 		r, err := Analyze(dir, "")
-		if err != nil || r.ExitCode != 4 || r.Resources[0].Share != nil || !strings.Contains(r.Notes[0], "ended after") {
+		if err != nil || r.ExitCode != 4 || r.Resources[0].Share != nil ||
+			!strings.Contains(r.Notes[0], "ended after") {
 			t.Errorf("%d events: %+v, %v", lines, r, err)
 		}
 	}

@@ -58,7 +58,9 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 }
 
 // nodeSubjects returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
-func nodeSubjects(p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint) []plan.Subject {
+func nodeSubjects(
+	p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint,
+) []plan.Subject {
 	disk := plan.Subject{
 		Culprit: run.CulpritDisk, Name: "the fsync latency of " + name, Delay: plan.DeviceDisk,
 		Faults: faultsOf(p, diskFaults...),

@@ -43,7 +43,8 @@ var forbiddenImports = []importRule{
 	},
 	{paths("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), paths("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
 	{
-		paths("internal/selector"), paths("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
+		paths("internal/selector"),
+		paths("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
 		"selectors are words that both halves read: what they mean in a run is decided elsewhere",
 	},
 	{
@@ -220,7 +221,8 @@ func TestImportRules(t *testing.T) {
 			}
 			for _, d := range p.Deps {
 				self := matchesAny(d, []string{strings.TrimPrefix(p.ImportPath, module+"/")})
-				if matchesAny(d, r.to) && !self && !isAllowedImport(p.ImportPath, d) && !inSameSubtree(p.ImportPath, d, r) {
+				if matchesAny(d, r.to) && !self && !isAllowedImport(p.ImportPath, d) &&
+					!inSameSubtree(p.ImportPath, d, r) {
 					t.Errorf("%s depends on %s: %s", p.ImportPath, d, r.why)
 				}
 			}
@@ -269,7 +271,8 @@ func TestImportPathMatching(t *testing.T) {
 			t.Errorf("within(%q, %v) = %v, want %v", tt.path, tt.names, got, tt.want)
 		}
 	}
-	if !isAllowedImport("brownout/cluster", "brownout/internal/wire") || isAllowedImport("brownout/checker", "brownout/internal/wire") {
+	if !isAllowedImport("brownout/cluster", "brownout/internal/wire") ||
+		isAllowedImport("brownout/checker", "brownout/internal/wire") {
 		t.Error("exceptions do not match as meant")
 	}
 }

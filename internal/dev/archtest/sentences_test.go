@@ -34,7 +34,8 @@ var sentenceParsers = []string{
 
 // searchFunctions are the functions of package strings whose second argument is a pattern.
 var searchFunctions = []string{
-	"Contains", "HasPrefix", "HasSuffix", "Cut", "CutPrefix", "CutSuffix", "Replace", "ReplaceAll", "Index", "LastIndex",
+	"Contains", "HasPrefix", "HasSuffix", "Cut", "CutPrefix", "CutSuffix", "Replace", "ReplaceAll", "Index",
+	"LastIndex",
 	"TrimPrefix", "TrimSuffix", "Split", "SplitN", "SplitSeq",
 }
 

@@ -84,7 +84,8 @@ func checkSource(name string, src []byte) []string {
 				report(n.Pos(), "an if header only declares, or assigns the error that it tests: put this on its own line")
 			}
 		case *ast.BasicLit:
-			if n.Kind == token.STRING && (strings.HasPrefix(n.Value, `"failed to `) || strings.HasPrefix(n.Value, "`failed to ")) {
+			if n.Kind == token.STRING &&
+				(strings.HasPrefix(n.Value, `"failed to `) || strings.HasPrefix(n.Value, "`failed to ")) {
 				report(n.Pos(), "%.30s...: errors are a path of verbs, that it failed is known", n.Value)
 			}
 		}
@@ -118,7 +119,8 @@ func untypedEventData(n ast.Node) ast.Node {
 	}
 	switch n := n.(type) {
 	case *ast.IndexExpr:
-		if _, number := n.Index.(*ast.BasicLit); data(n.X) && (!number || n.Index.(*ast.BasicLit).Kind == token.STRING) {
+		if _, number := n.Index.(*ast.BasicLit); data(n.X) &&
+			(!number || n.Index.(*ast.BasicLit).Kind == token.STRING) {
 			return n
 		}
 	case *ast.CallExpr:

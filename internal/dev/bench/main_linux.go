@@ -95,7 +95,8 @@ func bench(ctx context.Context) (err error) {
 		rounds   = flag.Int("rounds", 5, "how often everything is measured")
 		d        = flag.Duration("time", time.Second, "one measurement takes this long")
 		warm     = flag.Duration("warm", 300*time.Millisecond, "and this long before it counts")
-		dir      = flag.String("dir", "", "where all data live; default a new directory beside this program, since /tmp may be memory")
+		dir      = flag.String("dir", "",
+			"where all data live; default a new directory beside this program, since /tmp may be memory")
 	)
 	flag.Parse()
 	if os.Geteuid() != 0 {
@@ -214,7 +215,8 @@ func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
 		for _, i := range slices.Sorted(maps.Keys(samples)) {
 			s := samples[i]
 			m.samples[i] = append(m.samples[i], s)
-			fmt.Fprintf(os.Stderr, "round %d: %-50s %8.0f/s  p50 %v\n", round+1, i, s.PerSecond(), s.Quantile(0.5).Round(time.Microsecond))
+			fmt.Fprintf(os.Stderr, "round %d: %-50s %8.0f/s  p50 %v\n", round+1, i, s.PerSecond(),
+				s.Quantile(0.5).Round(time.Microsecond))
 		}
 		return nil
 	}
@@ -222,7 +224,9 @@ func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
 
 // measureOnce loads each system in turn, and measures the fdatasync latency before and after each load. The order of
 // the systems rotates with the round.
-func (m *meter) measureOnce(ctx context.Context, round int, p benchCase) (samples map[string]sample, fsyncLatencies []time.Duration, err error) {
+func (m *meter) measureOnce(
+	ctx context.Context, round int, p benchCase,
+) (samples map[string]sample, fsyncLatencies []time.Duration, err error) {
 	samples = map[string]sample{}
 	for i := range len(m.systems) + 1 {
 		f, err := fsyncP50(m.dir)
@@ -304,7 +308,8 @@ func (m *meter) report() error {
 				continue
 			}
 			us := func(q float64) string {
-				return formatMedianAndRange(g, "%.0f", func(s sample) float64 { return float64(s.Quantile(q).Nanoseconds()) / 1e3 })
+				return formatMedianAndRange(g, "%.0f",
+					func(s sample) float64 { return float64(s.Quantile(q).Nanoseconds()) / 1e3 })
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t", p.name, p.clients, s.name(),
 				formatMedianAndRange(g, "%.0f", func(s sample) float64 { return s.PerSecond() }), us(0.5), us(0.99),
@@ -314,7 +319,8 @@ func (m *meter) report() error {
 				continue
 			}
 			faster := ratiosByRound(ours, g, func(a, b sample) float64 { return a.PerSecond() / b.PerSecond() })
-			tail := ratiosByRound(ours, g, func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
+			tail := ratiosByRound(ours, g,
+				func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
 			goal := ""
 			if want, ok := p.minSpeedup[s.name()]; ok {
 				goal = fmt.Sprintf("≥ %gx: ", want) + verdict(median(faster) >= want, &missed)
@@ -332,13 +338,15 @@ func (m *meter) report() error {
 	if len(fsyncLatencies) > 0 {
 		f := fsyncLatencies[len(fsyncLatencies)/2]
 		fmt.Printf("\nfdatasync of 512 appended bytes: p50 %v (median of %d readings between the measurements, %v to %v)\n",
-			f.Round(time.Microsecond), len(fsyncLatencies), fsyncLatencies[0].Round(time.Microsecond), fsyncLatencies[len(fsyncLatencies)-1].Round(time.Microsecond))
+			f.Round(time.Microsecond), len(fsyncLatencies), fsyncLatencies[0].Round(time.Microsecond),
+			fsyncLatencies[len(fsyncLatencies)-1].Round(time.Microsecond))
 		if g := got[benchCases[0].key(systems[0])]; len(g) > 0 {
 			x := make([]float64, len(g))
 			for i := range g {
 				x[i] = float64(g[i].Quantile(0.5)) / float64(2*f+100*time.Microsecond)
 			}
-			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", formatRatios(x), verdict(median(x) <= 1.3, &missed))
+			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", formatRatios(x),
+				verdict(median(x) <= 1.3, &missed))
 		}
 	}
 	if len(m.externalCPU) > 0 {

@@ -109,12 +109,16 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, po
 	s := &respSystem{n: n, title: name}
 	var peers []kvserver.Peer
 	for i, a := range n.addrs {
-		peers = append(peers, kvserver.Peer{ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+portOffset), Client: fmt.Sprint(a, ":", 6379+portOffset)})
+		peers = append(peers, kvserver.Peer{
+			ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+portOffset),
+			Client: fmt.Sprint(a, ":", 6379+portOffset),
+		})
 	}
 	for i, p := range peers {
 		home := filepath.Join(dir, name, p.ID)
 		config, err := json.Marshal(kvserver.Config{
-			ID: p.ID, Dir: filepath.Join(home, "data"), Client: p.Client, Raft: p.Raft, Peers: peers, Kick: i == 0, LogLevel: "warn",
+			ID: p.ID, Dir: filepath.Join(home, "data"), Client: p.Client, Raft: p.Raft, Peers: peers, Kick: i == 0,
+			LogLevel: "warn",
 		})
 		if err != nil {
 			return nil, err
@@ -201,9 +205,11 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		name := fmt.Sprint("n", i+1)
 		home := filepath.Join(dir, "etcd", name)
 		client := fmt.Sprintf("http://%s:2379", a)
-		pid, err := n.start(i, home, self, "etcd", "--name", name, "--data-dir", filepath.Join(home, "data"), "--log-level", "error",
+		pid, err := n.start(i, home, self, "etcd", "--name", name, "--data-dir", filepath.Join(home, "data"),
+			"--log-level", "error",
 			"--listen-client-urls", client, "--advertise-client-urls", client,
-			"--listen-peer-urls", fmt.Sprintf("http://%s:2380", a), "--initial-advertise-peer-urls", fmt.Sprintf("http://%s:2380", a),
+			"--listen-peer-urls", fmt.Sprintf("http://%s:2380", a), "--initial-advertise-peer-urls",
+			fmt.Sprintf("http://%s:2380", a),
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new")
 		if err != nil {
 			return nil, err

@@ -43,9 +43,15 @@ var overheadGoals = []goal{
 func diskGoals() (all []goal) {
 	for _, idle := range []string{"slowfs", "passthrough"} {
 		all = append(all,
-			goal{idle + " without rules, append and fdatasync, of native", "IdleByTurns", idle + "-ratio", atMost, 1.4, ""},
+			goal{
+				idle + " without rules, append and fdatasync, of native", "IdleByTurns", idle + "-ratio",
+				atMost, 1.4, "",
+			},
 			goal{"the same, alone on the host and in a row", "Idle/append+fdatasync", idle + "-ratio", atMost, 1.4, ""},
-			goal{idle + " without rules, append of raft-wal, of native", "Idle/raft-wal_append", idle + "-ratio", atMost, 1.7, ""})
+			goal{
+				idle + " without rules, append of raft-wal, of native", "Idle/raft-wal_append", idle + "-ratio",
+				atMost, 1.7, "",
+			})
 	}
 	for _, d := range []string{"1ms", "5ms", "20ms"} {
 		all = append(all,
@@ -57,10 +63,20 @@ func diskGoals() (all []goal) {
 
 // checkerGoals returns the goals for the history checker. Times are CPU time on one core.
 func checkerGoals() (all []goal) {
-	for _, workload := range []string{"50 clients, 5% unknown", "50 clients, all known", "50 clients, 10% unknown", "5 clients, 5% unknown", "500 clients, 5% unknown"} {
-		all = append(all, goal{"check a million operations, " + workload, benchmarkName("Check/1M operations, 1 key, " + workload), "cpu-ms", atMost, 300, ""})
+	for _, workload := range []string{
+		"50 clients, 5% unknown", "50 clients, all known", "50 clients, 10% unknown",
+		"5 clients, 5% unknown", "500 clients, 5% unknown",
+	} {
+		all = append(all, goal{
+			"check a million operations, " + workload,
+			benchmarkName("Check/1M operations, 1 key, " + workload), "cpu-ms", atMost, 300, "",
+		})
 	}
-	all = append(all, goal{"the same with a stale read, and that explained", benchmarkName("Check/1M operations, 1 key, 50 clients, 5% unknown, a stale read"), "cpu-ms", atMost, 300 + 1000, ""})
+	all = append(all, goal{
+		"the same with a stale read, and that explained",
+		benchmarkName("Check/1M operations, 1 key, 50 clients, 5% unknown, a stale read"), "cpu-ms", atMost,
+		300 + 1000, "",
+	})
 	ten := benchmarkName("Check/10M operations, 1 key, 50 clients, 5% unknown")
 	all = append(all,
 		goal{"check ten million", ten, "cpu-ms", atMost, 3000, ""},
@@ -69,7 +85,10 @@ func checkerGoals() (all []goal) {
 		goal{"a million from history.bin", "CheckFiles/history.bin", "cpu-ms", atMost, 1000, ""})
 	for _, keys := range []string{"1 keys", "1000 keys", "30000 keys"} {
 		all = append(all,
-			goal{"check while it runs, 20 000 operations/s, " + keys, benchmarkName("Online/" + keys), "core-%", atMost, 5, ""},
+			goal{
+				"check while it runs, 20 000 operations/s, " + keys, benchmarkName("Online/" + keys), "core-%",
+				atMost, 5, "",
+			},
 			goal{"the same, memory", benchmarkName("Online/" + keys), "MB-held", atMost, 64, ""})
 	}
 	return all
@@ -85,7 +104,10 @@ func networkGoals() (all []goal) {
 			q     string
 			limit float64
 		}{{"p50", 60}, {"p99", 250}} {
-			all = append(all, goal{"delay of " + d + ", error " + g.q, "DelayError/" + d, g.q + "-µs", atMost, g.limit, "host-" + g.q + "-µs"})
+			all = append(all, goal{
+				"delay of " + d + ", error " + g.q, "DelayError/" + d, g.q + "-µs", atMost, g.limit,
+				"host-" + g.q + "-µs",
+			})
 		}
 	}
 	for _, share := range []string{"loss-5%", "gilbert-elliott-9.1%", "duplicate-2%", "reorder-25%"} {
@@ -97,23 +119,44 @@ func networkGoals() (all []goal) {
 			})
 	}
 	for _, mbit := range []int{1, 10, 100} {
-		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit), "error-%", absAtMost, 1, ""})
+		all = append(all, goal{
+			fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit),
+			"error-%", absAtMost, 1, "",
+		})
 	}
 	for _, mbit := range []int{10, 100} {
-		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, TCP goodput", mbit), fmt.Sprintf("TCP/rate-%dMbit", mbit), "goodput-%", atLeast, 93, ""})
+		all = append(all, goal{
+			fmt.Sprintf("rate of %d Mbit/s, TCP goodput", mbit),
+			fmt.Sprintf("TCP/rate-%dMbit", mbit), "goodput-%", atLeast, 93, "",
+		})
 	}
 	all = append(all,
 		goal{"wire, small frames read one by one", "WireFrames/single", "frames/s", atLeast, 300_000, "echo-frames/s"},
-		goal{"wire, the same, ended at the receiver's device", "WireFrames/sunk", "frames/s", atLeast, 300_000, "echo-frames/s"},
-		goal{"wire, the same, of a bare echo's for as much CPU time", "WireFrames/single", "of-echo-%", atLeast, 75, ""},
-		goal{"wire, small frames of super-packets it splits", "WireFrames/split", "frames/s", atLeast, 300_000, "echo-frames/s"},
+		goal{
+			"wire, the same, ended at the receiver's device", "WireFrames/sunk", "frames/s", atLeast, 300_000,
+			"echo-frames/s",
+		},
+		goal{
+			"wire, the same, of a bare echo's for as much CPU time", "WireFrames/single", "of-echo-%",
+			atLeast, 75, "",
+		},
+		goal{
+			"wire, small frames of super-packets it splits", "WireFrames/split", "frames/s", atLeast, 300_000,
+			"echo-frames/s",
+		},
 		goal{"wire, pure delay, one TCP flow", "TCP/delay-100µs", "Mbit/s", atLeast, 5000, ""},
 		goal{"wire, per-packet faults, one TCP flow", "TCP/split-duplicate", "Mbit/s", atLeast, 1000, ""},
-		goal{"clean pair, round trip added while another is impaired", "HealthyPair", "added-by-fault-µs", atMost, 1, ""},
+		goal{
+			"clean pair, round trip added while another is impaired", "HealthyPair", "added-by-fault-µs",
+			atMost, 1, "",
+		},
 		goal{"clean pair, round trip added to a bare bridge's", "HealthyPair", "added-by-switch-µs", atMost, 1, ""})
 	for _, change := range []string{"delay", "delay-and-heal", "partition-and-heal", "loss", "rate"} {
 		for _, q := range []string{"p50", "p99", "max"} {
-			all = append(all, goal{"change of a fault (" + change + "), " + q, "Impair/" + change, q + "-µs", atMost, 1000, "host-" + q + "-µs"})
+			all = append(all, goal{
+				"change of a fault (" + change + "), " + q, "Impair/" + change, q + "-µs", atMost,
+				1000, "host-" + q + "-µs",
+			})
 		}
 	}
 	return append(all,

@@ -115,7 +115,8 @@ func printTable(out io.Writer, goals []goal, got results) error {
 		for _, prefix := range []string{"p50-", "p99-", "max-"} {
 			unit = strings.TrimPrefix(unit, prefix)
 		}
-		fmt.Fprintf(w, "%s\t%s %s\t%s\t%s\t%s\t%s\n", g.description, sign, formatNumber(g.limit), formatNumber(v), unit, word, host)
+		fmt.Fprintf(w, "%s\t%s %s\t%s\t%s\t%s\t%s\n", g.description, sign, formatNumber(g.limit), formatNumber(v),
+			unit, word, host)
 	}
 	return w.Flush()
 }

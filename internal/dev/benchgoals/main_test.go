@@ -17,7 +17,8 @@ PASS
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(out.String(), "PASS") || strings.Contains(out.String(), "?") || !strings.Contains(out.String(), "BenchmarkFast") {
+	if strings.Contains(out.String(), "PASS") || strings.Contains(out.String(), "?") ||
+		!strings.Contains(out.String(), "BenchmarkFast") {
 		t.Errorf("passed on:\n%s", out.String())
 	}
 	out.Reset()

@@ -70,11 +70,15 @@ var causeSetups = []causeSetup{
 			s.baseline = 10 * time.Second
 		},
 	},
-	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d paramSource, s *scenarioDraft) {
-		s.rate = 400
-		s.action = "leader.move: {}"
-		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // an election writes the new term to disk
-	}},
+	{
+		Cause{Name: "leader moves", Culprit: run.CulpritElection},
+		[]string{kvserver, etcd},
+		func(d paramSource, s *scenarioDraft) {
+			s.rate = 400
+			s.action = "leader.move: {}"
+			s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // an election writes the new term to disk
+		},
+	},
 	{
 		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
 		Targets,
@@ -87,28 +91,48 @@ var causeSetups = []causeSetup{
 			s.faults = []string{"{at: 0s, for: 3s, process.kill: {on: leader, restart: 1ms}}"}
 		},
 	},
-	{Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true}, []string{etcd}, func(d paramSource, s *scenarioDraft) {
-		s.config["quota"] = fmt.Sprintf("%dMiB", d.count(6, 2))
-		s.value = 16 << 10
-		s.reads = 30
-		s.rate = 200
-	}},
+	{
+		Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true},
+		[]string{etcd},
+		func(d paramSource, s *scenarioDraft) {
+			s.config["quota"] = fmt.Sprintf("%dMiB", d.count(6, 2))
+			s.value = 16 << 10
+			s.reads = 30
+			s.rate = 200
+		},
+	},
 	{Cause{Name: "read-only", Culprit: run.CulpritRefused}, []string{postgres}, func(_ paramSource, s *scenarioDraft) {
 		s.action = `exec: {command: "psql -c 'alter system set default_transaction_read_only = on' -c 'select pg_reload_conf()'"}`
 	}},
 
-	{Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
-		s.network = "{delays: [{between: all, delay: " + d.ms(3, 50) + "}]}"
-	}},
-	{Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
-		s.network = "{delays: [{between: [client, all], delay: " + d.ms(3, 30) + "}]}"
-	}},
-	{Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
-		s.resources = "{disk: {latency: " + d.ms(4, 30) + "}}"
-	}},
-	{Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true}, []string{kvserver, etcd}, func(d paramSource, s *scenarioDraft) {
-		s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.count(200, 60))
-	}},
+	{
+		Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true},
+		nil,
+		func(d paramSource, s *scenarioDraft) {
+			s.network = "{delays: [{between: all, delay: " + d.ms(3, 50) + "}]}"
+		},
+	},
+	{
+		Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true},
+		nil,
+		func(d paramSource, s *scenarioDraft) {
+			s.network = "{delays: [{between: [client, all], delay: " + d.ms(3, 30) + "}]}"
+		},
+	},
+	{
+		Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true},
+		nil,
+		func(d paramSource, s *scenarioDraft) {
+			s.resources = "{disk: {latency: " + d.ms(4, 30) + "}}"
+		},
+	},
+	{
+		Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true},
+		[]string{kvserver, etcd},
+		func(d paramSource, s *scenarioDraft) {
+			s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.count(200, 60))
+		},
+	},
 	{
 		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, Throughout: true},
 		[]string{kvserver, etcd},
@@ -122,11 +146,15 @@ var causeSetups = []causeSetup{
 		Targets,
 		func(d paramSource, s *scenarioDraft) { s.rate = overloadRate(d, s) },
 	},
-	{Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
-		s.keys = 100
-		s.rate = 100
-		s.value = d.count(256, 768) << 10
-	}},
+	{
+		Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true},
+		nil,
+		func(d paramSource, s *scenarioDraft) {
+			s.keys = 100
+			s.rate = 100
+			s.value = d.count(256, 768) << 10
+		},
+	},
 	{
 		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, Throughout: true},
 		[]string{kvserver},

@@ -78,7 +78,8 @@ func (s *scenarioDraft) source() []byte {
 	case s.nodes == 1:
 		fmt.Fprintf(&b, postgresTarget, "", "")
 	default:
-		fmt.Fprintf(&b, postgresTarget, "-c synchronous_standby_names=walreceiver", fmt.Sprintf(postgresStandbys, s.nodes-1))
+		fmt.Fprintf(&b, postgresTarget, "-c synchronous_standby_names=walreceiver",
+			fmt.Sprintf(postgresStandbys, s.nodes-1))
 	}
 	if len(s.config) > 0 {
 		line("  config:")

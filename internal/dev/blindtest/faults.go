@@ -83,14 +83,26 @@ var templates = []template{
 	{kind: "net.loss", culprits: networkCulprits, params: func(d paramSource) string {
 		return "percent: " + d.percent(0.5, 20) + d.pick("", ", burst: 3")
 	}},
-	{kind: "net.duplicate", culprits: networkCulprits, params: func(d paramSource) string { return "percent: " + d.percent(10, 100) }},
-	{kind: "net.reorder", culprits: networkCulprits, params: func(d paramSource) string { return "percent: 25%, add: " + d.ms(1, 50) }},
-	{kind: "net.corrupt", culprits: networkCulprits, params: func(d paramSource) string { return "percent: " + d.percent(0.5, 20) }},
+	{
+		kind: "net.duplicate", culprits: networkCulprits,
+		params: func(d paramSource) string { return "percent: " + d.percent(10, 100) },
+	},
+	{
+		kind: "net.reorder", culprits: networkCulprits,
+		params: func(d paramSource) string { return "percent: 25%, add: " + d.ms(1, 50) },
+	},
+	{
+		kind: "net.corrupt", culprits: networkCulprits,
+		params: func(d paramSource) string { return "percent: " + d.percent(0.5, 20) },
+	},
 	{kind: "net.rate", culprits: networkCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("limit: %dkbit/s, queue: 128KiB", int(8*d.writeRate*d.between(20, 1.2)/1000))
 	}},
 	{kind: "net.partition", culprits: networkCulprits, params: fixedParams("")},
-	{kind: "net.reset", culprits: networkCulprits, params: func(d paramSource) string { return "every: " + d.ms(2000, 200) }},
+	{
+		kind: "net.reset", culprits: networkCulprits,
+		params: func(d paramSource) string { return "every: " + d.ms(2000, 200) },
+	},
 	{kind: "net.mtu", culprits: networkCulprits, params: fixedParams("size: 576B")},
 	{kind: "net.halfopen", culprits: networkCulprits, params: fixedParams("")},
 	{kind: "net.flood", culprits: networkCulprits, params: func(d paramSource) string {
@@ -107,14 +119,20 @@ var templates = []template{
 	}},
 	{kind: "cpu.pin", culprits: cpuCulprits, params: fixedParams("cpus: 0")},
 	{kind: "disk.delay", culprits: diskCulprits, params: delayParams},
-	{kind: "disk.hang", culprits: diskCulprits, params: func(d paramSource) string { return "each: " + d.ms(50, 3000) }},
+	{
+		kind: "disk.hang", culprits: diskCulprits,
+		params: func(d paramSource) string { return "each: " + d.ms(50, 3000) },
+	},
 	{kind: "disk.rate", culprits: diskCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("op: write, limit: %dKiB/s", max(4, int(2*d.writeRate*d.between(20, 1.2))>>10))
 	}},
 	{kind: "disk.iops", culprits: diskCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("op: fsync, limit: %d", d.count(500, 20))
 	}},
-	{kind: "disk.error", culprits: failingDiskCulprits, mustBeLast: true, params: fixedParams("op: fsync, percent: 50%")},
+	{
+		kind: "disk.error", culprits: failingDiskCulprits, mustBeLast: true,
+		params: fixedParams("op: fsync, percent: 50%"),
+	},
 	{kind: "disk.full", culprits: failingDiskCulprits, mustBeLast: true, params: fixedParams("")},
 	{kind: "disk.torn", culprits: downCulprits, mustBeLast: true, params: fixedParams("")},
 	{kind: "disk.damage", culprits: downCulprits, mustBeLast: true, params: fixedParams("")},
@@ -123,9 +141,12 @@ var templates = []template{
 		return fmt.Sprintf("rate: %d, size: 2MiB, workers: 8", d.count(40, 200))
 	}},
 	{kind: "power.loss", culprits: downCulprits, params: fixedParams("")},
-	{kind: "memory.limit", culprits: []string{run.CulpritMemory, run.CulpritDown}, mustBeLast: true, params: func(d paramSource) string {
-		return fmt.Sprintf("limit: %dMiB", d.count(128, 40))
-	}},
+	{
+		kind: "memory.limit", culprits: []string{run.CulpritMemory, run.CulpritDown}, mustBeLast: true,
+		params: func(d paramSource) string {
+			return fmt.Sprintf("limit: %dMiB", d.count(128, 40))
+		},
+	},
 	{kind: "memory.pressure", culprits: memoryCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("limit: %dMiB, rate: %dMiB/s", d.count(64, 4), d.count(16, 512))
 	}},
@@ -141,19 +162,27 @@ var templates = []template{
 	{kind: "process.kill", culprits: downCulprits, params: fixedParams("")},
 	{kind: "process.term", culprits: downCulprits, params: fixedParams("grace: 1s")},
 	{kind: "process.restart", culprits: downCulprits, params: fixedParams("down: 3s")},
-	{kind: "process.crashloop", culprits: downCulprits, params: func(d paramSource) string { return "every: " + d.ms(2000, 500) }},
+	{
+		kind: "process.crashloop", culprits: downCulprits,
+		params: func(d paramSource) string { return "every: " + d.ms(2000, 500) },
+	},
 	{kind: "clock.offset", culprits: downCulprits, params: fixedParams("add: 1h")}, // it restarts the node
 	{kind: "clock.skew", params: fixedParams("add: 100ms")},
 	{kind: "lock.hold", culprits: locks, params: func(d paramSource) string {
 		return "add: " + d.ms(0.2, 50) + d.pick("", "", ", which: both") + d.pick("", "", ", busy: true")
 	}},
 	{kind: "lock.convoy", culprits: locks, params: func(d paramSource) string {
-		return fmt.Sprintf("hold: %s, contenders: %d, period: 400ms", d.ms(1, 80), d.IntN(4)) + d.pick("", "", ", busy: true")
+		return fmt.Sprintf("hold: %s, contenders: %d, period: 400ms", d.ms(1, 80), d.IntN(4)) +
+			d.pick("", "", ", busy: true")
 	}},
-	{kind: "codec.switch", culprits: []string{run.CulpritSerialization}, onlyOn: "leader", params: func(d paramSource) string {
-		return fmt.Sprintf("codec: %s, fields: %d", d.pick("same", "json", "xml", "gob", "msgpack", "avro", "protobuf"),
-			d.count(2, 400)) + d.pick("", fmt.Sprintf(", bloat: %dB", d.count(128, 64<<10)))
-	}},
+	{
+		kind: "codec.switch", culprits: []string{run.CulpritSerialization}, onlyOn: "leader",
+		params: func(d paramSource) string {
+			return fmt.Sprintf("codec: %s, fields: %d",
+				d.pick("same", "json", "xml", "gob", "msgpack", "avro", "protobuf"),
+				d.count(2, 400)) + d.pick("", fmt.Sprintf(", bloat: %dB", d.count(128, 64<<10)))
+		},
+	},
 	{kind: "neighbour.noisy", culprits: cpuCulprits, hostWide: true, params: func(d paramSource) string {
 		return "cpu: " + d.percent(60, 130)
 	}},
@@ -162,7 +191,8 @@ var templates = []template{
 // templateOf returns the template that generated a fault, with the culprits that are correct for the target.
 func templateOf(f plan.Fault, target string) (template, bool) {
 	atCache := slices.Contains([]string{f.On, f.From, f.To}, "cache")
-	i := slices.IndexFunc(templates, func(w template) bool { return w.kind == f.Kind && (w.onlyOn == "cache") == atCache })
+	i := slices.IndexFunc(templates,
+		func(w template) bool { return w.kind == f.Kind && (w.onlyOn == "cache") == atCache })
 	if i < 0 {
 		return template{}, false
 	}

@@ -143,7 +143,8 @@ func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, p
 	for i := range cases {
 		fits := func(w template) bool {
 			f, _ := plan.KindNamed(w.kind)
-			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.cache) && (f.Asks == "" || k.Serves(f.Asks))
+			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.cache) &&
+				(f.Asks == "" || k.Serves(f.Asks))
 		}
 		drawn := []template{b.next(r, fits)}
 		if r.Float64() < pairs && pairable(drawn[0]) {
@@ -156,8 +157,9 @@ func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, p
 		var kinds []string
 		for j, w := range drawn {
 			at += time.Duration(j) * pairOffset
-			s.faults = append(s.faults, fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
-				drawFault(r, s, w)))
+			s.faults = append(s.faults,
+				fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
+					drawFault(r, s, w)))
 			kinds = append(kinds, w.kind)
 		}
 		at = turns.Next(at+length, kinds...)

@@ -194,7 +194,8 @@ type CauseCase struct {
 func (c *clientStats) causeCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.Throughout {
 		e := c.effect(start, end)
-		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Times < 2) || (strings.HasPrefix(e.What, "p99") && e.Times < 4) {
+		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Times < 2) ||
+			(strings.HasPrefix(e.What, "p99") && e.Times < 4) {
 			return nil
 		}
 		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Times)}
@@ -206,5 +207,8 @@ func (c *clientStats) causeCase(cause Cause, start, end int64) *CauseCase {
 	if p50 < 6 && p99 < 50 && served > 0.9 {
 		return nil
 	}
-	return &CauseCase{cause, start, end, fmt.Sprintf("put p50 %.1fms, p99 %.0fms, %.0f %% served", p50, p99, 100*served)}
+	return &CauseCase{
+		cause, start, end,
+		fmt.Sprintf("put p50 %.1fms, p99 %.0fms, %.0f %% served", p50, p99, 100*served),
+	}
 }

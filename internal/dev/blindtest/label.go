@@ -206,7 +206,8 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string)
 		case t.Culprit == "":
 			excluded = append(excluded, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
 		case verified != run.BitYes:
-			excluded = append(excluded, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, verified, why))
+			excluded = append(excluded, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity,
+				verified, why))
 			t.Culprit = ""
 		}
 		out = append(out, t)

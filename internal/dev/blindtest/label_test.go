@@ -82,7 +82,8 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 	}
 	truths := []Truth{{Culprit: "disk", Start: 40 * second, End: 45 * second}, {Culprit: "cpu", Start: 42 * second, End: 47 * second}}
 	cases := casesOf("", truths, newClientStats(generateOps(slower), cleanIntervals(truths, 4*second, 60*second)))
-	if len(cases) != 1 || !cases[0].Effect.Felt || !cases[0].Truths[0].Effect.Felt || cases[0].Truths[1].Effect.Felt || !cases[0].Truths[1].Effect.Known {
+	if len(cases) != 1 || !cases[0].Effect.Felt || !cases[0].Truths[0].Effect.Felt || cases[0].Truths[1].Effect.Felt ||
+		!cases[0].Truths[1].Effect.Known {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)
 	}
 }
@@ -111,7 +112,8 @@ func TestUnexpectedNodeDowntimeIsExcludedFromScoring(t *testing.T) {
 			}
 			continue
 		}
-		if len(out) != 1 || len(no) != 1 || out[0].Start != 20*second || out[0].End != tt.until || out[0].Culprit != "" {
+		if len(out) != 1 || len(no) != 1 || out[0].Start != 20*second || out[0].End != tt.until ||
+			out[0].Culprit != "" {
 			t.Errorf("%s: %+v, %q; want no case from 20 s to %d ns", tt.name, out, no, tt.until)
 		}
 	}

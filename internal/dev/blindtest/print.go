@@ -92,7 +92,8 @@ func PrintDoses(out io.Writer, all []Labels) {
 		}
 	}
 	slices.SortStableFunc(doses, func(a, b dose) int {
-		return cmp.Or(cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Effect.Slow, b.Effect.Slow))
+		return cmp.Or(cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Role, b.Role),
+			cmp.Compare(a.Effect.Slow, b.Effect.Slow))
 	})
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CULPRIT\tFAULT\tROLE\tNODES\tIMPACT\tSLOWDOWN\tINTENSITY\tRUN")
@@ -104,7 +105,8 @@ func PrintDoses(out io.Writer, all []Labels) {
 		case d.Effect.Felt:
 			impact = d.Effect.What
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%.1fx\t%s\t%s %s\n", d.Culprit, d.Kind, d.Role, d.nodes, impact, d.Effect.Slow, d.Severity, d.dir, d.Fault)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%.1fx\t%s\t%s %s\n", d.Culprit, d.Kind, d.Role, d.nodes, impact,
+			d.Effect.Slow, d.Severity, d.dir, d.Fault)
 	}
 	_ = w.Flush()
 	for _, l := range all {
@@ -130,7 +132,10 @@ func (r Rival) Diagnosis(l Labels) run.Diagnosis {
 	var d run.Diagnosis
 	ask := func(start, end int64) {
 		culprit, node := r.Names(start, end)
-		d.Slow = append(d.Slow, run.SlowTime{Start: start, End: end, Answer: run.Named, Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, answerOther), Node: node, Onset: start}}})
+		d.Slow = append(d.Slow, run.SlowTime{
+			Start: start, End: end, Answer: run.Named,
+			Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, answerOther), Node: node, Onset: start}},
+		})
 	}
 	for _, c := range l.Cases {
 		ask(c.Start, c.End)

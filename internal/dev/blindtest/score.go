@@ -94,7 +94,8 @@ func (s *Score) addCause(l Labels, d run.Diagnosis) {
 		a = bottleneckOf(d)
 	}
 	ok := a.label == c.Culprit ||
-		(a.label == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit }))
+		(a.label == c.After && slices.ContainsFunc(a.suspects,
+			func(x run.Suspect) bool { return x.Culprit == c.Culprit }))
 	s.count(c.Name, a.label)
 	s.Causes.Add(ok)
 	s.countByConfidence(a, ok)
@@ -208,9 +209,11 @@ func (s *Score) count(row, column string) {
 }
 
 func (s *Score) addWrong(dir string, start, end int64, truth string, a answer) {
-	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9, truth, a.label)
+	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9,
+		truth, a.label)
 	for i, p := range a.suspects {
-		text += fmt.Sprintf("\n          %d. %s@%s since %.1f s, confidence %.2f: %s", i+1, p.Culprit, p.Node, float64(p.Onset)/1e9, p.Confidence, strings.Join(p.Evidence, "; "))
+		text += fmt.Sprintf("\n          %d. %s@%s since %.1f s, confidence %.2f: %s", i+1, p.Culprit, p.Node,
+			float64(p.Onset)/1e9, p.Confidence, strings.Join(p.Evidence, "; "))
 	}
 	s.Wrong = append(s.Wrong, text)
 }
@@ -223,7 +226,8 @@ func (c Case) String() string {
 		if e := t.Effect; e.Felt {
 			what = fmt.Sprintf("%s %.1f times worse", e.What, e.Times)
 		}
-		b = append(b, fmt.Sprintf("%s@%s (%s) by %s %s, %s: %s", t.Culprit, strings.Join(t.Nodes, "/"), t.Role, t.Fault, t.Kind, t.Severity, what))
+		b = append(b, fmt.Sprintf("%s@%s (%s) by %s %s, %s: %s", t.Culprit, strings.Join(t.Nodes, "/"), t.Role, t.Fault,
+			t.Kind, t.Severity, what))
 	}
 	return strings.Join(b, "; and ")
 }

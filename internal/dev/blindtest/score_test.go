@@ -142,14 +142,16 @@ func TestAnswersAreScored(t *testing.T) {
 	disk.Effect.Lost, cpu.Effect.Lost = map[string]float64{"put": 3e6}, map[string]float64{"put": 1e6, "get": 2e6}
 	a, b := suspect("disk", "n1"), suspect("cpu", "n2")
 	a.Share, b.Share = new(0.5), new(0.25)
-	s.Add(Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: impact}}}, diagnosisOf(20, 27, run.Several, a, b))
+	s.Add(Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: impact}}},
+		diagnosisOf(20, 27, run.Several, a, b))
 	if !slices.Equal(s.Parts, []float64{0.25, 0}) {
 		t.Errorf("shares of a pair are off by %v, want 0.25 and 0", s.Parts)
 	}
 	s = Score{}
 	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("disk", "n1")))
 	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("gc", "n1")))
-	if len(s.Onsets) != 1 || math.Abs(s.Onsets[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 || len(s.Wrong) != 1 || !strings.Contains(s.Wrong[0], "gc@n1") {
+	if len(s.Onsets) != 1 || math.Abs(s.Onsets[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 || len(s.Wrong) != 1 ||
+		!strings.Contains(s.Wrong[0], "gc@n1") {
 		t.Errorf("onsets %v, matrix %v, wrong %q", s.Onsets, s.Matrix, s.Wrong)
 	}
 }

@@ -168,7 +168,8 @@ func writeOverlay(mutants []mutant, scratch string) (path string, err error) {
 // command returns the command that runs the test with one more environment variable.
 func (t *testCase) command(ctx context.Context, env string) *exec.Cmd {
 	limited := fmt.Sprintf(`ulimit -v %d; exec "$@"`, maxMemoryKiB)
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", limited, "sh", t.binary, "-test.failfast", "-test.run", "^"+t.name+"$")
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", limited, "sh", t.binary, "-test.failfast", "-test.run",
+		"^"+t.name+"$")
 	cmd.Dir = t.dir
 	cmd.Env = append(os.Environ(), env)
 	return cmd

@@ -33,7 +33,8 @@ func (g guest) mustBlamePolicy(command, policy string) {
 	_, code := g.run(command)
 	r := g.result()
 	if code != run.Inconclusive.ExitCode() || r.Reason != run.HostPolicy || !strings.Contains(r.Why, policy) {
-		g.t.Errorf("exit code %d, verdict %s (%s), want one that names %q: %s", code, r.Verdict, r.Reason, policy, r.Why)
+		g.t.Errorf("exit code %d, verdict %s (%s), want one that names %q: %s", code, r.Verdict, r.Reason,
+			policy, r.Why)
 	}
 	g.mustRun("rm -r out")
 }

@@ -171,7 +171,8 @@ func convertOutput(ctx context.Context, guestOutput io.Reader, out io.Writer) (e
 		}
 		if rerr != nil {
 			if conv != nil {
-				fmt.Fprintf(convInput, "\nvmtest: the machine ended in the middle of %s (%v)\n", pkg, context.Cause(ctx))
+				fmt.Fprintf(convInput, "\nvmtest: the machine ended in the middle of %s (%v)\n", pkg,
+					context.Cause(ctx))
 				err := finish(false)
 				return false, failed, err
 			}

@@ -52,7 +52,8 @@ func classifyName(name string) (named, password bool) {
 	}
 	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
 	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
-	if words[0] == "no" || slices.Contains(words, "idempotency") || slices.Contains(attributeSuffixes, words[len(words)-1]) ||
+	if words[0] == "no" || slices.Contains(words, "idempotency") ||
+		slices.Contains(attributeSuffixes, words[len(words)-1]) ||
 		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // this etcd token only names a cluster
 		return false, false
 	}
@@ -71,7 +72,8 @@ func Is(name, value string) bool {
 const argumentPattern = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
 
 var (
-	assignment = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` + argumentPattern)
+	assignment = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` +
+		argumentPattern)
 	// passwordIdioms match passwords that appear without a name, such as in a URL or after a short flag. Each
 	// expression is tried only on text that contains its hint.
 	passwordIdioms = []struct {
@@ -149,7 +151,8 @@ func valueAfter(text string, start, end int) Span {
 	case quoted, separator == "=":
 	case strings.TrimSpace(separator) == "":
 		indented := strings.TrimRight(before, " \t")
-		wholeLine := (indented == "" || strings.HasSuffix(indented, "\n")) && (s.End == len(text) || text[s.End] == '\n')
+		wholeLine := (indented == "" || strings.HasSuffix(indented, "\n")) &&
+			(s.End == len(text) || text[s.End] == '\n')
 		directive := slices.Contains([]string{"requirepass", "masterauth", "AUTH", "Bearer"}, name)
 		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
 	default: // exclude a JSON number, an expression, and a host with its port

@@ -125,7 +125,8 @@ const (
 func Environ() (env []string) {
 	for _, v := range registeredSet().values {
 		if text := v.forms[0]; !v.envOnly {
-			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.scope, text[:min(len(text), maxEnvValueBytes)]))
+			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.scope,
+				text[:min(len(text), maxEnvValueBytes)]))
 		}
 	}
 	for name := range markedNames.Range {

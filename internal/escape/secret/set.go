@@ -74,7 +74,8 @@ func encodedForms(text string) []string {
 			others = append(others, line)
 		}
 	}
-	others = slices.DeleteFunc(others, func(f string) bool { return f == text || scopeOf(f) < scopeOf(text) || f == "" })
+	others = slices.DeleteFunc(others,
+		func(f string) bool { return f == text || scopeOf(f) < scopeOf(text) || f == "" })
 	slices.Sort(others)
 	return append([]string{text}, slices.Compact(others)...)
 }

@@ -266,7 +266,10 @@ func (t table) rates(column int, o Options) ([]float64, *Error) {
 		return nil, err
 	}
 	for i, c := range cells {
-		invalid := &Error{Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)), Hint: rateFormatHint}
+		invalid := &Error{
+			Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)),
+			Hint: rateFormatHint,
+		}
 		m := numberWithUnit.FindStringSubmatch(c.text)
 		if c.text == "" {
 			return nil, &Error{Line: c.line, Msg: "the rate is missing", Hint: "fill it in, or remove the line"}

@@ -93,7 +93,8 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	}
 	if ambiguous != nil {
 		return "", &Error{
-			Line: ambiguous.line, Msg: fmt.Sprintf("%.40q may have a decimal mark or a separator of thousands", ambiguous.text),
+			Line: ambiguous.line, Msg: fmt.Sprintf("%.40q may have a decimal mark or a separator of thousands",
+				ambiguous.text),
 			Hint: "write decimal: point or decimal: comma beside trace",
 		}
 	}

@@ -107,7 +107,8 @@ func TestExternalDocsExamplesWork(t *testing.T) {
 				if exec.CommandContext(t.Context(), tool.run[0], tool.run[1], tool.importCheck).Run() != nil {
 					continue
 				}
-				cmd := exec.CommandContext(t.Context(), tool.run[0], tool.run[1], strings.NewReplacer(tool.csvReplacements...).Replace(text))
+				cmd := exec.CommandContext(t.Context(), tool.run[0], tool.run[1],
+					strings.NewReplacer(tool.csvReplacements...).Replace(text))
 				cmd.Dir = dir
 				out, err := cmd.CombinedOutput()
 				if err != nil || !strings.Contains(string(out), "put") {

@@ -69,7 +69,10 @@ func writeEDN(w io.Writer, each func(visit func(*history.Op) error) error) (n in
 	return n, cmp.Or(err, out.Flush())
 }
 
-var ednFunctions = map[history.Kind]string{history.Get: ":read", history.Put: ":write", history.Delete: ":write", history.CAS: ":cas", history.Append: ":append"}
+var ednFunctions = map[history.Kind]string{
+	history.Get: ":read", history.Put: ":write", history.Delete: ":write",
+	history.CAS: ":cas", history.Append: ":append",
+}
 
 // format returns the event as a line of EDN. index is its position in the history.
 func (e ednEvent) format(index int) string {
@@ -92,7 +95,8 @@ func (e ednEvent) format(index int) string {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("{:index " + strconv.Itoa(index) + ", :time " + strconv.FormatInt(e.at, 10) + ", :type " + typ + ", :process " + strconv.Itoa(o.Client) +
+	b.WriteString("{:index " + strconv.Itoa(index) + ", :time " + strconv.FormatInt(e.at, 10) + ", :type " + typ +
+		", :process " + strconv.Itoa(o.Client) +
 		", :f " + ednFunctions[o.Kind] + ", :value [" + ednString(&o.Key) + " " + value + "]")
 	if e.done {
 		b.WriteString(", :node " + ednString(&o.Node))

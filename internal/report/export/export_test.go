@@ -51,7 +51,8 @@ func recordedRun(t *testing.T) Run {
 		run.TelemetryFile: {Data: []byte(`{"t_ns":5,"node":"n1","source":"cgroup","values":{"throttled":3,"cpu_ns":7}}` + "\n")},
 	}
 	return Run{files, run.Result{
-		Run: "r1", Scenario: "s", Seed: 3, Verdict: run.Pass, Why: "all well", Target: run.Target{Kind: "kvserver", Nodes: 1, Config: map[string]string{"log": "wal"}},
+		Run: "r1", Scenario: "s", Seed: 3, Verdict: run.Pass, Why: "all well",
+		Target: run.Target{Kind: "kvserver", Nodes: 1, Config: map[string]string{"log": "wal"}},
 		Phases: []run.Phase{
 			{Name: "baseline", End: 1e6, Ops: map[string]run.Ops{"all": {OK: 1, Rate: 1000, Response: run.Quantiles{P50: 1e6, N: 1}}, "put": {OK: 1, Response: run.Quantiles{P50: 1e6, P99: 1e6, N: 1}}}},
 			{Name: "fault", Start: 1e6, End: 3e6, Ops: map[string]run.Ops{"all": {OK: 1}}},
@@ -106,7 +107,8 @@ func TestParquetTablesMatchRecordedRun(t *testing.T) {
 	ms := int64(1e6)
 	runs := readParquet[runRow](t, dir, "runs")
 	if d := cmp.Diff(runRow{
-		Run: "r1", Scenario: "s", Seed: 3, Verdict: "pass", Why: "all well", Culprit: "disk@leader", Target: "kvserver", Nodes: 1, Config: `{"log":"wal"}`,
+		Run: "r1", Scenario: "s", Seed: 3, Verdict: "pass", Why: "all well", Culprit: "disk@leader", Target: "kvserver",
+		Nodes: 1, Config: `{"log":"wal"}`,
 		Phase: "baseline", End: ms, OK: 1, Rate: 1000, ResponseP50: &ms, PutP50: &ms, PutP99: &ms,
 		ResponseP90: new(int64), ResponseP99: new(int64), ResponseMax: new(int64),
 	}, runs[0]); d != "" || len(runs) != 4 {
@@ -133,7 +135,8 @@ func TestParquetTablesMatchRecordedRun(t *testing.T) {
 		t.Errorf("events, -want +got:\n%s", d)
 	}
 	if d := cmp.Diff(faultRow{
-		Run: "r1", Fault: "f1", Kind: "disk.delay", Nodes: "n1", Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: "yes", Healed: "yes", Requested: `{"add_ns":20}`,
+		Run: "r1", Fault: "f1", Kind: "disk.delay", Nodes: "n1", Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: "yes",
+		Healed: "yes", Requested: `{"add_ns":20}`,
 	}, readParquet[faultRow](t, dir, "faults")[0]); d != "" {
 		t.Errorf("faults, -want +got:\n%s", d)
 	}

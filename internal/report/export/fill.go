@@ -37,14 +37,18 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 		get := p.Ops["get"].Response
 		put := p.Ops["put"].Response
 		row := runRow{
-			Run: res.Run, Scenario: res.Scenario, Seed: int64(res.Seed), Verdict: string(res.Verdict), Why: res.Why, Culprit: culprit,
-			Target: res.Target.Kind, Version: res.Target.Version, Nodes: int64(res.Target.Nodes), Config: config, Host: res.Host.Noise,
-			Phase: p.Name, Start: p.Start, End: p.End, OK: all.OK, Failed: all.Fail, Unknown: all.Unknown, Rate: all.Rate,
+			Run: res.Run, Scenario: res.Scenario, Seed: int64(res.Seed), Verdict: string(res.Verdict), Why: res.Why,
+			Culprit: culprit,
+			Target:  res.Target.Kind, Version: res.Target.Version, Nodes: int64(res.Target.Nodes), Config: config,
+			Host:  res.Host.Noise,
+			Phase: p.Name, Start: p.Start, End: p.End, OK: all.OK, Failed: all.Fail, Unknown: all.Unknown,
+			Rate:        all.Rate,
 			Aborted:     all.Aborts,
 			Late:        all.Late,
 			ResponseP50: nullUnless(all.Response.P50, timed), ResponseP90: nullUnless(all.Response.P90, timed),
 			ResponseP99: nullUnless(all.Response.P99, timed), ResponseMax: nullUnless(all.Response.Max, timed),
-			GetP50: nullUnless(get.P50, get.N > 0), GetP99: nullUnless(get.P99, get.N > 0), PutP50: nullUnless(put.P50, put.N > 0), PutP99: nullUnless(put.P99, put.N > 0),
+			GetP50: nullUnless(get.P50, get.N > 0), GetP99: nullUnless(get.P99, get.N > 0), PutP50: nullUnless(put.P50,
+				put.N > 0), PutP99: nullUnless(put.P99, put.N > 0),
 		}
 		if r := res.Recovery; r != nil {
 			row.Recovery = string(r.Class)
@@ -182,7 +186,8 @@ func (t *tableSet) addEvents(r Run) error {
 			return fmt.Errorf("event at %d ns: %w", e.T, err)
 		}
 		if err := t.events.add(eventRow{
-			Run: r.Result.Run, T: e.T, Type: string(e.Type), Phase: e.Phase, Node: e.Node, Nodes: strings.Join(e.Nodes, " "),
+			Run: r.Result.Run, T: e.T, Type: string(e.Type), Phase: e.Phase, Node: e.Node, Nodes: strings.Join(e.Nodes,
+				" "),
 			Fault: e.Fault, Fix: e.Fix, Kind: e.Kind, Text: e.Text,
 			Requested: string(raw.Requested), Measured: string(raw.Measured), Data: string(raw.Rest),
 		}); err != nil {
@@ -199,8 +204,10 @@ func (t *tableSet) addFaults(r Run) error {
 			return err
 		}
 		if err := t.faults.add(faultRow{
-			Run: r.Result.Run, Fault: f.ID, Kind: f.Kind, Nodes: strings.Join(f.Nodes, " "), Provider: f.Provider, Start: f.Start, End: f.End,
-			Bit: string(f.Bit), Healed: string(f.Healed), Recovery: nullUnless(f.Recovery, f.Recovery >= 0), Requested: requested, Measured: measured,
+			Run: r.Result.Run, Fault: f.ID, Kind: f.Kind, Nodes: strings.Join(f.Nodes, " "), Provider: f.Provider,
+			Start: f.Start, End: f.End,
+			Bit: string(f.Bit), Healed: string(f.Healed), Recovery: nullUnless(f.Recovery,
+				f.Recovery >= 0), Requested: requested, Measured: measured,
 		}); err != nil {
 			return err
 		}

@@ -39,7 +39,10 @@ func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Ta
 			name = fmt.Sprintf("%s_%d", c.Name, n)
 		}
 		used = append(used, name)
-		fields = append(fields, reflect.StructField{Name: fmt.Sprintf("More%d", i), Type: reflect.TypeOf(c.Zero), Tag: reflect.StructTag(fmt.Sprintf(`parquet:"%s"`, name))})
+		fields = append(fields, reflect.StructField{
+			Name: fmt.Sprintf("More%d", i), Type: reflect.TypeOf(c.Zero),
+			Tag: reflect.StructTag(fmt.Sprintf(`parquet:"%s"`, name)),
+		})
 	}
 	shape := reflect.StructOf(slices.AppendSeq(fields, own.Fields()))
 	t, err := newTable[any](folder, "runs", format, shape)

@@ -41,7 +41,8 @@ func TestMarkedRuns(t *testing.T) {
 		Run   string   `parquet:"run"`
 	}
 	rows, err := parquet.ReadFile[row](filepath.Join(dir, "runs.parquet"))
-	if err != nil || len(rows) != 3 || rows[1].Add == nil || *rows[1].Add != dose || rows[1].On != "leader" || rows[2].Add != nil || rows[2].Nodes != 5 || rows[2].Run != "b" {
+	if err != nil || len(rows) != 3 || rows[1].Add == nil || *rows[1].Add != dose || rows[1].On != "leader" ||
+		rows[2].Add != nil || rows[2].Nodes != 5 || rows[2].Run != "b" {
 		t.Errorf("%+v, %v", rows, err)
 	}
 }

@@ -87,7 +87,8 @@ func TestLatencyLog(t *testing.T) {
 		max int64
 	}{{"baseline-put", 1e6}, {"fault-get", 2e5}} {
 		h, err := in.NextIntervalHistogram()
-		if err != nil || h == nil || h.Tag() != want.tag || h.TotalCount() != 1 || !h.ValuesAreEquivalent(h.Max(), want.max) {
+		if err != nil || h == nil || h.Tag() != want.tag || h.TotalCount() != 1 ||
+			!h.ValuesAreEquivalent(h.Max(), want.max) {
 			t.Errorf("%+v, %v; want %+v", h, err, want)
 		}
 	}

@@ -85,7 +85,8 @@ func (t *tableSet) addLoad(r Run) error {
 	for _, e := range r.Result.LoadEntries {
 		for _, s := range e.Seconds {
 			if err := t.load.add(loadRow{
-				r.Result.Run, e.ID, e.Requested, string(e.Verified), s.Start, s.RequestedPerS, s.OfferedPerS, s.SentPerS,
+				r.Result.Run, e.ID, e.Requested, string(e.Verified), s.Start, s.RequestedPerS,
+				s.OfferedPerS, s.SentPerS,
 			}); err != nil {
 				return err
 			}

@@ -100,7 +100,8 @@ func addNodeLogs(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	addWallClockStart(t, files)
 	for _, node := range []string{"n1", "n2", "n3"} {
-		text := timestampedLine(0, hostileMarkup) + strings.Repeat("w", 900) + "\n" + timestampedLine(2e9, "[ERROR] "+hostileMarkup)
+		text := timestampedLine(0, hostileMarkup) + strings.Repeat("w", 900) + "\n" +
+			timestampedLine(2e9, "[ERROR] "+hostileMarkup)
 		if node == "n2" {
 			text += timestampedLine(3e9, "a needle")
 		}
@@ -156,7 +157,8 @@ func addTelemetry(t *testing.T, files fstest.MapFS) {
 				slow = 2e7
 			}
 			sample(at, node, run.CgroupSource, map[string]float64{run.CgroupCPU: float64(at) / 4})
-			sample(at, node, run.DeviceSource, map[string]float64{run.DeviceSyncs: float64(10 * i), run.DeviceSync: float64(10*i) * slow})
+			sample(at, node, run.DeviceSource,
+				map[string]float64{run.DeviceSyncs: float64(10 * i), run.DeviceSync: float64(10*i) * slow})
 			sample(at, node, run.LinkSource, map[string]float64{"to_n9_ns": 2e5 + float64(i)})
 		}
 	}

@@ -70,13 +70,15 @@ func (t *callDiagram) place(box calleeBox, descend bool) {
 		t.Height += callRowHeight
 		return
 	}
-	slices.SortStableFunc(edges, func(a, b run.CallEdge) int { return cmp.Compare(t.branchLatency(b), t.branchLatency(a)) })
+	slices.SortStableFunc(edges,
+		func(a, b run.CallEdge) int { return cmp.Compare(t.branchLatency(b), t.branchLatency(a)) })
 	for _, e := range edges {
 		if t.Height >= maxCallRows*callRowHeight {
 			return
 		}
 		next := t.newBox(e.To, box.X+callColumnWidth)
-		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset, next.Y, next.X)
+		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset,
+			next.Y, next.X)
 		next.Calls = callLabel(e)
 		next.LinkAdded = t.addedLatencyLabel("link", e.Added)
 		next.SlowLink = e.Added > highlightShare*t.totalAdded

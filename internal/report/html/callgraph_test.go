@@ -36,7 +36,8 @@ func proxyCallGraph() *run.CallGraph {
 func TestCallGraphShowsEveryEdgeOfACycleOnce(t *testing.T) {
 	var got []string
 	for _, b := range layOutCallGraph(proxyCallGraph()).Boxes {
-		got = append(got, fmt.Sprintf("%d,%d %s|%s|%s|%s", b.X/callColumnWidth, b.Y/callRowHeight, b.Name, b.Class, b.Added, b.LinkAdded))
+		got = append(got, fmt.Sprintf("%d,%d %s|%s|%s|%s", b.X/callColumnWidth, b.Y/callRowHeight, b.Name, b.Class,
+			b.Added, b.LinkAdded))
 	}
 	want := []string{
 		"0,0 client|client||",
@@ -95,7 +96,8 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 	}
 	rest := string(page)
 	for _, want := range []string{
-		`id="calls"`, "n1:80, &lt;app&gt;", "waiting for n3", "n3:80", "blocked while batch is on CPU", `x="10" width="75"`,
+		`id="calls"`, "n1:80, &lt;app&gt;", "waiting for n3", "n3:80", "blocked while batch is on CPU",
+		`x="10" width="75"`,
 	} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)

@@ -170,7 +170,8 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		case l.throughputKind != "":
 			rate.Limits = append(rate.Limits, l.Limit)
 			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {
-				rate.Lines = append(rate.Lines, Line{Text: l.throughputKind, Colour: l.Colour, Values: t.rate(l.throughputKind, done)})
+				rate.Lines = append(rate.Lines,
+					Line{Text: l.throughputKind, Colour: l.Colour, Values: t.rate(l.throughputKind, done)})
 			}
 		case slices.Contains(curves, l.curve) || l.curve == curve{}:
 			response.Limits = append(response.Limits, l.Limit)
@@ -321,7 +322,10 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 	}
 	ops, ok := phases[i].Ops[cmp.Or(s.Metric.Op, "all")]
 	q := ops.Response
-	storedValues := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
+	storedValues := map[string]float64{
+		"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99),
+		"p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate,
+	}
 	value, stored := storedValues[s.Metric.Name]
 	if !stored { // a result stores only the common percentiles; compute others from the timeline
 		value = t.sumOverPhase(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]

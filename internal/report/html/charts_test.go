@@ -15,7 +15,8 @@ func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
 	r := run.Result{
 		Phases: []run.Phase{
 			{Name: "baseline", Start: 0, End: 5e9, Ops: map[string]run.Ops{
-				"put": {Rate: 90, Response: run.Quantiles{P50: 2e6, P99: 5e6}}, "all": {Rate: 200, Response: run.Quantiles{P99: 4e6}},
+				"put": {Rate: 90, Response: run.Quantiles{P50: 2e6, P99: 5e6}},
+				"all": {Rate: 200, Response: run.Quantiles{P99: 4e6}},
 			}},
 			{Name: "fault", Start: 5e9, End: 9e9},
 			{Name: "recovery", Start: 9e9, End: 12e9},
@@ -54,7 +55,8 @@ func TestLimitsAreDrawnOverTheirPeriods(t *testing.T) {
 			}
 			continue
 		}
-		if len(got) != 1 || got[0].Start != tt.start || got[0].End != tt.end || got[0].Value != tt.value || got[0].Text != tt.shown {
+		if len(got) != 1 || got[0].Start != tt.start || got[0].End != tt.end || got[0].Value != tt.value ||
+			got[0].Text != tt.shown {
 			t.Errorf("%s: %+v", tt.text, got)
 		}
 	}

@@ -36,7 +36,10 @@ func entryLists(res run.Result) (out []factList) {
 	})
 	for _, a := range listedActions {
 		actions.Facts = append(actions.Facts,
-			Fact{verdictMark(a.Verified), a.ID + " " + text.Acted(a), joinClauses(text.ActionOutcome(a), text.ActionImpact(a))})
+			Fact{
+				verdictMark(a.Verified), a.ID + " " + text.Acted(a),
+				joinClauses(text.ActionOutcome(a), text.ActionImpact(a)),
+			})
 	}
 	actions.Omitted = omitted
 	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: fixFacts(res)}} {

@@ -185,7 +185,10 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
 			Flame{node, true, p.onCPU.frames(sampled, onCPUSampleNS), p.onCPU.samples(len(periods), onCPUSampleNS)},
-			Flame{node, false, p.offCPU.frames(sampled, offCPUSampleNS), p.offCPU.samples(len(periods), offCPUSampleNS)})
+			Flame{
+				node, false, p.offCPU.frames(sampled, offCPUSampleNS),
+				p.offCPU.samples(len(periods), offCPUSampleNS),
+			})
 	}
 	return out, readErr
 }

@@ -96,7 +96,8 @@ var reasonTexts = map[run.Reason]string{
 
 // headline returns the outcome of a run in one sentence.
 func headline(r run.Result) string {
-	missed := slices.DeleteFunc(slices.Clone(r.Expectations), func(e run.Expectation) bool { return e.Verdict != run.Fail })
+	missed := slices.DeleteFunc(slices.Clone(r.Expectations),
+		func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
 	case run.Pass:
 		if len(r.Warnings) > 0 {

@@ -288,7 +288,10 @@ func (l *nodeLogs) excerptAround(at failure) excerpt {
 		}
 	}
 	if len(e.Rows) > 0 {
-		marker := logRow{Time: formatRunTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title, Class: "event culprit"}
+		marker := logRow{
+			Time: formatRunTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title,
+			Class: "event culprit",
+		}
 		e.Rows = slices.Insert(e.Rows, before, marker)
 	}
 	return e

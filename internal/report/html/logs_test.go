@@ -73,7 +73,8 @@ func TestLogsAreMergedByTimeOnlyWithKnownTimestamps(t *testing.T) {
 	}
 	addWallClockStart(t, files)
 	want = []string{"1.000s n1 a", "n1 \tframe", "2.000s n2 c", "3.000s n1 d", "2.500s n1 e", "n3 plain"}
-	if v := mustBuildView(t, files).Logs; !slices.Equal(summarizeLogRows(v.Rows), want) || len(v.Excerpts) > 0 || v.Shown != v.Total {
+	if v := mustBuildView(t, files).Logs; !slices.Equal(summarizeLogRows(v.Rows), want) || len(v.Excerpts) > 0 ||
+		v.Shown != v.Total {
 		t.Errorf("%q with %d excerpts, want %q and none", summarizeLogRows(v.Rows), len(v.Excerpts), want)
 	}
 }
@@ -117,7 +118,8 @@ func TestLogLinesAroundFailureAreKept(t *testing.T) {
 		}
 		for _, rows := range [][]logRow{v.Excerpts[0].Rows, v.Rows} {
 			for _, want := range []string{"12340", "end", "12350"} {
-				if !slices.ContainsFunc(summarizeLogRows(rows), func(l string) bool { return strings.HasSuffix(l, " "+want) }) {
+				if !slices.ContainsFunc(summarizeLogRows(rows),
+					func(l string) bool { return strings.HasSuffix(l, " "+want) }) {
 					t.Errorf("%s: the line %q is not among %d rows", name, want, len(rows))
 				}
 			}

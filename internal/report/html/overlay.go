@@ -93,7 +93,8 @@ func (c *Charts) addFault(b Band, runName string) {
 	const tolerance = 0.25 // seconds
 	for i := range c.Faults {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
-		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance && math.Abs(c.Faults[i].End-b.End) < tolerance {
+		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance &&
+			math.Abs(c.Faults[i].End-b.End) < tolerance {
 			if !strings.HasSuffix(names, runName) {
 				c.Faults[i].Text = names + ", " + runName + ": " + text
 				c.Faults[i].Short = names + ", " + runName + ": " + b.Short
@@ -145,7 +146,8 @@ func (a *alignedRun) minSliceWidth() int64 {
 }
 
 func overlayCharts(all []*alignedRun, before int64) []Chart {
-	longest := slices.MaxFunc(all, func(a, b *alignedRun) int { return cmp.Compare(len(a.timeline.slices), len(b.timeline.slices)) })
+	longest := slices.MaxFunc(all,
+		func(a, b *alignedRun) int { return cmp.Compare(len(a.timeline.slices), len(b.timeline.slices)) })
 	x := longest.timeline.midpoints()
 	for i := range x {
 		x[i] = math.Round(1e3*(x[i]-seconds(before))) / 1e3

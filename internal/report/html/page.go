@@ -43,7 +43,10 @@ func Web() fs.FS {
 }
 
 // scriptModules lists the page's JavaScript modules in dependency order: each uses only those before it.
-var scriptModules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "flame.js", "main.js"}
+var scriptModules = []string{
+	"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js",
+	"flame.js", "main.js",
+}
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
@@ -91,7 +94,8 @@ func render(v *view, charts Charts) ([]byte, error) {
 	v.Data = data
 	v.Style = inlineElement("style", style)
 	v.Program = inlineElement("script", library) + inlineElement("script", program)
-	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", cspHash(style), cspHash(library), cspHash(program))
+	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s",
+		cspHash(style), cspHash(library), cspHash(program))
 	for budget := logBudget / 2; ; budget /= 2 {
 		var b bytes.Buffer
 		if err := pageTemplate().Execute(&b, v); err != nil {

@@ -114,7 +114,10 @@ func (r *runData) reconstructResult() run.Result {
 			res.Phases = append(res.Phases, run.Phase{Name: e.Phase, Start: e.T, End: e.T})
 		case run.FaultFired:
 			faultIndex[e.Fault] = len(res.Faults)
-			res.Faults = append(res.Faults, run.Fault{ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider, Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1})
+			res.Faults = append(res.Faults, run.Fault{
+				ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider,
+				Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1,
+			})
 		case run.FaultMeasured, run.FaultHealed, run.FaultVerified:
 			i, fired := faultIndex[e.Fault]
 			if !fired {

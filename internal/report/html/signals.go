@@ -33,15 +33,18 @@ const (
 var signals = []signal{
 	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, deriveRate, run.CgroupCPU, "", 0.02},
 	{
-		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, deriveRate, run.SchedWait,
+		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, deriveRate,
+		run.SchedWait,
 		"", 0.15,
 	},
 	{
-		"throttled", "CPU throttling", "share of time throttled by the CPU quota", "share", run.CgroupSource, deriveRate,
+		"throttled", "CPU throttling", "share of time throttled by the CPU quota", "share",
+		run.CgroupSource, deriveRate,
 		run.CgroupThrottledTime, "", 0.01,
 	},
 	{
-		"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource, deriveRatio,
+		"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource,
+		deriveRatio,
 		run.DeviceSync, run.DeviceSyncs, 1e5,
 	},
 	{
@@ -54,15 +57,18 @@ var signals = []signal{
 	},
 	{"collector", "GC CPU time", "100 % is one core", "share", run.RuntimeSource, deriveRate, run.KVGCCPU, "", 0.02},
 	{
-		"pauses", "GC pauses", "share of time in stop-the-world pauses", "share", run.RuntimeSource, deriveRate, run.KVGCPause,
+		"pauses", "GC pauses", "share of time in stop-the-world pauses", "share", run.RuntimeSource, deriveRate,
+		run.KVGCPause,
 		"", 0.01,
 	},
 	{
-		"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count", run.RuntimeSource, deriveRate,
+		"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count",
+		run.RuntimeSource, deriveRate,
 		run.KVMutexWait, "", 0.2,
 	},
 	{
-		"lag", "Replication lag", "applied log entries behind the most advanced node", "count", run.RuntimeSource, deriveLag,
+		"lag", "Replication lag", "applied log entries behind the most advanced node", "count",
+		run.RuntimeSource, deriveLag,
 		"raft_applied_index", "raft_applied_index", 60,
 	},
 	{
@@ -151,7 +157,8 @@ func sliceAggregation(source, name string) int {
 // matchesMetric reports whether name matches pattern, in which one "*" stands for any non-empty text.
 func matchesMetric(pattern, name string) bool {
 	before, after, hasWildcard := strings.Cut(pattern, "*")
-	return pattern == name || (hasWildcard && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) && strings.HasSuffix(name, after))
+	return pattern == name || (hasWildcard && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) &&
+		strings.HasSuffix(name, after))
 }
 
 // rows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Two kinds of
@@ -232,7 +239,8 @@ func (t *nodeMetrics) signalValues(s signal, node string, n int) Numbers {
 		}
 		for i := range out {
 			for k, line := range t.series {
-				if k.source == s.source && k.name == s.otherMetric && line[i].t > 0 && own[i].t > 0 && !(out[i] > line[i].v-own[i].v) {
+				if k.source == s.source && k.name == s.otherMetric && line[i].t > 0 && own[i].t > 0 &&
+					!(out[i] > line[i].v-own[i].v) {
 					out[i] = max(line[i].v-own[i].v, 0)
 				}
 			}

@@ -139,7 +139,8 @@ func writeTraceRecords(dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	events = []byte(strings.Replace(string(events), `"rate_per_s":50`, fmt.Sprintf(`"rate_per_s":50,"zero_monotonic_ns":%d`, zero), 1))
+	events = []byte(strings.Replace(string(events), `"rate_per_s":50`,
+		fmt.Sprintf(`"rate_per_s":50,"zero_monotonic_ns":%d`, zero), 1))
 	if err := os.WriteFile(path, events, 0o644); err != nil {
 		return err
 	}

@@ -109,7 +109,8 @@ func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces,
 	}
 	out.charts = stageCharts(traces, end)
 	for _, s := range categories {
-		if slices.ContainsFunc(out.charts, func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
+		if slices.ContainsFunc(out.charts,
+			func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
 			out.legend = append(out.legend, s)
 		}
 	}
@@ -145,7 +146,8 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
 		columns := make([][]*trace.Story, end/width+1)
 		for _, s := range traces {
-			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.Slow && i >= 0 && i < int64(len(columns)) {
+			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.Slow && i >= 0 &&
+				i < int64(len(columns)) {
 				columns[i] = append(columns[i], s)
 			}
 		}
@@ -214,7 +216,10 @@ func newWaterfall(title string, s *trace.Story) Journey {
 	}
 	for _, p := range parts {
 		at := categoryOf(p.Name)
-		b := Bar{Text: trace.Label(p.Name), Note: quantity.Time(p.Length()), Class: fmt.Sprint("fill", categoryColours[at])}
+		b := Bar{
+			Text: trace.Label(p.Name), Note: quantity.Time(p.Length()),
+			Class: fmt.Sprint("fill", categoryColours[at]),
+		}
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
 			b.Text += ", " + p.Node
 		}

@@ -55,7 +55,10 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 		res.Scenario = m.Scenario
 		res.Target = m.Target
 	}
-	s := Summary{Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: p99Slowdown(res), Lacks: []string{}}
+	s := Summary{
+		Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target),
+		Verdict: string(res.Verdict), Headline: headline(res), Factor: p99Slowdown(res), Lacks: []string{},
+	}
 	if judged {
 		s.Cause = slowdownCause(res.Verdict, text.Checked(res).Diagnosis)
 		s.Notes = text.Notes(res)

@@ -151,7 +151,8 @@ func (t *timeline) finish() {
 			n += t.slices[i][k].due
 		}
 	}
-	for len(t.slices) > maxDrawnSlices || (len(t.slices) >= 2*minDrawnSlices && n < minOpsPerSlice*int64(len(t.slices))) {
+	for len(t.slices) > maxDrawnSlices ||
+		(len(t.slices) >= 2*minDrawnSlices && n < minOpsPerSlice*int64(len(t.slices))) {
 		t.mergePairs()
 	}
 	t.computeTotals()

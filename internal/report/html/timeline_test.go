@@ -13,7 +13,8 @@ func TestLatencyBucketsAreNarrowAndContiguous(t *testing.T) {
 	for bucket := 1; bucket < bucketCount; bucket++ {
 		start, end := bucketStart(bucket), bucketStart(bucket+1)
 		if bucketOf(start) != bucket || (bucketOf(end-1) != bucket && bucket < bucketCount-1) {
-			t.Fatalf("row %d begins at %d ns, which is in row %d; %d is in row %d", bucket, start, bucketOf(start), end-1, bucketOf(end-1))
+			t.Fatalf("row %d begins at %d ns, which is in row %d; %d is in row %d", bucket, start, bucketOf(start),
+				end-1, bucketOf(end-1))
 		}
 		if bucket > 1<<bucketBits && float64(end-start) > 0.016*float64(start) {
 			t.Fatalf("row %d is %d ns wide at %d", bucket, end-start, start)

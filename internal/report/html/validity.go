@@ -67,7 +67,10 @@ func validityFacts(r run.Result) (out []Fact) {
 		out = append(out, Fact{verdictMark(x.Verified), text.ResourceName(x), x.Why})
 	}
 	if o := r.Overhead; o != nil {
-		out = append(out, Fact{verdictMark("ok"), "CPU overhead", joinClauses(text.OverheadWords(*o), text.OverheadParts(*o))})
+		out = append(out, Fact{
+			verdictMark("ok"), "CPU overhead",
+			joinClauses(text.OverheadWords(*o), text.OverheadParts(*o)),
+		})
 	}
 	for _, residue := range r.Cleanup.Residue {
 		out = append(out, Fact{"?", "possibly left on the host", residue})

@@ -284,7 +284,10 @@ func (r *runData) buildView() (*view, Charts) {
 	for _, p := range res.Phases {
 		end = max(end, p.End)
 	}
-	historyTask := &pageTask{gapText: "some or all client operations", compute: func() error { return forEachOp(r.fsys, c.add) }}
+	historyTask := &pageTask{
+		gapText: "some or all client operations",
+		compute: func() error { return forEachOp(r.fsys, c.add) },
+	}
 	if end == 0 { // without phases, only the operations show how long the run was
 		r.runTasks(historyTask)
 		historyTask = &pageTask{compute: func() error { return nil }}
@@ -316,8 +319,14 @@ func (r *runData) buildView() (*view, Charts) {
 			v.Flames, err = readFlames(r.fsys, res, end)
 			return err
 		}},
-		&pageTask{gapText: "some or all logs", compute: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
-		&pageTask{gapText: "the topology", compute: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
+		&pageTask{
+			gapText: "some or all logs",
+			compute: func() (err error) { v.logs, err = r.readLogs(res, end); return err },
+		},
+		&pageTask{
+			gapText: "the topology",
+			compute: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil },
+		},
 		&pageTask{
 			gapText: "the timeline of the violation",
 			compute: func() (err error) { v.Conflicts, err = conflictDiagrams(r.fsys, res); return err },
@@ -373,7 +382,8 @@ func (r *runData) buildView() (*view, Charts) {
 	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.timeline.kinds)))
 	v.Events, v.Omitted.Events = eventRows(r.events)
 	if v.logs != nil {
-		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > rankMilestone })
+		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events),
+			func(e eventRow) bool { return e.rank > rankMilestone })
 		v.Logs = v.logs.view(res, logBudget)
 		if v.Logs != nil && v.Logs.Timed && end >= v.logs.sliceWidth {
 			v.Logs.Charted = true

@@ -89,7 +89,8 @@ var All = []Lesson{
 				"often and for how long the cgroup was throttled"},
 			{"cat /sys/fs/cgroup/GROUP/cpu.max", "the quota and the period, in µs"},
 		},
-		Cure: `Raise the limit, or remove it and let weights share the CPUs. Fewer threads (` + "`GOMAXPROCS`" + `, or the JVM's ` + "`-XX:ActiveProcessorCount`" + `) spend the quota more evenly.`,
+		Cure: `Raise the limit, or remove it and let weights share the CPUs. Fewer threads (` + "`GOMAXPROCS`" +
+			`, or the JVM's ` + "`-XX:ActiveProcessorCount`" + `) spend the quota more evenly.`,
 		Plays: []Play{
 			{
 				Name: "throttling-leader", Breaks: `The leader is limited to 8 % of a CPU, less than it needs.`,
@@ -108,7 +109,10 @@ var All = []Lesson{
 		Inside: `GC has two costs. A stop-the-world collector halts the process, so a leader responds to neither clients nor followers; a long pause looks like a crash and triggers an election. A concurrent collector, such as Go's, takes CPU time instead: the less heap headroom it has, the more often it scans all live data, and allocating threads must assist it.`,
 		Looks:  `Pauses show in tail latency: most requests miss them, and the rest wait until the pause ends. A collector that runs continuously slows every request.`,
 		Tools: []Tool{
-			{"GODEBUG=gctrace=1 PROGRAM", "Go: a line for each collection with its pauses, its CPU time and the heap before and after"},
+			{
+				"GODEBUG=gctrace=1 PROGRAM",
+				"Go: a line for each collection with its pauses, its CPU time and the heap before and after",
+			},
 			{"java -Xlog:gc*,safepoint …", "JVM: each pause with its reason, and how long threads took to stop"},
 			{"jstat -gcutil PID 1000", "JVM: how full each part of the heap is, and the time spent collecting"},
 		},
@@ -132,16 +136,20 @@ var All = []Lesson{
 		Inside: `The leader encodes each command once, and every node decodes it before applying it. This happens in log order, so one slow entry blocks those behind it. A verbose format also makes entries larger on every disk and link.`,
 		Looks:  `CPU usage is high, on followers too. Under light load the cost is barely visible; under heavier load the CPU saturates and requests queue.`,
 		Tools: []Tool{
-			{"perf record -g -p PID -- sleep 10; perf report", "the share of CPU time in functions that encode, decode, copy and allocate"},
+			{
+				"perf record -g -p PID -- sleep 10; perf report",
+				"the share of CPU time in functions that encode, decode, copy and allocate",
+			},
 			{"go tool pprof http://HOST/debug/pprof/profile", "the same for Go programs that serve profiles"},
 			{"asprof -d 10 -f profile.html PID", "the same for a JVM, with async-profiler"},
 		},
 		Cure: `Use a compact binary format, and drop unused fields. Every node has to be able to read the new format before the first one writes it.`,
 		Plays: []Play{
 			{
-				Name: "serialization-leader", Breaks: `Each command has 100 named fields and 4 KiB of padding. The leader starts to encode them as XML instead of binary.`,
-				So:  `Every node parses all of it before applying the command. The CPUs saturate, and requests queue.`,
-				Fix: `The leader switches back to the binary codec, without a restart. The fields and the padding stay.`,
+				Name:   "serialization-leader",
+				Breaks: `Each command has 100 named fields and 4 KiB of padding. The leader starts to encode them as XML instead of binary.`,
+				So:     `Every node parses all of it before applying the command. The CPUs saturate, and requests queue.`,
+				Fix:    `The leader switches back to the binary codec, without a restart. The fields and the padding stay.`,
 			},
 			{
 				Name:   "serialization-follower",
@@ -156,7 +164,10 @@ var All = []Lesson{
 		Inside: `All nodes apply the same entries in the same order, and a lock keeps readers from seeing a half-applied one. A thread that holds it for a slow scan, a log line or a remote call blocks all others. Disk, network and CPU are idle meanwhile.`,
 		Looks:  `Latency rises although no resource is saturated, and more hardware does not help. The stacks of the blocked threads end in the same lock.`,
 		Tools: []Tool{
-			{"go tool pprof http://HOST/debug/pprof/mutex", "Go: which code held the locks that others waited for (needs `runtime.SetMutexProfileFraction`)"},
+			{
+				"go tool pprof http://HOST/debug/pprof/mutex",
+				"Go: which code held the locks that others waited for (needs `runtime.SetMutexProfileFraction`)",
+			},
 			{"jstack PID", "JVM: the threads that wait for a lock, and the one that holds it"},
 			{"strace -c -f -e trace=futex -p PID", "how much time threads spend waiting for each other"},
 		},

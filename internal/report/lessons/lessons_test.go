@@ -10,7 +10,8 @@ import (
 
 func TestEveryCulpritHasALesson(t *testing.T) {
 	for _, c := range []string{
-		run.CulpritNetwork, run.CulpritCPU, run.CulpritDisk, run.CulpritGC, run.CulpritSerialization, run.CulpritThrottling, run.CulpritLocks, run.CulpritDownstream,
+		run.CulpritNetwork, run.CulpritCPU, run.CulpritDisk, run.CulpritGC, run.CulpritSerialization,
+		run.CulpritThrottling, run.CulpritLocks, run.CulpritDownstream,
 	} {
 		l, p, ok := Get(c)
 		if !ok || l.Culprit != c || p.Name != l.Plays[0].Name {

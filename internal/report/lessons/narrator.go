@@ -111,7 +111,8 @@ func (s *Story) enterPhase(phase string) {
 func (s *Story) End(res run.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.printSection("DIAGNOSIS", "The diagnosis uses only what an operator could see. It does not know the injected fault.")
+	s.printSection("DIAGNOSIS",
+		"The diagnosis uses only what an operator could see. It does not know the injected fault.")
 	for _, line := range diagnoses(res) {
 		fmt.Fprint(s.w, wrap(line, lineWidth, "  "))
 	}

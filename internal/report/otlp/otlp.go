@@ -77,7 +77,8 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 func post(ctx context.Context, to string, body []byte) (refused int64, why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(to, "/")+"/v1/traces", bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(to, "/")+"/v1/traces",
+		bytes.NewReader(body))
 	if err != nil {
 		return 0, "", err
 	}

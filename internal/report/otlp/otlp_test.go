@@ -61,7 +61,8 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 			defer collector.Close()
 			var talk bytes.Buffer
 			err := Send(t.Context(), &talk, collector.URL+"/", parts)
-			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) || !strings.Contains(talk.String(), tt.talk) {
+			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) ||
+				!strings.Contains(talk.String(), tt.talk) {
 				t.Errorf("send = %v, said %q; want %q and %q", err, talk.String(), tt.err, tt.talk)
 			}
 			if got != 4 && tt.status == 200 {

@@ -123,7 +123,8 @@ func (l *layout) placeTicks() float64 {
 		for _, v := range l.x.ticks() {
 			half := textWidth(formatTick(v)) / 2
 			if at := l.x.position(v); at-half >= free && at+half <= l.width && (!l.WholeX || v == math.Trunc(v)) {
-				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels, []string{formatTick(v)}), at+half+4
+				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels,
+					[]string{formatTick(v)}), at+half+4
 			}
 		}
 		return lineHeight
@@ -172,7 +173,8 @@ func (l *layout) draw(surface canvas) {
 	}
 	surface.rect(0, 0, l.width, l.height, "#ffffff", 1)
 	for i, line := range l.title {
-		surface.text(margin, margin+12+17*float64(i), line, style{colour: textColour, size: 14, bold: true, anchor: anchorStart})
+		surface.text(margin, margin+12+17*float64(i), line,
+			style{colour: textColour, size: 14, bold: true, anchor: anchorStart})
 	}
 	for _, z := range l.Zones {
 		low, high := l.x.position(z.Low), l.x.position(z.High)
@@ -222,7 +224,8 @@ func (l *layout) draw(surface canvas) {
 			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
 		} else {
 			if l.Names == nil || e.series.Joined {
-				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
+				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}},
+					stroke{colour: e.colour, width: 1.6})
 			}
 			e.series.Mark.draw(surface, margin+9, e.y-4, e.colour)
 		}

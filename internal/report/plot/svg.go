@@ -21,7 +21,8 @@ func (c Chart) SVG() string {
 type svgCanvas struct{ strings.Builder }
 
 func (b *svgCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
-	fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s" fill-opacity="%.2f"/>`+"\n", x, y, width, height, fill, opacity)
+	fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s" fill-opacity="%.2f"/>`+"\n", x, y,
+		width, height, fill, opacity)
 }
 
 func (b *svgCanvas) line(points [][2]float64, s stroke) {

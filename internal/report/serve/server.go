@@ -43,7 +43,10 @@ func New(folder, address string) (*Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Site{runs: runIndex{root: root, cache: map[string]cachedSummary{}}, hostName: host, loopback: isLoopback(host), busy: make(chan struct{}, 1)}, nil
+	return &Site{
+		runs: runIndex{root: root, cache: map[string]cachedSummary{}}, hostName: host,
+		loopback: isLoopback(host), busy: make(chan struct{}, 1),
+	}, nil
 }
 
 // Close releases the directory.
@@ -77,7 +80,8 @@ func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 func (s *Site) Handler() http.Handler {
 	mux := http.NewServeMux()
 	web := html.Web()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
+	mux.HandleFunc("GET /{$}",
+		func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
 	mux.Handle("GET /web/", http.StripPrefix("/web", http.FileServerFS(web)))
 	mux.HandleFunc("GET /runs.json", s.serveList)
 	mux.HandleFunc("GET /beside.json", s.serveOverlay)

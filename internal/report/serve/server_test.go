@@ -118,7 +118,8 @@ func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
 	}
 	for _, r := range got.Runs {
 		w, ok := want[r.Run]
-		if lacks := strings.Join(r.Lacks, " "); ok && (r.Verdict != w[0] || !strings.Contains(lacks, w[1]) || (w[1] == "" && lacks != "")) {
+		if lacks := strings.Join(r.Lacks, " "); ok &&
+			(r.Verdict != w[0] || !strings.Contains(lacks, w[1]) || (w[1] == "" && lacks != "")) {
 			t.Errorf("%s: verdict %q, missing %q; want %q", r.Run, r.Verdict, r.Lacks, w)
 		}
 		delete(want, r.Run)
@@ -132,17 +133,21 @@ func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
 	dir := newRunsDir(t)
 	s := openSite(t, dir, "127.0.0.1:0")
 	for path, want := range map[string]int{
-		"/": 200, "/web/chart.js": 200, "/runs/run-pass": 200, "/runs/run-live": 200, "/runs/" + url.PathEscape(oddName): 200,
+		"/": 200, "/web/chart.js": 200, "/runs/run-pass": 200, "/runs/run-live": 200,
+		"/runs/" + url.PathEscape(oddName):       200,
 		"/beside.json?run=run-pass&run=run-fail": 200,
-		"/runs/run-elsewhere":                    404, "/runs/notes": 404, "/runs/%2e%2e": 404, "/runs/..%2f..%2fetc": 404, "/runs/": 404, "/runs/.": 404,
-		"/runs/run-pass/manifest.json": 404, "/beside.json?run=../run-pass": 404, "/beside.json?run=run-elsewhere": 404, "/beside.json": 400, "/etc/passwd": 404,
+		"/runs/run-elsewhere":                    404, "/runs/notes": 404, "/runs/%2e%2e": 404,
+		"/runs/..%2f..%2fetc": 404, "/runs/": 404, "/runs/.": 404,
+		"/runs/run-pass/manifest.json": 404, "/beside.json?run=../run-pass": 404, "/beside.json?run=run-elsewhere": 404,
+		"/beside.json": 400, "/etc/passwd": 404,
 	} {
 		code, body, header := get(s, path)
 		// Follow the redirect to the cleaned path.
 		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently {
 			code, body, header = get(s, header.Get("Location"))
 		}
-		if (code != want && (want != 404 || body == "" || strings.Contains(path, "run"))) || strings.Contains(body, "secret") {
+		if (code != want && (want != 404 || body == "" || strings.Contains(path, "run"))) ||
+			strings.Contains(body, "secret") {
 			t.Errorf("%s: %d, want %d: %.200s", path, code, want, body)
 		}
 		if header.Get("Content-Security-Policy") == "" {

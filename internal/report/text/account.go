@@ -92,7 +92,8 @@ func printCallGraph(b *printer, g *run.CallGraph) {
 		added[n.Name] = n.Added
 	}
 	for _, e := range g.Edges {
-		b.printf("  "+row, width, e.From+" to "+e.To, quantity.Digits(e.PerS), formatTime(e.Latency), formatTime(e.Before), formatTime(e.Added),
+		b.printf("  "+row, width, e.From+" to "+e.To, quantity.Digits(e.PerS), formatTime(e.Latency),
+			formatTime(e.Before), formatTime(e.Added),
 			formatTime(added[e.To]))
 	}
 }

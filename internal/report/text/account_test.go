@@ -20,7 +20,8 @@ func TestDiagnosisWithoutSlowdownShowsBottleneck(t *testing.T) {
 				{State: run.OnLink, Node: "n1", NS: 165e6, Share: 0.96}, {State: run.Unexplained, NS: 7e6, Share: 0.04},
 			},
 			Nodes: []run.NodeAccount{
-				{Node: "n1", Time: map[run.State]float64{run.OnCPU: 0.9}, Saturated: []string{run.CulpritCPU}}, {Node: "n2"},
+				{Node: "n1", Time: map[run.State]float64{run.OnCPU: 0.9}, Saturated: []string{run.CulpritCPU}},
+				{Node: "n2"},
 			},
 			Links: []run.LinkAccount{{Node: "n1", Peer: "n2", Delay: 66e6, Queue: 1e6, Loss: 0.02}},
 		}},

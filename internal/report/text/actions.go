@@ -69,7 +69,8 @@ func printActionsMarkdown(b *printer, r run.Result) {
 	}
 	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
 	for _, a := range r.Actions {
-		b.printf("| %s %s | %s %s | %s |\n", a.ID, Acted(a), Mark(string(a.Verified)), ActionOutcome(a), ActionImpact(a))
+		b.printf("| %s %s | %s %s | %s |\n", a.ID, Acted(a), Mark(string(a.Verified)), ActionOutcome(a),
+			ActionImpact(a))
 	}
 }
 
@@ -88,7 +89,8 @@ func plannedOperations(all []plan.Fix) (lines []string) {
 			joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
 		details := joinNonEmpty(", ", Params(f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
-			details = joinNonEmpty(", ", details, ShellWords(c.Run...), withLabel("node command ", ShellWords(c.Node...)),
+			details = joinNonEmpty(", ", details, ShellWords(c.Run...),
+				withLabel("node command ", ShellWords(c.Node...)),
 				withLabel("env ", formatSettings(c.Env)), withLabel("verify ", ShellWords(c.Verify...)))
 		}
 		lines = append(lines, joinNonEmpty(": ", what, details))

@@ -74,7 +74,8 @@ func Next(r run.Result) string {
 				"write target.leaders: many, or give each replica set's groups a set"
 		}
 		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
-			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " + reproduce
+			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " +
+				reproduce
 		}
 		switch r.Reason {
 		case run.NodeEnded:
@@ -87,7 +88,8 @@ func Next(r run.Result) string {
 			return fmt.Sprintf("read %s from the last fault onwards. If this store needs longer to recover, "+
 				"lengthen timeline.recovery. Reproduce with: %s", failedNodeLog(r), reproduce)
 		}
-		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + reproduce
+		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " +
+			reproduce
 	case run.Inconclusive:
 		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +

@@ -42,7 +42,8 @@ func faultAdvice(r run.Result) string {
 	case run.TooShort:
 		return adviseLongerFault(f)
 	case run.NotCalled:
-		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, adviseExercisingFault(f, r.Target))
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
+			adviseExercisingFault(f, r.Target))
 	case run.NotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
 	case run.OutsideDisk:
@@ -170,7 +171,8 @@ func minParamValue(p plan.Param) float64 {
 func overlappingFaultID(all []run.Fault, f run.Fault) string {
 	endpoints := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
 	for _, o := range all {
-		shared := slices.ContainsFunc(endpoints(o), func(n string) bool { return n != "" && slices.Contains(endpoints(f), n) })
+		shared := slices.ContainsFunc(endpoints(o),
+			func(n string) bool { return n != "" && slices.Contains(endpoints(f), n) })
 		if o.ID != f.ID && shared && o.Start < f.End && f.Start < o.End {
 			return o.ID
 		}

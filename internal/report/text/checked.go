@@ -65,7 +65,8 @@ func Checked(r run.Result) run.Result {
 		markUnchecked(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
 		markUnchecked(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
 	}
-	markUnchecked(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0, "no write was acknowledged")
+	markUnchecked(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0,
+		"no write was acknowledged")
 	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
 	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
 	markUnchecked(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)

@@ -79,7 +79,8 @@ func LossCount(d run.Durability) string {
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, pluralize(d.Acknowledged, "acknowledged write"), on)
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, pluralize(d.Acknowledged, "acknowledged write"),
+		on)
 }
 
 // LossGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.

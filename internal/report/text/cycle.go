@@ -81,7 +81,10 @@ func (s *screen) isolationRow(c run.Check) verdictRow {
 	const maxEdges = 6
 	evidence := fmt.Sprint(c.Evidence.N, " ", c.Evidence.Unit)
 	if len(c.Violations) == 0 {
-		return verdictRow{verdict: string(c.Verdict), name: c.Name, value: joinNonEmpty("; ", evidence, strongestLevelNote(c))}
+		return verdictRow{
+			verdict: string(c.Verdict), name: c.Name,
+			value: joinNonEmpty("; ", evidence, strongestLevelNote(c)),
+		}
 	}
 	row := s.anomalyRow(c)
 	if v := c.Violations[0]; v.Cycle != nil && len(v.Steps) <= maxEdges {

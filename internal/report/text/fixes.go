@@ -107,7 +107,8 @@ func printFixesMarkdown(b *printer, r run.Result) {
 		}
 		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
 			Mark(string(f.TookHold)), f.TookHold,
-			column(func(p *run.Pace) string { return Duration(p.P50) }), column(func(p *run.Pace) string { return Duration(p.P99) }),
+			column(func(p *run.Pace) string { return Duration(p.P50) }),
+			column(func(p *run.Pace) string { return Duration(p.P99) }),
 			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), about)
 	}
 }

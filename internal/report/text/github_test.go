@@ -34,7 +34,8 @@ func TestGitHubAnnotations(t *testing.T) {
 		{"nothing known", result(run.Inconclusive, expected(run.Inconclusive, "a.yaml")), "::warning file=" + here + "/a.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
 		{
 			"a violation that no expectation asks for", result(run.Violation, expected(run.Inconclusive, "builtin:s")),
-			"::error file=" + here + "/a.yaml,title=brownout%3A s::why\n::warning title=brownout%3A s::errors = 0: 100%25%0Aof them\n",
+			"::error file=" + here +
+				"/a.yaml,title=brownout%3A s::why\n::warning title=brownout%3A s::errors = 0: 100%25%0Aof them\n",
 		},
 		{"a host that cannot", Outcome{Scenario: "s", Code: 5, Err: errors.ErrUnsupported}, "::warning title=brownout%3A s::unsupported operation\n"},
 		{"a directory that is not empty", Outcome{Scenario: "s", Code: 2, Err: errors.New("not empty")}, "::error title=brownout%3A s::not empty\n"},

@@ -123,7 +123,8 @@ func newJUnitSuite(r run.Result) junitSuite {
 	}
 	if c, d := r.Consistency, r.Durability; !workloadChecksOnly(r) {
 		add("history: linearizable", historyCheckVerdict(c.Verdict), c.Verdict, c.Why, strings.Join(conflicts, "\n"))
-		add("history: no acknowledged write is lost", historyCheckVerdict(d.Verdict), d.Verdict, d.Why, strings.Join(lost, "\n"))
+		add("history: no acknowledged write is lost", historyCheckVerdict(d.Verdict), d.Verdict, d.Why,
+			strings.Join(lost, "\n"))
 	}
 	for _, c := range r.Checks {
 		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
@@ -144,7 +145,8 @@ func newJUnitSuite(r run.Result) junitSuite {
 		add("resource: "+ResourceName(x), passIfVerified(x.Verified), "resource", x.Why, "")
 	}
 	for _, e := range r.LoadEntries {
-		add("load: "+e.Label(), passIfVerified(e.Verified), "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
+		add("load: "+e.Label(), passIfVerified(e.Verified), "load", e.Why,
+			"requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
 	}
 	for _, a := range r.Actions {
 		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", ActionOutcome(a), Acted(a))

@@ -15,7 +15,8 @@ func plannedLoad(p *plan.Plan) (lines []string) {
 	for _, e := range p.Load.Entries {
 		if e.ID == plan.EntryID(e.ID) {
 			lines = append(lines, fmt.Sprintf("%s  at %s for %s  %s",
-				joinNonEmpty(" ", e.ID, e.Name), quantity.Duration(e.Start), quantity.Duration(e.End-e.Start), e.Text()))
+				joinNonEmpty(" ", e.ID, e.Name), quantity.Duration(e.Start),
+				quantity.Duration(e.End-e.Start), e.Text()))
 		}
 	}
 	return lines
@@ -43,7 +44,8 @@ func printLoadEntries(b *printer, r run.Result) {
 		}
 		b.printf("  %s %s for %s: %s\n", e.Label(), formatAt(e.Start), Duration(e.End-e.Start), e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.withMark(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery}, r.Phases))
+			b.withMark(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
+				r.Phases))
 		b.printf("      %s\n", LoadMeasured(e))
 	})
 }
@@ -120,8 +122,9 @@ func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repet
 			}
 			return fmt.Sprintf("%d %s", n, what)
 		}
-		b.printf("  %s, all repetitions: %s\n", toRepetition(group[0]).label, b.withMark(string(mark), joinNonEmpty("; ",
-			fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
-			count(started-len(recoveries), "without recovery"))))
+		b.printf("  %s, all repetitions: %s\n", toRepetition(group[0]).label,
+			b.withMark(string(mark), joinNonEmpty("; ",
+				fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
+				count(started-len(recoveries), "without recovery"))))
 	}
 }

@@ -65,7 +65,10 @@ func (o Outcome) Reason() string {
 }
 
 // statusOrder lists the values of [Outcome.status] from worst to best.
-var statusOrder = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
+var statusOrder = []string{
+	string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run",
+	string(run.Pass),
+}
 
 // Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
 func Count(all []Outcome) string {
@@ -131,7 +134,10 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 		default:
 			class := className(o.Scenario, o.Number)
 			p := &junitProblem{Message: escape.Visible(o.fullReason()), Type: o.status()}
-			xml.Suites = append(xml.Suites, junitSuite{Name: class, Tests: 1, Errors: 1, Time: "0", Cases: []junitCase{{Class: class, Name: "verdict", Error: p}}})
+			xml.Suites = append(xml.Suites, junitSuite{
+				Name: class, Tests: 1, Errors: 1, Time: "0",
+				Cases: []junitCase{{Class: class, Name: "verdict", Error: p}},
+			})
 		}
 	}
 	return writeXML(w, xml)
@@ -180,7 +186,8 @@ func Folder(folder string, all []Outcome) error {
 			continue
 		}
 		if r, err := run.ReadResult(run.FS(dir)); err == nil {
-			earlier = append(earlier, Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
+			earlier = append(earlier,
+				Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
 		}
 	}
 	all = append(earlier, all...)

@@ -52,7 +52,8 @@ func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 		}
 	}
 	if together["brownout.other verdict"] != 1 || len(together) != len(single)+1 {
-		t.Errorf("%d test cases of %d and the run that this host could not do: %v", len(together), len(single), together)
+		t.Errorf("%d test cases of %d and the run that this host could not do: %v", len(together),
+			len(single), together)
 	}
 }
 

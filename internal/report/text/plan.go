@@ -155,7 +155,8 @@ func loadLines(l plan.Load) []string {
 	retries := ""
 	preloaded := ""
 	if share := func(v float64) string { return quantity.Digits(100*v) + "%" }; l.Retries > 0 {
-		retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries), labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
+		retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries),
+			labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
 			labelIfNonZero("jitter ", l.Jitter, share), labelIfNonZero("retry budget ", l.RetryBudget, share))
 	}
 	if l.Preload {

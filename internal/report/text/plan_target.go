@@ -78,7 +78,8 @@ func describeProgram(p *plan.Program, replica bool) string {
 	}
 	leader := ""
 	if replica {
-		leader = joinNonEmpty("; ", withLabel("leader: ", describeQuery(p.Leader)), withLabel("leaders: ", string(p.Leaders)))
+		leader = joinNonEmpty("; ", withLabel("leader: ", describeQuery(p.Leader)),
+			withLabel("leaders: ", string(p.Leaders)))
 	}
 	return joinNonEmpty("; ", labelIfNonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
 		withLabel("ready: ", describeQuery(p.Ready)), leader,
@@ -86,7 +87,8 @@ func describeProgram(p *plan.Program, replica bool) string {
 }
 
 func describeQuery(q plan.Question) string {
-	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), ShellWords(q.Command...), withLabel("log line ", q.Log),
+	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), ShellWords(q.Command...),
+		withLabel("log line ", q.Log),
 		labelIfNonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
 		withLabel("field ", q.Field), withLabel("match ", q.Match))
 }

@@ -29,7 +29,8 @@ func makeOps(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
 
 func passingResult() run.Result {
 	return run.Result{
-		Schema: run.ResultSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2", Scenario: "slow-leader-disk", Seed: 42,
+		Schema: run.ResultSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2",
+		Scenario: "slow-leader-disk", Seed: 42,
 		Verdict: run.Pass, Why: "3 of 3 expectations met, linearizable (1030000 operations, 128 keys), 500000 acknowledged writes kept",
 		Target: run.Target{Kind: "kvserver", Nodes: 5},
 		Phases: []run.Phase{
@@ -37,8 +38,10 @@ func passingResult() run.Result {
 			{Name: "fault", Start: 13e9, End: 28e9, Ops: map[string]run.Ops{"put": makeOps(10290, 640_000, 2_070_000, 104_000_000, 154_000, 3, 2), "all": makeOps(10290, 640_000, 2_070_000, 1_204_000_000, 154_000, 3, 2)}},
 		},
 		Faults: []run.Fault{{
-			ID: "f1", Kind: "disk.delay", Nodes: []string{"n4"}, Provider: "fuse", Requested: map[string]any{"add_ns": 20e6, "op": "fsync"},
-			Measured: map[string]any{"p50_ns": 20.1e6, "n": 487.0}, Bit: run.BitYes, Start: 13e9, End: 28e9, Healed: run.HealedYes, Recovery: 1_300_000_000,
+			ID: "f1", Kind: "disk.delay", Nodes: []string{"n4"}, Provider: "fuse",
+			Requested: map[string]any{"add_ns": 20e6, "op": "fsync"},
+			Measured:  map[string]any{"p50_ns": 20.1e6, "n": 487.0}, Bit: run.BitYes, Start: 13e9, End: 28e9,
+			Healed: run.HealedYes, Recovery: 1_300_000_000,
 			RoleMoved: "n4 became leader at 20.1s",
 		}},
 		Expectations: []run.Expectation{
@@ -72,18 +75,20 @@ var sampleResults = map[string]run.Result{
 	"violation": resultWith(run.Violation, "not linearizable: stale read: k7: …", func(r *run.Result) {
 		r.Consistency.Verdict, r.Consistency.Why = "illegal", "2 of 128 keys are not linearizable, 9 conflicts"
 		for range 7 {
-			r.Consistency.Violations = append(r.Consistency.Violations, run.Conflict{Key: "k7", Label: "stale read", Ops: []int64{17, 23}, Text: `k7: client 3's get (op 23, n2, 1.204000 to 1.206000 s) found "v<17>|" at least 14ms after …`})
+			r.Consistency.Violations = append(r.Consistency.Violations,
+				run.Conflict{Key: "k7", Label: "stale read", Ops: []int64{17, 23}, Text: `k7: client 3's get (op 23, n2, 1.204000 to 1.206000 s) found "v<17>|" at least 14ms after …`})
 		}
 		r.Durability = run.Durability{Verdict: "lost", Acknowledged: 500_000, Lost: []run.LostWrite{{Op: 18, Key: "k7", Text: `k7: "v18" was acknowledged, but …`}}}
 		r.Expectations[0].Verdict = run.Fail
 	}),
-	"inconclusive": resultWith(run.Inconclusive, "testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)", func(r *run.Result) {
-		r.Load.Verdict, r.Load.Why, r.Load.Dropped = "starved", "300 of 2000 due operations were never sent (limit 0.1 %)", 300
-		r.Expectations[1].Verdict, r.Expectations[1].Why = run.Inconclusive, "11.4x; but testbed starved"
-		r.Faults[0].Bit, r.Faults[0].Healed, r.Faults[0].Why = run.BitUnmeasured, run.HealedNo, "the meter saw no fsync"
-		r.Durability = run.Durability{Verdict: "unknown", Acknowledged: 5, Why: "no final read of 1 keys with acknowledged writes: [k4]"}
-		r.Cleanup.Residue = []string{"cgroup bo-x1"}
-	}),
+	"inconclusive": resultWith(run.Inconclusive,
+		"testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)", func(r *run.Result) {
+			r.Load.Verdict, r.Load.Why, r.Load.Dropped = "starved", "300 of 2000 due operations were never sent (limit 0.1 %)", 300
+			r.Expectations[1].Verdict, r.Expectations[1].Why = run.Inconclusive, "11.4x; but testbed starved"
+			r.Faults[0].Bit, r.Faults[0].Healed, r.Faults[0].Why = run.BitUnmeasured, run.HealedNo, "the meter saw no fsync"
+			r.Durability = run.Durability{Verdict: "unknown", Acknowledged: 5, Why: "no final read of 1 keys with acknowledged writes: [k4]"}
+			r.Cleanup.Residue = []string{"cgroup bo-x1"}
+		}),
 	"empty": {Verdict: run.Inconclusive, ExitCode: 4, Why: "nothing observed: the history is empty", Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}, Load: run.Load{Verdict: "ok"}, Host: run.Noise{Noise: "quiet"}},
 }
 
@@ -132,7 +137,8 @@ func TestColouredTextEqualsPlainTextWithoutCodes(t *testing.T) {
 		if err := Text(&colour, r, true); err != nil {
 			t.Fatal(err)
 		}
-		bare := strings.NewReplacer("\x1b[0m", "", "\x1b[1m", "", "\x1b[31m", "", "\x1b[32m", "", "\x1b[33m", "").Replace(colour.String())
+		bare := strings.NewReplacer("\x1b[0m", "", "\x1b[1m", "", "\x1b[31m", "", "\x1b[32m", "", "\x1b[33m",
+			"").Replace(colour.String())
 		if bare != plain.String() {
 			t.Errorf("%s: text without its colours differs:\n%s", name, cmp.Diff(plain.String(), bare))
 		}
@@ -164,7 +170,8 @@ func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
 func TestSummaryIsTruncatedAtSizeLimit(t *testing.T) {
 	r := passingResult()
 	for range 20_000 {
-		r.Consistency.Violations = append(r.Consistency.Violations, run.Conflict{Label: "stale read", Text: strings.Repeat("a", 100)})
+		r.Consistency.Violations = append(r.Consistency.Violations,
+			run.Conflict{Label: "stale read", Text: strings.Repeat("a", 100)})
 	}
 	var b bytes.Buffer
 	if err := Summary(&b, nil, r); err != nil {

@@ -90,8 +90,10 @@ func printPlanResources(b *printer, p *plan.Plan) {
 			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
 		}
 		lines = append(lines, name+": "+joinNonEmpty(", ", cpu, labelIfNonZero("memory ", r.MemoryBytes, quantity.Size),
-			labelIfNonZero("disk latency ", r.Latency, quantity.Duration), labelIfNonZero("IOPS ", r.IOPS, quantity.Count),
-			labelIfNonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), labelIfNonZero("open files ", r.Files, quantity.Count)))
+			labelIfNonZero("disk latency ", r.Latency, quantity.Duration), labelIfNonZero("IOPS ", r.IOPS,
+				quantity.Count),
+			labelIfNonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), labelIfNonZero("open files ", r.Files,
+				quantity.Count)))
 	}
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")

@@ -63,7 +63,10 @@ func (t Terminal) fitToScreen(r run.Result) *screen {
 // renderScreen renders the findings of a result, without its verdict, at density d.
 func (t Terminal) renderScreen(r run.Result, d density) *screen {
 	s := &screen{t.newPrinter(), Checked(r), d}
-	for _, section := range []func(){s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes, s.printExplanation} {
+	for _, section := range []func(){
+		s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes,
+		s.printExplanation,
+	} {
 		start := s.Len()
 		if d == densitySpacious {
 			s.WriteByte('\n')
@@ -156,7 +159,8 @@ func (s *screen) printFailedNodes() {
 	if s.inVerdictReason(state) {
 		state = ""
 	}
-	s.printField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log), s.rowLimit(densityClippedNotes, 3))
+	s.printField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log),
+		s.rowLimit(densityClippedNotes, 3))
 	if !s.inVerdictReason(n.FirstError) {
 		s.printNote(withLabel("first error: ", n.FirstError))
 	}
@@ -173,7 +177,8 @@ func (s *screen) printFailedNodes() {
 // printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
 func (s *screen) printExplanation() {
 	r := s.r
-	if c := r.Recovery; c != nil && (c.BeforeFix != nil || (c.Class != run.Recovered && c.Class != run.RecoveryUnknown)) {
+	if c := r.Recovery; c != nil &&
+		(c.BeforeFix != nil || (c.Class != run.Recovered && c.Class != run.RecoveryUnknown)) {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"
@@ -184,7 +189,8 @@ func (s *screen) printExplanation() {
 	}
 	s.printField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityFoldedEntries, 2))
 	if st := r.Stopped; st != nil {
-		s.printField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it", unlimitedRows)
+		s.printField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
+			unlimitedRows)
 	}
 	s.printField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
 	next, command := nextSteps(r)
@@ -268,7 +274,10 @@ func briefReason(r run.Result) string {
 
 // reasonsQuotingOutput are the reasons whose message ends with the output of a user's program. That output is printed
 // without rounding.
-var reasonsQuotingOutput = []run.Reason{run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed, run.CheckNotRun}
+var reasonsQuotingOutput = []run.Reason{
+	run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed,
+	run.CheckNotRun,
+}
 
 // FirstClause returns a message up to its first semicolon, for lines that are too short for the whole message.
 func FirstClause(s string) string {

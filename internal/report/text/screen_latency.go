@@ -41,7 +41,8 @@ func (s *screen) printLatency() {
 		if n == 0 {
 			times = cells("–", "–", "–", "–")
 		}
-		s.printf(format, nameWidth, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(), aborts(row.Aborts))
+		s.printf(format, nameWidth, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(),
+			aborts(row.Aborts))
 	}
 	if s.density < densityEssentials {
 		s.printLatencyNotes()
@@ -75,7 +76,8 @@ func (s *screen) printLatencyNotes() {
 		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
 	}
 	if t := s.r.Load.Tool; t != nil && t.Restarts > 0 {
-		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", pluralize(t.Restarts, "restart"), t.Failures), rows)
+		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", pluralize(t.Restarts, "restart"),
+			t.Failures), rows)
 	}
 	if s.density >= densityClippedNotes {
 		return
@@ -96,7 +98,8 @@ func (s *screen) printLatencyNotes() {
 		s.printLine("  ", "source: "+origin, rows)
 	}
 	if s.r.Load.Verdict == "waited" {
-		s.printLine("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read", rows)
+		s.printLine("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read",
+			rows)
 	}
 }
 

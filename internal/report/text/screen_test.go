@@ -28,7 +28,8 @@ func twoFaultResult() run.Result {
 	r := passingResult()
 	r.Phases = append(r.Phases, run.Phase{Name: "recovery", Ops: r.Phases[0].Ops})
 	r.Faults = append(r.Faults, run.Fault{
-		ID: "f2", Kind: "net.delay", Selector: "leader → followers", At: new(int64(7e9)), Start: 20_001e6, End: 25_001e6,
+		ID: "f2", Kind: "net.delay", Selector: "leader → followers", At: new(int64(7e9)), Start: 20_001e6,
+		End:       25_001e6,
 		Requested: map[string]any{"add_ns": 1e7, "order": "free"}, Bit: run.BitYes, Healed: run.HealedYes,
 		Why: "one-way latency +10.13ms (requested +10ms); p99 +10.98ms, sd 277.9µs",
 	})
@@ -65,7 +66,8 @@ func addLostWrites(r *run.Result) {
 	r.Consistency.Verdict = "illegal"
 	r.Consistency.Violations = []run.Conflict{v, v}
 	r.Durability = run.Durability{
-		Verdict: "lost", Acknowledged: 851, Losses: []run.Loss{{Node: "n1", Writes: 700, First: 3_011e6, Last: 16_982e6}},
+		Verdict: "lost", Acknowledged: 851,
+		Losses: []run.Loss{{Node: "n1", Writes: 700, First: 3_011e6, Last: 16_982e6}},
 	}
 	for i := range 710 {
 		r.Durability.Lost = append(r.Durability.Lost, run.LostWrite{Key: fmt.Sprint("k", i%100), Text: v.Text})
@@ -115,7 +117,8 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 			}
 		}
 		text := renderShortForm(t, r)
-		if got, maxLines := wrappedHeight(text, 80), map[run.Verdict]int{run.Pass: 24, run.Violation: 40}[r.Verdict]; got > maxLines {
+		if got, maxLines := wrappedHeight(text,
+			80), map[run.Verdict]int{run.Pass: 24, run.Violation: 40}[r.Verdict]; got > maxLines {
 			t.Errorf("%d lines, want at most %d:\n%s", got, maxLines, text)
 		}
 		if strings.Count(text, "f2 net.delay") != 2 || strings.Count(text, "warning:") != len(r.Warnings) {
@@ -181,8 +184,9 @@ func TestRounded(t *testing.T) {
 
 func TestBriefReasonRoundsCaveatButNotLimit(t *testing.T) {
 	r := run.Result{
-		Verdict: run.Inconclusive, Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
-		Why: "p99 < 1.125s: 2s; but the host was busy at 2.509s",
+		Verdict:      run.Inconclusive,
+		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
+		Why:          "p99 < 1.125s: 2s; but the host was busy at 2.509s",
 	}
 	if got := briefReason(r); got != "p99 < 1.125s: 2s; but the host was busy at 2.51s" {
 		t.Error(got)

@@ -200,7 +200,10 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	}
 	for _, a := range r.Actions {
 		what := joinNonEmpty(" ", a.ID, a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
-		out = append(out, timelineEntry{a.ID, a.Verified, what, "at " + At(a.Start), measured(a.Verified, ActionOutcome(a))})
+		out = append(out, timelineEntry{
+			a.ID, a.Verified, what, "at " + At(a.Start),
+			measured(a.Verified, ActionOutcome(a)),
+		})
 	}
 	for _, f := range r.Fixes {
 		what, effect, _ := strings.Cut(Fixed(r, f), ": ")

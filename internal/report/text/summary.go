@@ -119,13 +119,15 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 		"recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
-		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider, paramsOrNothing(f.Requested))
+		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
+			paramsOrNothing(f.Requested))
 		if !Injected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			paramsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, formatRecoveryTime(f, phases))
+			paramsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed,
+			formatRecoveryTime(f, phases))
 	}
 }
 

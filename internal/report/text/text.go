@@ -70,7 +70,8 @@ func printExpectations(b *printer, r run.Result) {
 		b.printf("  %s %s\n", b.colourByVerdict(string(e.Verdict), Mark(string(e.Verdict))), line)
 		if e.Verdict != run.Pass {
 			b.printf("      %s%s%s\n",
-				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", Where(e)), withLabel(": ", e.Why))
+				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", Where(e)),
+				withLabel(": ", e.Why))
 		}
 	}
 }
@@ -242,7 +243,10 @@ func printLevels(b *printer, all []run.Level) {
 		for _, g := range []struct {
 			name string
 			run.Guarantee
-		}{{"read your writes", l.ReadYourWrites}, {"monotonic reads", l.MonotonicReads}, {"monotonic writes", l.MonotonicWrites}, {"writes follow reads", l.WritesFollowReads}} {
+		}{{"read your writes", l.ReadYourWrites}, {"monotonic reads", l.MonotonicReads}, {
+			"monotonic writes",
+			l.MonotonicWrites,
+		}, {"writes follow reads", l.WritesFollowReads}} {
 			if g.Verdict == "unknown" && g.Checked == 0 {
 				g.Verdict = run.NotChecked
 			}
@@ -282,7 +286,10 @@ func printFaults(b *printer, r run.Result) {
 	}
 	b.WriteString("\nFaults\n")
 	printWithRepetitions(b, r.Faults, func(f run.Fault) repetition {
-		return repetition{f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes, Injected(f), f.Recovery}
+		return repetition{
+			f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes,
+			Injected(f), f.Recovery,
+		}
 	}, func(f run.Fault) {
 		if t := f.Trigger; t != nil && t.At == 0 {
 			b.printf("  %s %s  not injected\n      trigger never fired: %s: %s\n", f.ID, f.Kind, t.When, t.Why)
@@ -292,15 +299,19 @@ func printFaults(b *printer, r run.Result) {
 			return
 		}
 		if !Injected(f) {
-			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, paramsOrNothing(f.Requested), f.Why)
+			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind,
+				paramsOrNothing(f.Requested), f.Why)
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
-			joinNonEmpty(" ", formatAt(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ", Params(f.Requested)))
+			joinNonEmpty(" ", formatAt(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ",
+				Params(f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
-			b.withMark(string(f.Bit), Effect(f.Bit)), b.withMark(string(f.Healed), Heal(f.Healed)), formatRecoveryTime(f, r.Phases))
+			b.withMark(string(f.Bit), Effect(f.Bit)), b.withMark(string(f.Healed), Heal(f.Healed)),
+			formatRecoveryTime(f, r.Phases))
 		if f.Restart > 0 {
-			b.printf("      time to restart: %s from the start of the process until it was ready\n", Duration(f.Restart))
+			b.printf("      time to restart: %s from the start of the process until it was ready\n",
+				Duration(f.Restart))
 		}
 		if t := f.Trigger; t != nil {
 			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, Duration(t.At-t.Armed), t.Event)
@@ -401,7 +412,8 @@ func printPhases(b *printer, r run.Result) {
 	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, row := range rows {
 		q := row.Response
-		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max),
+		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99),
+			Duration(q.Max),
 			q.N, row.Fail, row.Unknown)
 	}
 	for _, p := range r.Phases {

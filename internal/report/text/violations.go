@@ -82,7 +82,8 @@ func removeOldDiagrams(dir string) error {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
 		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict
-		writtenByBrownout := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core)+len(old.Text) > 0
+		writtenByBrownout := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" &&
+			len(old.Core)+len(old.Text) > 0
 		// N.json goes last, because it identifies the files as brownout's
 		for _, ext := range []string{".svg", ".html", ".json"} {
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
@@ -171,7 +172,10 @@ func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms for
 		if o.Outcome != hist.OK {
 			end = x(to)
 		}
-		r := opBar{left: x(o.Call), right: max(end, x(o.Call)+2), y: float64(top + rowHeight*i + (rowHeight-8)/2), text: opLabel(terms, o)}
+		r := opBar{
+			left: x(o.Call), right: max(end, x(o.Call)+2), y: float64(top + rowHeight*i + (rowHeight-8)/2),
+			text: opLabel(terms, o),
+		}
 		r.textX = r.left + 4
 		if size := letterWidth * float64(utf8.RuneCountInString(r.text)); r.textX+size > r.right {
 			r.textX = r.right + 6
@@ -184,7 +188,8 @@ func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms for
 	for id, colour := range []string{orderStroke, readsFromStroke} { // define an arrowhead in each arrow colour
 		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
 	}
-	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n",
+	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+
+		"\n",
 		escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
 	y := rowHeight
 	for _, f := range shown {
@@ -217,7 +222,8 @@ func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms for
 		}
 		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.textX, y+13, halo, escape.HTML(r.text))
 	}
-	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first), axisY, formatConflictTime(v, first), x(last), axisY, formatConflictTime(v, last))
+	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first),
+		axisY, formatConflictTime(v, first), x(last), axisY, formatConflictTime(v, last))
 	for i, l := range timelineLegend {
 		at := axisY + lineHeight*(i+1)
 		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)
@@ -256,7 +262,8 @@ func opTooltip(v *run.Conflict, o *hist.Op, terms foreign.Words) string {
 	if o.Client < 0 {
 		return "initial value"
 	}
-	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, terms.Client(o.Client), formatConflictTime(v, o.Call), formatConflictTime(v, o.Return), o.Outcome)
+	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, terms.Client(o.Client), formatConflictTime(v, o.Call),
+		formatConflictTime(v, o.Return), o.Outcome)
 }
 
 // formatConflictTime formats a time in a conflict's history, as a line number if the history has no timestamps.

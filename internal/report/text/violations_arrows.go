@@ -24,7 +24,10 @@ var timelineLegend = []struct{ sign, text string }{
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + otherFill +
 		`" stroke="#333"/>`, "writes of the values that were read"},
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="#fff" stroke="#333" stroke-dasharray="4 3"/>`, "unknown outcome"},
-	{`<path d="M20,%[1]d h36" stroke="` + orderStroke + `" marker-end="url(#head0)"/>`, "returned before the other was called"},
+	{
+		`<path d="M20,%[1]d h36" stroke="` + orderStroke + `" marker-end="url(#head0)"/>`,
+		"returned before the other was called",
+	},
 	{
 		`<path d="M20,%[1]d h36" stroke="` + readsFromStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`,
 		"wrote the value that the other read",
@@ -45,7 +48,8 @@ func drawArrows(w io.Writer, core []hist.Op, bars []opBar) {
 	}
 	for _, p := range readsFrom(core) {
 		a, b := bars[p[0]], bars[p[1]]
-		arrow(a.left, a.y+5, b.left, b.y+5, `stroke="`+readsFromStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
+		arrow(a.left, a.y+5, b.left, b.y+5,
+			`stroke="`+readsFromStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
 	}
 }
 

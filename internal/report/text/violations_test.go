@@ -103,7 +103,8 @@ func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 	if got, want := fmt.Sprint(readsFrom(core)), "[[3 2]]"; got != want {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
-	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil, foreign.Words{Format: "edn"}))
+	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil,
+		foreign.Words{Format: "edn"}))
 	for want, n := range map[string]int{
 		">process 7<": 1, ">process 9<": 1, "conflicting operations": 1,
 		"url(#head0)": 2 + 1, "url(#head1)": 1 + 1,

@@ -53,7 +53,8 @@ func simulateRun(p *plan.Plan, until time.Duration) *Model {
 			m.Event(e, startTime.Add(at))
 		}
 	}
-	m.Event(run.Event{Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 2})}, startTime.Add(-sec))
+	m.Event(run.Event{Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 2})},
+		startTime.Add(-sec))
 	m.Event(run.Event{Type: run.Note, Text: "cluster    3 nodes up in 393ms, leader n1"}, startTime.Add(-sec))
 	event(run.Event{T: -1e8, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{RatePerS: 400})})
 	fsyncs := make([]float64, p.Target.Nodes)
@@ -119,7 +120,8 @@ func TestScreensMatchGoldenFiles(t *testing.T) {
 	many := quickstartPlan()
 	many.Target = plan.Target{Kind: "etcd", Nodes: 9}
 	for i := range 12 {
-		many.Faults = append(many.Faults, plan.Fault{ID: fmt.Sprintf("f%d", i+3), Kind: "net.partition", Split: "n1 | n2,n3", Start: 17 * sec, End: 18 * sec})
+		many.Faults = append(many.Faults,
+			plan.Fault{ID: fmt.Sprintf("f%d", i+3), Kind: "net.partition", Split: "n1 | n2,n3", Start: 17 * sec, End: 18 * sec})
 	}
 	for _, tt := range []struct {
 		name          string

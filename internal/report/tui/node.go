@@ -23,7 +23,10 @@ type node struct {
 }
 
 func newNode(name string) *node {
-	return &node{name: name, position: map[string]float64{}, delayTo: map[string]linkDelay{}, baseline: map[string]float64{}}
+	return &node{
+		name: name, position: map[string]float64{}, delayTo: map[string]linkDelay{},
+		baseline: map[string]float64{},
+	}
 }
 
 // A linkDelay is the latest one-way delay measured from one node to another.
@@ -144,21 +147,29 @@ type column struct {
 // columns lists the table's columns in order of priority. A column is shown if the target reports its metric and the
 // screen is wide enough.
 var columns = []column{
-	{"cpu", "CPU usage, in percent of one CPU", timeShare(func(n *node) *counterRate { return &n.cpu }), formatPercent, 0.5},
+	{
+		"cpu", "CPU usage, in percent of one CPU", timeShare(func(n *node) *counterRate { return &n.cpu }),
+		formatPercent, 0.5,
+	},
 	{"fsync", "mean fsync latency, as seen by the node", func(_ *Model, n *node) (float64, bool) {
 		return n.fsyncs.ns, n.fsyncs.known
 	}, formatDuration, 5e6},
 	{"rtt", "round-trip time to the leader", (*Model).roundTrip, formatDuration, 2e6},
 	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).replicationLag, nil, 100},
 	{
-		"cpu wait", "run-queue time per second, summed over threads", timeShare(func(n *node) *counterRate { return &n.runQueueWait }),
+		"cpu wait", "run-queue time per second, summed over threads",
+		timeShare(func(n *node) *counterRate { return &n.runQueueWait }),
 		formatPercent, 0.5,
 	},
 	{
-		"throttled", "share of time throttled by the CPU quota", timeShare(func(n *node) *counterRate { return &n.throttled }),
+		"throttled", "share of time throttled by the CPU quota",
+		timeShare(func(n *node) *counterRate { return &n.throttled }),
 		formatPercent, 0.05,
 	},
-	{"gc pause", "share of time in GC pauses", timeShare(func(n *node) *counterRate { return &n.gcPauses }), formatPercent, 0.02},
+	{
+		"gc pause", "share of time in GC pauses", timeShare(func(n *node) *counterRate { return &n.gcPauses }),
+		formatPercent, 0.02,
+	},
 	{"retrans", "TCP retransmissions to other nodes per second", func(_ *Model, n *node) (float64, bool) {
 		return n.retransmits.perS, n.retransmits.known
 	}, func(v float64) string { return fmt.Sprintf("%.0f/s", v) }, 5},

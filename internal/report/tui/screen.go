@@ -273,7 +273,8 @@ func (m *Model) drawTimeline(s *canvas, bands int) (first int) {
 	title := ""
 	if bands < len(m.faults) {
 		// Start at the fault just before the first one that is still planned or active.
-		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == faultPlanned || f.state == faultActive })
+		next := slices.IndexFunc(m.faults,
+			func(f *fault) bool { return f.state == faultPlanned || f.state == faultActive })
 		first = min(max(next-1, 0), len(m.faults)-bands)
 		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
 	}
@@ -291,7 +292,8 @@ func (m *Model) drawTimeline(s *canvas, bands int) (first int) {
 	}
 	s.addRow(phases)
 	at := m.columnAt(s, s.now)
-	s.addRow(s.newRow().cell(plain, " "+s.formatElapsed(m.total), s.gutter).addGlyphs(chartStyle, strings.Repeat("━", at)+"●").addGlyphs(faint, strings.Repeat("─", s.plotWidth()-at-1)))
+	s.addRow(s.newRow().cell(plain, " "+s.formatElapsed(m.total), s.gutter).addGlyphs(chartStyle,
+		strings.Repeat("━", at)+"●").addGlyphs(faint, strings.Repeat("─", s.plotWidth()-at-1)))
 	return first
 }
 
@@ -554,7 +556,8 @@ func (m *Model) keyHints(s *canvas) *row {
 	if m.heldPhase != "" {
 		holdLabel = " resume  "
 	}
-	return s.newRow().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold, "space").add(hold, holdLabel).add(bold, "?").add(plain, " help")
+	return s.newRow().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold,
+		"space").add(hold, holdLabel).add(bold, "?").add(plain, " help")
 }
 
 // Help renders the help screen in at most height lines of at most width columns.

@@ -90,7 +90,8 @@ func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 	}
 	var recent []logLine
 	for _, name := range logFileNames {
-		fileLines := slices.DeleteFunc(slices.Clone(lines), func(l logLine) bool { return l.file != name || isFrame(l.text) })
+		fileLines := slices.DeleteFunc(slices.Clone(lines),
+			func(l logLine) bool { return l.file != name || isFrame(l.text) })
 		recent = append(recent, fileLines[max(len(fileLines)-maxRecentLines, 0):]...)
 	}
 	if found := mostSevere(recent, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {

@@ -62,7 +62,8 @@ const (
 // Severity classifies the line by its log level and its words. It is too slow to call for each of a million lines.
 func (e Entry) Severity() Severity {
 	return [...]Severity{
-		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning, rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
+		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning,
+		rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
 	}[rankOf(e.Text)]
 }
 

@@ -29,7 +29,8 @@ func startServer(t *testing.T, files *access.TLS) (addr string) {
 		t.Fatal(err)
 	}
 	s.TLS = &tls.Config{
-		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool(),
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert,
+		ClientCAs: x509.NewCertPool(),
 	}
 	s.TLS.ClientCAs.AddCert(pair.Leaf)
 	s.StartTLS()

@@ -38,7 +38,10 @@ func LoadFlows() (_ *Flows, err error) {
 			err = asUnsupported(err)
 		}
 	}()
-	f.cutFlows, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8, MaxEntries: maxFlows})
+	f.cutFlows, err = ebpf.NewMap(&ebpf.MapSpec{
+		Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8,
+		MaxEntries: maxFlows,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("make map bo_flows: %w", err)
 	}
@@ -69,7 +72,8 @@ func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(ind
 
 // Cut drops the packets of a flow from now on.
 func (f *Flows) Cut(flow Flow) error {
-	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil && !errors.Is(err, ebpf.ErrKeyExist) {
+	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil &&
+		!errors.Is(err, ebpf.ErrKeyExist) {
 		return fmt.Errorf("cut flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil

@@ -99,7 +99,10 @@ func load() (_ *Steering, err error) {
 		{&s.counts, "bo_counts", countersSize, maxPairs},
 		{&s.ports, "bo_ports", 4, MaxPorts + 1},
 	} {
-		*m.to, err = ebpf.NewMap(&ebpf.MapSpec{Name: m.name, Type: ebpf.Array, KeySize: 4, ValueSize: m.size, MaxEntries: m.entries})
+		*m.to, err = ebpf.NewMap(&ebpf.MapSpec{
+			Name: m.name, Type: ebpf.Array, KeySize: 4, ValueSize: m.size,
+			MaxEntries: m.entries,
+		})
 		if err != nil {
 			return nil, fmt.Errorf("make map %s: %w", m.name, err)
 		}
@@ -122,7 +125,10 @@ func load() (_ *Steering, err error) {
 
 func loadProgram(name string, code asm.Instructions) (*ebpf.Program, error) {
 	// The licence is dual because the kernel offers some helper functions only to GPL programs.
-	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: name, Type: ebpf.SchedCLS, License: "Dual MIT/GPL", Instructions: code})
+	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
+		Name: name, Type: ebpf.SchedCLS, License: "Dual MIT/GPL",
+		Instructions: code,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("load program %s: %w", name, err)
 	}
@@ -357,7 +363,10 @@ func Probe() error {
 	defer s.Close()
 	ns, err := netns.New()
 	if errors.Is(err, fs.ErrPermission) {
-		return &unsupported.Error{What: "network namespace", Why: err.Error(), Cure: "run as root; in a container add --cap-add SYS_ADMIN,NET_ADMIN"}
+		return &unsupported.Error{
+			What: "network namespace", Why: err.Error(),
+			Cure: "run as root; in a container add --cap-add SYS_ADMIN,NET_ADMIN",
+		}
 	}
 	if err != nil {
 		return err
@@ -380,11 +389,14 @@ func asUnsupported(err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return unsupportedErr(err.Error(), "run as root; in a container add --cap-add BPF,NET_ADMIN,SYS_ADMIN and allow bpf(2) in seccomp")
+		return unsupportedErr(err.Error(),
+			"run as root; in a container add --cap-add BPF,NET_ADMIN,SYS_ADMIN and allow bpf(2) in seccomp")
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, ebpf.ErrNotSupported):
-		return unsupportedErr("the kernel has no bpf(2): "+err.Error(), "a kernel of 5.1 or later with CONFIG_BPF_SYSCALL=y")
+		return unsupportedErr("the kernel has no bpf(2): "+err.Error(),
+			"a kernel of 5.1 or later with CONFIG_BPF_SYSCALL=y")
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.EOPNOTSUPP):
-		return unsupportedErr("the kernel has no clsact or cls_bpf: "+err.Error(), "modprobe sch_ingress cls_bpf (CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF, CONFIG_NET_CLS_ACT)")
+		return unsupportedErr("the kernel has no clsact or cls_bpf: "+err.Error(),
+			"modprobe sch_ingress cls_bpf (CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF, CONFIG_NET_CLS_ACT)")
 	}
 	return err
 }

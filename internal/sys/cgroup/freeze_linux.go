@@ -29,7 +29,10 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 	case 2:
 		p := g.v2Path()
 		if p == "" {
-			return nil, &unsupported.Error{What: "cgroup v2 freezer", Why: "no writable cgroup2 is mounted", Cure: "mount -t cgroup2 cgroup2 /sys/fs/cgroup/unified"}
+			return nil, &unsupported.Error{
+				What: "cgroup v2 freezer", Why: "no writable cgroup2 is mounted",
+				Cure: "mount -t cgroup2 cgroup2 /sys/fs/cgroup/unified",
+			}
 		}
 		f := filepath.Join(p, "cgroup.freeze")
 		if _, err := os.Stat(f); err != nil {
@@ -39,7 +42,10 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 	case 1:
 		p := g.v1Path("freezer")
 		if p == "" {
-			return nil, &unsupported.Error{What: "cgroup v1 freezer", Why: "no writable v1 hierarchy has it", Cure: "use the v2 freezer, or signals"}
+			return nil, &unsupported.Error{
+				What: "cgroup v1 freezer", Why: "no writable v1 hierarchy has it",
+				Cure: "use the v2 freezer, or signals",
+			}
 		}
 		return &Freezer{1, filepath.Join(p, "freezer.state"), g}, nil
 	}

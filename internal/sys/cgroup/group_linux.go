@@ -138,7 +138,10 @@ func (h *Host) newGroup(name string) (*Group, error) {
 	for i := range h.hierarchies {
 		hi := &h.hierarchies[i]
 		if hi.writable {
-			g.dirs = append(g.dirs, groupDir{path: filepath.Join(hi.dir, name), hierarchy: hi, viaContainerd: hi.version == 1 && hasStandardLayout(hi)})
+			g.dirs = append(g.dirs, groupDir{
+				path: filepath.Join(hi.dir, name), hierarchy: hi,
+				viaContainerd: hi.version == 1 && hasStandardLayout(hi),
+			})
 		}
 	}
 	if len(g.dirs) == 0 {
@@ -201,7 +204,8 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 
 func (g *Group) create() (err error) {
 	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
-		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{}, cgroup1.WithHierarchy(g.subsystems))
+		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{},
+			cgroup1.WithHierarchy(g.subsystems))
 		if err != nil {
 			return err
 		}

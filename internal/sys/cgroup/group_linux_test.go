@@ -248,7 +248,8 @@ func TestChildOfThreadThatJoinedGroupIsInGroup(t *testing.T) {
 		t.Errorf("pids = %v, %v; want %d in it", ps, err, cmd.Process.Pid)
 	}
 	for _, p := range g.Paths() {
-		if ps, err := readPids(nil, filepath.Join(p, "cgroup.procs")); err != nil || !slices.Contains(ps, cmd.Process.Pid) {
+		if ps, err := readPids(nil, filepath.Join(p, "cgroup.procs")); err != nil ||
+			!slices.Contains(ps, cmd.Process.Pid) {
 			t.Errorf("%s holds %v, %v; want %d in it", p, ps, err, cmd.Process.Pid)
 		}
 	}
@@ -292,14 +293,16 @@ func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, end := share(500 * time.Millisecond)
-	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again, after.Throttled-before.Throttled, after.Periods-before.Periods)
+	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again,
+		after.Throttled-before.Throttled, after.Periods-before.Periods)
 	if held <= 0 || held > 2*quota { // no tight lower bound, since a busy host can lower the usage
 		t.Errorf("with the quota it got %.2f%%", held)
 	}
 	// The CPU time that other processes leave free varies, so use the kernel's throttle count to verify that the quota
 	// is gone. The current period may still end throttled.
 	if end.Throttled > lifted.Throttled+1 {
-		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)", end.Throttled-lifted.Throttled, again, held)
+		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)",
+			end.Throttled-lifted.Throttled, again, held)
 	}
 	if after.Throttled == before.Throttled || after.ThrottledTime == before.ThrottledTime {
 		t.Errorf("throttled %d times, %v", after.Throttled-before.Throttled, after.ThrottledTime-before.ThrottledTime)

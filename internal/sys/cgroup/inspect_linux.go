@@ -84,7 +84,8 @@ func (h *Host) findByUnitOrContainer(name string) (paths []string) {
 			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
 			matches := base == name || base == name+".service" || base == name+".scope" ||
 				(isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon"))
-			if matches && at != hi.dir && !slices.ContainsFunc(paths, func(p string) bool { return isAtOrBelow(path, p) }) {
+			if matches && at != hi.dir &&
+				!slices.ContainsFunc(paths, func(p string) bool { return isAtOrBelow(path, p) }) {
 				paths = append(paths, path)
 			}
 		}

@@ -133,7 +133,10 @@ func (g *Group) IOAccount() (IOAccount, error) {
 		file := filepath.Join(dir, "io.stat")
 		return IOAccount{Ops: file, Bytes: file}, nil
 	}
-	return IOAccount{filepath.Join(dir, "blkio.throttle.io_serviced"), filepath.Join(dir, "blkio.throttle.io_service_bytes"), true}, nil
+	return IOAccount{
+		filepath.Join(dir, "blkio.throttle.io_serviced"),
+		filepath.Join(dir, "blkio.throttle.io_service_bytes"), true,
+	}, nil
 }
 
 // Account returns one counter of a device from an [IOAccount] file, by its v1 word (Read, Write) or v2 key (rios,

@@ -158,7 +158,8 @@ func moveAll(from, to string) error {
 				stuck = errors.New("it contains a process of another PID namespace")
 				continue
 			}
-			if err := write(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil && !errors.Is(err, syscall.ESRCH) {
+			if err := write(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil &&
+				!errors.Is(err, syscall.ESRCH) {
 				stuck = fmt.Errorf("move process %d to %s: %w", pid, to, err)
 			}
 		}

@@ -71,7 +71,8 @@ func runContainerChecks(t *testing.T) {
 		if err := errors.Join(err, err2, err3); err != nil {
 			t.Fatal(err)
 		}
-		return fmt.Sprintf("here %v, handed on %d, groups %d", slices.Contains(ps, os.Getpid()), len(strings.Fields(string(on))), len(es))
+		return fmt.Sprintf("here %v, handed on %d, groups %d", slices.Contains(ps, os.Getpid()),
+			len(strings.Fields(string(on))), len(es))
 	}
 	const before = "here true, handed on 0, groups 0"
 	want := func(when, what string) {
@@ -114,7 +115,8 @@ func runContainerChecks(t *testing.T) {
 	if err := h.Restore(); err != nil {
 		t.Error(err)
 	}
-	want("restored too early", fmt.Sprintf("here false, handed on %d, groups %d", len(top.delegatedControllers()), several+1))
+	want("restored too early",
+		fmt.Sprintf("here false, handed on %d, groups %d", len(top.delegatedControllers()), several+1))
 	for _, g := range groups {
 		wg.Go(func() {
 			if err := g.Delete(t.Context()); err != nil {
@@ -144,13 +146,15 @@ func runContainerChecks(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := filepath.Join(top.dir, "other")
-	if err := errors.Join(os.Mkdir(other, 0o755), write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
+	if err := errors.Join(os.Mkdir(other, 0o755),
+		write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Delete(t.Context()); err != nil {
 		t.Error(err)
 	}
-	want("beside a group that uses controllers", fmt.Sprintf("here false, handed on %d, groups 1", len(top.delegatedControllers())))
+	want("beside a group that uses controllers",
+		fmt.Sprintf("here false, handed on %d, groups 1", len(top.delegatedControllers())))
 	if err := h.Restore(); !errors.Is(err, errControllersInUse) {
 		t.Errorf("restore beside a group that uses controllers: %v", err)
 	}

@@ -122,7 +122,8 @@ func setMemoryLimitV1(dir string, bytes int64) error {
 			return err
 		}
 	}
-	if err := write(filepath.Join(dir, "memory.swappiness"), strings.TrimSpace(string(swappiness))); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := write(filepath.Join(dir, "memory.swappiness"), strings.TrimSpace(string(swappiness))); err != nil &&
+		!errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return write(filepath.Join(dir, "memory.limit_in_bytes"), strconv.FormatInt(bytes, 10))
@@ -164,7 +165,10 @@ func (g *Group) SetOOMPause(on bool) error {
 		return err
 	}
 	if version == 2 {
-		return &unsupported.Error{What: "OOM pause", Why: "cgroup v2 has no memory.oom_control", Cure: "use memory.high, which makes processes sleep when they allocate"}
+		return &unsupported.Error{
+			What: "OOM pause", Why: "cgroup v2 has no memory.oom_control",
+			Cure: "use memory.high, which makes processes sleep when they allocate",
+		}
 	}
 	value := "0"
 	if on {

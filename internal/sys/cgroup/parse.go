@@ -116,7 +116,8 @@ func isAtOrBelow(group, root string) bool {
 
 // delegatedControllers returns the controllers that a v2 hierarchy delegates to brownout's groups.
 func (h *hierarchy) delegatedControllers() []string {
-	return slices.DeleteFunc(slices.Clone(h.controllers), func(c string) bool { return !slices.Contains(usedControllers, c) })
+	return slices.DeleteFunc(slices.Clone(h.controllers),
+		func(c string) bool { return !slices.Contains(usedControllers, c) })
 }
 
 // A kernel provides the facts about a mount that mountinfo does not contain.
@@ -146,7 +147,8 @@ func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, 
 					h.controllers = append(h.controllers, o)
 				}
 			}
-			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers, func(c string) bool { return slices.Contains(usedControllers, c) }) {
+			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers,
+				func(c string) bool { return slices.Contains(usedControllers, c) }) {
 				continue // name=systemd, or no controller that brownout uses
 			}
 		}

@@ -66,7 +66,8 @@ func TestQuotaFor(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := QuotaFor(tt.percent, tt.period)
-			if got != tt.want || (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
+			if got != tt.want || (err == nil) != (tt.err == "") ||
+				(err != nil && !strings.Contains(err.Error(), tt.err)) {
 				t.Fatalf("QuotaFor(%v, %v) = %v, %v; want %v, %q", tt.percent, tt.period, got, err, tt.want, tt.err)
 			}
 			if fair, why := got.Fair(); err == nil && fair != tt.fair {
@@ -145,7 +146,8 @@ func TestFindHierarchies(t *testing.T) {
 `,
 			"9:name=systemd:/\n6:freezer:/\n4:memory:/agent/6f6b\n3:cpuset:/\n2:cpuacct:/\n1:cpu:/\n0::/\n",
 			fakeKernel{versions: map[string]int{
-				"/sys/fs/cgroup/cpu": 1, "/sys/fs/cgroup/cpuacct": 1, "/sys/fs/cgroup/memory": 1, "/sys/fs/cgroup/freezer": 1,
+				"/sys/fs/cgroup/cpu": 1, "/sys/fs/cgroup/cpuacct": 1, "/sys/fs/cgroup/memory": 1,
+				"/sys/fs/cgroup/freezer": 1,
 				"/sys/fs/cgroup/systemd": 1, "/sys/fs/cgroup/cpuset": 1, "/sys/fs/cgroup/unified": 2,
 			}, v2Controllers: "hugetlb"},
 			[]string{"1 /sys/fs/cgroup/cpu cpu", "1 /sys/fs/cgroup/cpuacct cpuacct", "1 /sys/fs/cgroup/cpuset cpuset", "1 /sys/fs/cgroup/memory memory", "1 /sys/fs/cgroup/freezer freezer", "2 /sys/fs/cgroup/unified hugetlb"},
@@ -161,7 +163,8 @@ func TestFindHierarchies(t *testing.T) {
 `,
 			"12:net_cls,net_prio:/\n11:blkio:/user.slice\n4:cpu,cpuacct:/user.slice\n1:name=systemd:/user.slice/session-1.scope\n0::/user.slice/session-1.scope\n",
 			fakeKernel{versions: map[string]int{
-				"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/blkio": 1, "/sys/fs/cgroup/unified": 2, "/sys/fs/cgroup/net_cls,net_prio": 1,
+				"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/blkio": 1, "/sys/fs/cgroup/unified": 2,
+				"/sys/fs/cgroup/net_cls,net_prio": 1,
 			}, v2Controllers: "memory"},
 			[]string{"2 /sys/fs/cgroup/unified memory", "1 /sys/fs/cgroup/cpu,cpuacct cpu,cpuacct", "1 /sys/fs/cgroup/blkio blkio"},
 		},

@@ -54,7 +54,8 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 	quota := time.Duration(math.Round(float64(period.Microseconds())*percent/100)) * time.Microsecond
 	if quota < MinQuota {
 		return Quota{}, fmt.Errorf("cpu quota of %v%% of %v is %v: the kernel takes %v or more; with this period %.4g%% or more, or with %v%% a period of %v or more",
-			percent, period, quota, MinQuota, 100*float64(MinQuota)/float64(period), percent, minPeriod(percent, MinQuota))
+			percent, period, quota, MinQuota, 100*float64(MinQuota)/float64(period), percent,
+			minPeriod(percent, MinQuota))
 	}
 	return Quota{Quota: quota, Period: period}, nil
 }

@@ -10,11 +10,15 @@ import (
 // settingFiles lists, by controller, the files that hold a group's limits and weights. Only the files of the
 // controller's cgroup version exist on a host.
 var settingFiles = map[string][]string{
-	"cpu":    {"cpu.cfs_quota_us", "cpu.cfs_period_us", "cpu.cfs_burst_us", "cpu.shares", "cpu.max", "cpu.max.burst", "cpu.weight", "cpu.idle"},
+	"cpu": {
+		"cpu.cfs_quota_us", "cpu.cfs_period_us", "cpu.cfs_burst_us", "cpu.shares", "cpu.max", "cpu.max.burst",
+		"cpu.weight", "cpu.idle",
+	},
 	"cpuset": {"cpuset.cpus"},
 	"memory": {"memory.limit_in_bytes", "memory.max", "memory.high"},
 	"io": {
-		"blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device", "blkio.throttle.read_iops_device", "blkio.throttle.write_iops_device",
+		"blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device", "blkio.throttle.read_iops_device",
+		"blkio.throttle.write_iops_device",
 		"io.max",
 	},
 }

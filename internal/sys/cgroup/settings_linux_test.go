@@ -35,7 +35,8 @@ func TestSettingsDistinguishesExternalChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, same := g.Settings("cpu"); same != now || got[file] == set[file] {
-		t.Errorf("%s is %q after somebody else changed it, %q before; %d changes of our own, %d before", file, got[file], set[file], same, now)
+		t.Errorf("%s is %q after somebody else changed it, %q before; %d changes of our own, %d before", file,
+			got[file], set[file], same, now)
 	}
 }
 

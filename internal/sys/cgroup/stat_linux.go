@@ -229,7 +229,10 @@ func (g *Group) statPressure(files *proc.Reader, s *Stat) error {
 	if p == "" {
 		return nil
 	}
-	for name, to := range map[string]*proc.Pressure{"cpu.pressure": &s.CPU, "io.pressure": &s.IO, "memory.pressure": &s.Memory} {
+	for name, to := range map[string]*proc.Pressure{
+		"cpu.pressure": &s.CPU, "io.pressure": &s.IO,
+		"memory.pressure": &s.Memory,
+	} {
 		b, err := files.Read(filepath.Join(p, name))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil // EOPNOTSUPP: booted without psi=1

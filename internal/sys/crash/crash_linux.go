@@ -86,7 +86,8 @@ var ignoreAction = sigaction{handler: 1} // SIG_IGN
 func onAbort() {
 	s := *(**successor)(unsafe.Pointer(&currentSuccessor)) // read the pointer directly, since Load would call the race detector
 	// After a fatal signal the runtime passes SIGQUIT among its threads. A pending one would kill the successor.
-	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT), uintptr(unsafe.Pointer(&ignoreAction)), 0,
+	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT),
+		uintptr(unsafe.Pointer(&ignoreAction)), 0,
 		unsafe.Sizeof(ignoreAction.mask), 0, 0)
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXECVE, uintptr(unsafe.Pointer(s.path)), uintptr(unsafe.Pointer(&s.argv[0])),
 		uintptr(unsafe.Pointer(&s.env[0])))

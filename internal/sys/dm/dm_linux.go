@@ -77,7 +77,8 @@ func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data [
 	nativeEndian.PutUint32(b[28:], flags)
 	copy(b[48:], name)
 	copy(b[headerSize:], payload)
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlRequestBase|cmd, uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlRequestBase|cmd,
+		uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
 		return nil, nil, errno
 	}
 	if nativeEndian.Uint32(b[28:])&flagBufferFull != 0 {
@@ -135,7 +136,10 @@ func (d Device) Table() (Table, error) {
 	if len(b) < specSize {
 		return Table{}, fmt.Errorf("read table of dm device %s: %d bytes", d.Name, len(b))
 	}
-	return Table{Sectors: nativeEndian.Uint64(b[8:]), Target: cString(b[24:40]), Args: strings.TrimSpace(cString(b[specSize:]))}, nil
+	return Table{
+		Sectors: nativeEndian.Uint64(b[8:]), Target: cString(b[24:40]),
+		Args: strings.TrimSpace(cString(b[specSize:])),
+	}, nil
 }
 
 // Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if it is gone.
@@ -196,7 +200,10 @@ func Probe(targets ...string) error {
 	}
 	_, b, err := ioctl(cmdVersions, "", 0, nil)
 	if err != nil {
-		return &unsupported.Error{What: "device mapper", Why: err.Error(), Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root"}
+		return &unsupported.Error{
+			What: "device mapper", Why: err.Error(),
+			Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root",
+		}
 	}
 	const nameOffset = 16 // the name follows the offset of the next entry and a three-part version
 	have := parseNameList(b, 0, nameOffset)

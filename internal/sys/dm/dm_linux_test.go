@@ -97,7 +97,8 @@ func TestLoadAppliesDelayAndFlakeyTables(t *testing.T) {
 		}
 		write, err := timeDirectIO(t, d, true)
 		if (err != nil) != step.fails || (err != nil && !errors.Is(err, unix.EIO)) || write < step.write {
-			t.Errorf("%s: a write takes %v, %v; want at least %v, an error: %v", step.table.Target, write, err, step.write, step.fails)
+			t.Errorf("%s: a write takes %v, %v; want at least %v, an error: %v", step.table.Target, write, err,
+				step.write, step.fails)
 		}
 		t.Logf("%s: read %v, write %v", step.table.Target, read, write)
 	}

@@ -22,7 +22,10 @@ func Attach(file string) (*Loop, error) {
 	defer backing.Close()
 	ctl, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
-		return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "modprobe loop (CONFIG_BLK_DEV_LOOP); in a container: --privileged"}
+		return nil, &unsupported.Error{
+			What: "loop device", Why: err.Error(),
+			Cure: "modprobe loop (CONFIG_BLK_DEV_LOOP); in a container: --privileged",
+		}
 	}
 	defer ctl.Close()
 	const tries = 20 // another process may claim a free device first
@@ -33,7 +36,10 @@ func Attach(file string) (*Loop, error) {
 		}
 		f, err := os.OpenFile(fmt.Sprintf("/dev/loop%d", n), os.O_RDWR, 0)
 		if err != nil {
-			return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "in a container: --privileged, with the host's /dev"}
+			return nil, &unsupported.Error{
+				What: "loop device", Why: err.Error(),
+				Cure: "in a container: --privileged, with the host's /dev",
+			}
 		}
 		cfg := unix.LoopConfig{Fd: uint32(backing.Fd())}
 		cfg.Info.Flags = unix.LO_FLAGS_AUTOCLEAR

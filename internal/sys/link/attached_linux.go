@@ -13,14 +13,16 @@ import (
 
 // Programs returns a device's ingress filters in order: eBPF programs by name, others by kind.
 func (c *Conn) Programs(index int) (names []string, err error) {
-	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, netlink.HANDLE_MIN_INGRESS)
+	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
+		netlink.HANDLE_MIN_INGRESS)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // the device has no ingress hook
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list programs at ingress of link %d: %w", index, err)
 	}
-	slices.SortStableFunc(all, func(a, b netlink.Filter) int { return cmp.Compare(a.Attrs().Priority, b.Attrs().Priority) })
+	slices.SortStableFunc(all,
+		func(a, b netlink.Filter) int { return cmp.Compare(a.Attrs().Priority, b.Attrs().Priority) })
 	for _, f := range all {
 		name := f.Type()
 		if p, ok := f.(*netlink.BpfFilter); ok {

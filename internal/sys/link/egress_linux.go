@@ -9,7 +9,10 @@ import (
 // EgressProgram runs a loaded eBPF program of type sched_cls on every frame that leaves a device, until
 // [Conn.RemoveEgress] is called. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) EgressProgram(index, fd int, name string) error {
-	err := c.handle.FilterAdd(&netlink.BpfFilter{FilterAttrs: egressAttrs(index), Fd: fd, Name: name, DirectAction: true})
+	err := c.handle.FilterAdd(&netlink.BpfFilter{
+		FilterAttrs: egressAttrs(index), Fd: fd, Name: name,
+		DirectAction: true,
+	})
 	if err != nil {
 		return fmt.Errorf("attach %s to egress of link %d: %w", name, index, err)
 	}
@@ -32,7 +35,8 @@ func egressAttrs(index int) netlink.FilterAttrs {
 
 // SetBridge makes a device a port of a bridge, or detaches it from its bridge if bridge is 0.
 func (c *Conn) SetBridge(index, bridge int) error {
-	if err := c.handle.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, bridge); err != nil {
+	if err := c.handle.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
+		bridge); err != nil {
 		return fmt.Errorf("set the bridge of link %d to %d: %w", index, bridge, err)
 	}
 	return nil

@@ -99,7 +99,8 @@ func (c *Conn) Segments(index int) (int, error) {
 // SetSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
 // existing connections.
 func (c *Conn) SetSegments(index, maxSegments int) error {
-	if err := c.handle.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, maxSegments); err != nil {
+	if err := c.handle.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
+		maxSegments); err != nil {
 		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, maxSegments, err)
 	}
 	return nil
@@ -207,7 +208,10 @@ func (c *Conn) NoLinkLocal(index int) error {
 // Address adds an address with its prefix. IPv6 addresses are usable at once:
 // duplicate address detection (RFC 4862) is skipped.
 func (c *Conn) Address(index int, p netip.Prefix) error {
-	a := &netlink.Addr{LinkIndex: index, IPNet: &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}}
+	a := &netlink.Addr{
+		LinkIndex: index,
+		IPNet:     &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())},
+	}
 	if p.Addr().Is6() {
 		a.Flags = unix.IFA_F_NODAD
 	}
@@ -219,7 +223,10 @@ func (c *Conn) Address(index int, p netip.Prefix) error {
 
 // Neighbour adds a permanent neighbour entry, so that no ARP or NDP request is sent.
 func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
-	err := c.handle.NeighSet(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(), HardwareAddr: mac})
+	err := c.handle.NeighSet(&netlink.Neigh{
+		LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(),
+		HardwareAddr: mac,
+	})
 	if err != nil {
 		return fmt.Errorf("add neighbour %s: %w", ip, err)
 	}
@@ -299,7 +306,10 @@ func (c *Conn) RemoveFirst(index int) error {
 }
 
 func (c *Conn) attachIngressProgram(index, fd int, name string, priority uint16) error {
-	err := c.handle.FilterAdd(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, priority), Fd: fd, Name: name, DirectAction: true})
+	err := c.handle.FilterAdd(&netlink.BpfFilter{
+		FilterAttrs: ingressAttrs(index, priority), Fd: fd, Name: name,
+		DirectAction: true,
+	})
 	if err != nil {
 		return fmt.Errorf("attach %s to ingress of link %d: %w", name, index, err)
 	}
@@ -308,7 +318,8 @@ func (c *Conn) attachIngressProgram(index, fd int, name string, priority uint16)
 
 func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{
-		LinkIndex: index, Parent: netlink.HANDLE_MIN_INGRESS, Handle: programsHandle, Protocol: unix.ETH_P_ALL, Priority: priority,
+		LinkIndex: index, Parent: netlink.HANDLE_MIN_INGRESS, Handle: programsHandle, Protocol: unix.ETH_P_ALL,
+		Priority: priority,
 	}
 }
 
@@ -316,7 +327,10 @@ func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 // default to a few algorithms, but allows any on a route.
 func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) error {
 	r := &netlink.Route{
-		LinkIndex: index, Dst: &net.IPNet{IP: p.Masked().Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())},
+		LinkIndex: index, Dst: &net.IPNet{
+			IP:   p.Masked().Addr().AsSlice(),
+			Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen()),
+		},
 		Protocol: unix.RTPROT_KERNEL, Congctl: congestion,
 	}
 	if p.Addr().Is4() {
@@ -346,7 +360,10 @@ func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error
 	}
 	err := c.handle.RouteReplace(r)
 	if err == nil && a.Is6() {
-		err = c.handle.RouteDel(&netlink.Route{LinkIndex: index, Dst: r.Dst, Table: r.Table, Type: r.Type, Protocol: unix.RTPROT_KERNEL})
+		err = c.handle.RouteDel(&netlink.Route{
+			LinkIndex: index, Dst: r.Dst, Table: r.Table, Type: r.Type,
+			Protocol: unix.RTPROT_KERNEL,
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("route to %s by %s: %w", a, congestion, err)

@@ -34,7 +34,8 @@ func Offloads(ns *os.File, device string) (map[string]bool, error) {
 			}
 			copy(req.name[:unix.IFNAMSIZ-1], device)
 			req.data = unsafe.Pointer(&value)
-			if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&req))); errno != 0 {
+			if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL,
+				uintptr(unsafe.Pointer(&req))); errno != 0 {
 				return fmt.Errorf("read %s of %s: %w", name, device, errno)
 			}
 			on[name] = value.data != 0

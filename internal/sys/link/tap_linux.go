@@ -54,9 +54,15 @@ func openTun() (int, error) {
 	case err == nil:
 		return fd, nil
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENXIO), errors.Is(err, unix.ENODEV):
-		return -1, &unsupported.Error{What: "TAP device", Why: tunPath + ": " + err.Error(), Cure: "modprobe tun; in a container also --device " + tunPath}
+		return -1, &unsupported.Error{
+			What: "TAP device", Why: tunPath + ": " + err.Error(),
+			Cure: "modprobe tun; in a container also --device " + tunPath,
+		}
 	case errors.Is(err, fs.ErrPermission):
-		return -1, &unsupported.Error{What: "TAP device", Why: tunPath + ": " + err.Error(), Cure: "run as root; in a container add --device " + tunPath + " --cap-add NET_ADMIN"}
+		return -1, &unsupported.Error{
+			What: "TAP device", Why: tunPath + ": " + err.Error(),
+			Cure: "run as root; in a container add --device " + tunPath + " --cap-add NET_ADMIN",
+		}
 	default:
 		return -1, fmt.Errorf("open %s: %w", tunPath, err)
 	}

@@ -61,7 +61,8 @@ func AllowExec(path string) {
 
 // Tmpfs mounts a tmpfs of at most size bytes, whose root gets mode.
 func Tmpfs(at string, size int64, mode os.FileMode) error {
-	if err := unix.Mount("brownout", at, "tmpfs", unix.MS_NOSUID, fmt.Sprintf("mode=%o,size=%d", mode.Perm(), size)); err != nil {
+	if err := unix.Mount("brownout", at, "tmpfs", unix.MS_NOSUID,
+		fmt.Sprintf("mode=%o,size=%d", mode.Perm(), size)); err != nil {
 		return fmt.Errorf("mount tmpfs at %s: %w", at, err)
 	}
 	return nil

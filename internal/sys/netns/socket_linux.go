@@ -20,7 +20,9 @@ func Listen(ctx context.Context, ns *os.File, network, address string) (l net.Li
 
 // ListenPacket opens a packet socket inside ns, as [net.ListenConfig.ListenPacket]
 // does. control, unless nil, sets options before it is bound.
-func ListenPacket(ctx context.Context, ns *os.File, network, address string, control func(network, address string, c syscall.RawConn) error) (p net.PacketConn, err error) {
+func ListenPacket(
+	ctx context.Context, ns *os.File, network, address string, control func(network, address string, c syscall.RawConn) error,
+) (p net.PacketConn, err error) {
 	err = Do(ns, func() error {
 		lc := net.ListenConfig{Control: control}
 		p, err = lc.ListenPacket(ctx, network, address)

@@ -83,7 +83,8 @@ func (w *Writer) Write(p Packet) error {
 		return fmt.Errorf("write packet: no interface %d", p.Interface)
 	}
 	at := uint64(p.At)
-	body := appendLE32(w.buf[:0], uint32(p.Interface), uint32(at>>32), uint32(at), uint32(len(p.Data)), uint32(p.Length))
+	body := appendLE32(w.buf[:0], uint32(p.Interface), uint32(at>>32), uint32(at), uint32(len(p.Data)),
+		uint32(p.Length))
 	body = padTo32Bits(append(body, p.Data...))
 	body = appendOption(body, epbFlags, appendLE32(nil, uint32(p.Direction)))
 	w.buf = appendOption(body, optEnd, nil)

@@ -57,7 +57,8 @@ func TestWriterProducesValidBlocks(t *testing.T) {
 	second := bodies[4]
 	stamp := time.Duration(uint64(le.Uint32(second[4:]))<<32 | uint64(le.Uint32(second[8:])))
 	if le.Uint32(second) != 1 || stamp != at || le.Uint32(second[12:]) != 61 || le.Uint32(second[16:]) != 1500 {
-		t.Errorf("packet: interface %d at %v, %d of %d bytes", le.Uint32(second), stamp, le.Uint32(second[12:]), le.Uint32(second[16:]))
+		t.Errorf("packet: interface %d at %v, %d of %d bytes", le.Uint32(second), stamp, le.Uint32(second[12:]),
+			le.Uint32(second[16:]))
 	}
 	if flags := second[20+64:]; le.Uint16(flags) != epbFlags || le.Uint32(flags[4:]) != uint32(Out) {
 		t.Errorf("flags %x", flags)

@@ -67,7 +67,10 @@ func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 		if n > uint64(len(b)-40)/8 {
 			return r, false
 		}
-		r = Record{Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]), Stack: b[40 : 40+8*n]}
+		r = Record{
+			Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]),
+			Stack: b[40 : 40+8*n],
+		}
 		if onCPUEvents[u64(b[8:])] {
 			// The period of this event is a duration rather than an event count.
 			r.Kind = Running

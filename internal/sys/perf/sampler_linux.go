@@ -90,7 +90,8 @@ func (s *Sampler) openEvent(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, 
 	}
 	s.eventFDs = append(s.eventFDs, fd)
 	// PERF_EVENT_IOC_ID writes through its argument.
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.PERF_EVENT_IOC_ID, uintptr(unsafe.Pointer(&id))); errno != 0 {
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.PERF_EVENT_IOC_ID,
+		uintptr(unsafe.Pointer(&id))); errno != 0 {
 		return 0, 0, fmt.Errorf("identify perf event: %w", errno)
 	}
 	return fd, id, nil

@@ -26,7 +26,8 @@ func Drop(uid, gid int) (warnings []error, err error) {
 	if err := DropBounding(); err != nil {
 		warnings = append(warnings, err)
 	}
-	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) {
+	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil &&
+		!errors.Is(err, unix.EINVAL) {
 		warnings = append(warnings, fmt.Errorf("clear ambient capabilities: %w", err))
 	}
 	for _, c := range []struct {
@@ -57,7 +58,8 @@ func Drop(uid, gid int) (warnings []error, err error) {
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var none [2]unix.CapUserData
-	if _, _, e := syscall.RawSyscall(syscall.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&none[0])), 0); e != 0 {
+	if _, _, e := syscall.RawSyscall(syscall.SYS_CAPSET, uintptr(unsafe.Pointer(&header)),
+		uintptr(unsafe.Pointer(&none[0])), 0); e != 0 {
 		return warnings, fmt.Errorf("drop capabilities: %w", e)
 	}
 	return warnings, nil

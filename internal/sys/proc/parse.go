@@ -484,7 +484,10 @@ func (p *numberParser) fourInts(s string) (is [4]int) {
 
 func (p *numberParser) cpuTimes(s string) (c CPU) {
 	f := strings.Fields(s)
-	to := []*time.Duration{&c.User, &c.Nice, &c.System, &c.Idle, &c.IOWait, &c.IRQ, &c.SoftIRQ, &c.Steal, &c.Guest, &c.GuestNice}
+	to := []*time.Duration{
+		&c.User, &c.Nice, &c.System, &c.Idle, &c.IOWait, &c.IRQ, &c.SoftIRQ, &c.Steal, &c.Guest,
+		&c.GuestNice,
+	}
 	if len(f) < 4 {
 		p.fail(fmt.Errorf("%d times", len(f)))
 	}

@@ -166,7 +166,8 @@ func FuzzPressure(f *testing.F) {
 			return
 		}
 		line := func(name string, s Stall) string {
-			return fmt.Sprintf("%s avg10=%v avg60=%v avg300=%v total=%d\n", name, s.Avg10, s.Avg60, s.Avg300, s.Total.Microseconds())
+			return fmt.Sprintf("%s avg10=%v avg60=%v avg300=%v total=%d\n", name, s.Avg10, s.Avg60, s.Avg300,
+				s.Total.Microseconds())
 		}
 		again, err := ParsePressure([]byte(line("some", p.Some) + line("full", p.Full)))
 		if err != nil || again != p {

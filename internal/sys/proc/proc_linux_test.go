@@ -59,7 +59,8 @@ func TestReadersOnThisProcess(t *testing.T) {
 	if err != nil || s.PID != pid || s.PPID != os.Getppid() || s.Start == 0 {
 		t.Errorf("ReadStat = %+v, %v", s, err)
 	}
-	if st, err := ReadStatus(pid); err != nil || st.TGID != pid || st.UID[1] != os.Geteuid() || !slices.Equal(st.NSPID[:1], []int{pid}) {
+	if st, err := ReadStatus(pid); err != nil || st.TGID != pid || st.UID[1] != os.Geteuid() ||
+		!slices.Equal(st.NSPID[:1], []int{pid}) {
 		t.Errorf("ReadStatus = %+v, %v", st, err)
 	}
 	if io, err := ReadIO(pid); err != nil || io.RChar == 0 {

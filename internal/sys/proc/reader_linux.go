@@ -116,7 +116,8 @@ func pread(fd int, b []byte, offset int) (int, error) {
 	if offset > 0 {
 		return unix.Pread(fd, b, int64(offset))
 	}
-	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&b[0])),
+		uintptr(len(b)), 0, 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}

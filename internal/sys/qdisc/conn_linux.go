@@ -49,7 +49,10 @@ func (c *Conn) Set(index int, n Netem) error {
 	req.AddData(nl.NewRtAttr(nl.TCA_OPTIONS, opts))
 	_, err = req.Execute(unix.NETLINK_ROUTE, 0)
 	if errors.Is(err, unix.ENOENT) {
-		return &unsupported.Error{What: "netem", Why: "the kernel has no sch_netem", Cure: "modprobe sch_netem, a kernel with CONFIG_NET_SCH_NETEM, or provider: wire"}
+		return &unsupported.Error{
+			What: "netem", Why: "the kernel has no sch_netem",
+			Cure: "modprobe sch_netem, a kernel with CONFIG_NET_SCH_NETEM, or provider: wire",
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("set netem of link %d: %w", index, err)

@@ -106,7 +106,8 @@ func (n Netem) encodeOptions() ([]byte, error) {
 	}
 	if n.GE != nil {
 		g := *n.GE
-		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad), encodeProbability(g.LossGood))
+		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad),
+			encodeProbability(g.LossGood))
 		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...) // length, then kind; little endian
 		if nativeEndian.Uint16([]byte{1, 0}) != 1 {
 			return nil, errors.New("netem: big-endian machines are not supported")

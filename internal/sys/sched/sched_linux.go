@@ -33,7 +33,8 @@ func RealTime(priority uint32, limit time.Duration, kill bool) error {
 // value.
 func Favour(nice int32) error {
 	if sid, err := unix.Getsid(0); err == nil && sid == os.Getpid() {
-		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil &&
+			!errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("set nice value of the session: %w", err)
 		}
 	}

@@ -9,6 +9,9 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 // System calls that take a path, with the argument positions of the path and of its directory descriptor (-1 if the
 // call has none and uses the working directory).
 var (
-	Opens   = map[int]Path{unix.SYS_OPENAT: {1, 0}, unix.SYS_OPENAT2: {1, 0}, unix.SYS_OPEN: {0, -1}, unix.SYS_CREAT: {0, -1}}
+	Opens = map[int]Path{
+		unix.SYS_OPENAT: {1, 0}, unix.SYS_OPENAT2: {1, 0}, unix.SYS_OPEN: {0, -1},
+		unix.SYS_CREAT: {0, -1},
+	}
 	Renames = map[int]Path{unix.SYS_RENAMEAT: {1, 0}, unix.SYS_RENAMEAT2: {1, 0}, unix.SYS_RENAME: {0, -1}}
 )

@@ -70,7 +70,10 @@ func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
 func Probe() error {
 	action := uint32(retUserNotif)
 	unsupportedErr := func(why string) error {
-		return &unsupported.Error{What: "seccomp user notification", Why: why, Cure: "Linux 5.0 with CONFIG_SECCOMP_FILTER, outside of a sandbox that forbids seccomp(2)"}
+		return &unsupported.Error{
+			What: "seccomp user notification", Why: why,
+			Cure: "Linux 5.0 with CONFIG_SECCOMP_FILTER, outside of a sandbox that forbids seccomp(2)",
+		}
 	}
 	if auditArch == 0 {
 		return unsupportedErr("not supported on " + runtime.GOARCH)
@@ -80,7 +83,8 @@ func Probe() error {
 	case err == nil:
 		onDisposableThread(func() { err = probeListener() })
 		return err
-	case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EINVAL), errors.Is(err, unix.EPERM):
+	case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EINVAL), errors.Is(err,
+		unix.EPERM):
 		return unsupportedErr(err.Error())
 	}
 	return fmt.Errorf("probe seccomp: %w", err)

@@ -90,7 +90,8 @@ func TestListenerContinuesOrFailsInterceptedCalls(t *testing.T) {
 			t.Error("what is not trapped:", err)
 		}
 		dirfd, err := unix.Open(dir, unix.O_DIRECTORY, 0)
-		if err := errors.Join(err, unix.Renameat(dirfd, "f", dirfd, "g"), unix.Close(dirfd), unix.Close(fd)); err != nil {
+		if err := errors.Join(err, unix.Renameat(dirfd, "f", dirfd, "g"), unix.Close(dirfd),
+			unix.Close(fd)); err != nil {
 			t.Error(err)
 		}
 	})

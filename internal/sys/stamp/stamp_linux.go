@@ -193,7 +193,8 @@ func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 		}
 		for i := range n {
 			m := &s.recvBatch.msg[i]
-			f(s.data[i*maxDatagramSize:i*maxDatagramSize+min(int(m.len), maxDatagramSize)], parseTimestamp(s.oob[i*controlSize:i*controlSize+int(m.hdr.Controllen)]))
+			f(s.data[i*maxDatagramSize:i*maxDatagramSize+min(int(m.len), maxDatagramSize)],
+				parseTimestamp(s.oob[i*controlSize:i*controlSize+int(m.hdr.Controllen)]))
 		}
 		if n < batchSize {
 			return
@@ -202,7 +203,8 @@ func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 }
 
 func (s *Socket) batchSyscall(number uintptr, v *messageBatch, n int) (int, unix.Errno) {
-	r, _, errno := unix.RawSyscall6(number, uintptr(s.fd), uintptr(unsafe.Pointer(&v.msg[0])), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
+	r, _, errno := unix.RawSyscall6(number, uintptr(s.fd), uintptr(unsafe.Pointer(&v.msg[0])), uintptr(n),
+		unix.MSG_DONTWAIT, 0, 0)
 	return int(r), errno
 }
 

@@ -166,7 +166,8 @@ func (p *Process) jitFunction(addr uint64) string {
 	if name == "" && time.Since(p.jitReadAt) > rereadInterval {
 		p.jitReadAt = time.Now()
 		// The target controls this path, so do not block on a FIFO or follow a symlink.
-		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map", os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
+		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map",
+			os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
 			defer file.Close()
 			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitMapSize {
 				p.jitSymbols = readPerfMap(file)

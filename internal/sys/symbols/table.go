@@ -54,7 +54,8 @@ func newTable(functions []function) symbolTable {
 
 // find returns the name of the function at an address, or "".
 func (t symbolTable) find(addr uint64) string {
-	i, found := slices.BinarySearchFunc(t.entries, addr, func(e tableEntry, a uint64) int { return cmp.Compare(e.start, a) })
+	i, found := slices.BinarySearchFunc(t.entries, addr,
+		func(e tableEntry, a uint64) int { return cmp.Compare(e.start, a) })
 	if !found {
 		i--
 	}
@@ -102,7 +103,8 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			stripped = err != nil
 		}
 		for _, s := range syms {
-			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF && s.Value != 0 {
+			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF &&
+				s.Value != 0 {
 				fn := function{s.Value, s.Value + s.Size, normalizeName(s.Name)}
 				if s.Size == 0 { // an assembly function may have no size
 					fn.end = 0
@@ -168,7 +170,8 @@ func normalizeName(name string) string {
 // other names.
 func demangleName(name string) string {
 	const maxLengthLog2 = 10 // limit the result to 2^10 bytes, since a short symbol can expand to gigabytes
-	return normalizeName(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones, demangle.MaxLength(maxLengthLog2)))
+	return normalizeName(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones,
+		demangle.MaxLength(maxLengthLog2)))
 }
 
 // normalizeJavaName reduces a Java method's name to class and method. Perf maps use two forms: "void

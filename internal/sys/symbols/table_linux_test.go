@@ -63,7 +63,8 @@ func TestParseKallsymsPerfMapAndProcMaps(t *testing.T) {
 		}
 	}
 	ms := parseMaps("00400000-00452000 r-xp 00001000 08:02 173521 /usr/bin/a b (deleted)\n00651000-00652000 r--p 00051000 08:02 173521 /usr/bin/dbus\n7f00-7f10 rwxp 0 00:00 0 \n")
-	if len(ms) != 2 || ms[0] != (mapping{0x400000, 0x452000, 0x1000, "/usr/bin/a b", "08:02 173521"}) || ms[1].file != "" {
+	if len(ms) != 2 || ms[0] != (mapping{0x400000, 0x452000, 0x1000, "/usr/bin/a b", "08:02 173521"}) ||
+		ms[1].file != "" {
 		t.Errorf("parseMaps = %+v", ms)
 	}
 }

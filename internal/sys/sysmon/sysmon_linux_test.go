@@ -53,7 +53,8 @@ func TestRelax(t *testing.T) {
 	} {
 		step.do()
 		if got := readSlack(tid); got != step.slack || runtime.GOMAXPROCS(0) != step.procs {
-			t.Errorf("%s: timer slack %v and %d procs, want %s and %d", step.name, got, runtime.GOMAXPROCS(0), step.slack, step.procs)
+			t.Errorf("%s: timer slack %v and %d procs, want %s and %d", step.name, got, runtime.GOMAXPROCS(0),
+				step.slack, step.procs)
 		}
 	}
 }

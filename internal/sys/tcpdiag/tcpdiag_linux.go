@@ -146,7 +146,10 @@ func (s *Socket) Destroy(c Conn) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, unix.EOPNOTSUPP):
-		return &unsupported.Error{What: "reset of TCP connections", Why: "the kernel cannot destroy sockets: " + err.Error(), Cure: "a kernel with CONFIG_INET_DIAG_DESTROY=y"}
+		return &unsupported.Error{
+			What: "reset of TCP connections",
+			Why:  "the kernel cannot destroy sockets: " + err.Error(), Cure: "a kernel with CONFIG_INET_DIAG_DESTROY=y",
+		}
 	}
 	return fmt.Errorf("destroy %s to %s: %w", c.Local, c.Remote, err)
 }

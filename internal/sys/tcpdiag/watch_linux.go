@@ -187,13 +187,15 @@ func (w *Watch) refreshBatch(conns []Conn) bool {
 		w.headers[i].hdr.Iov = &iovs[i]
 		w.headers[i].hdr.SetIovlen(1)
 	}
-	got, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(w.socket.fd), uintptr(unsafe.Pointer(&w.headers[0])), uintptr(len(conns)), unix.MSG_DONTWAIT, 0, 0)
+	got, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(w.socket.fd), uintptr(unsafe.Pointer(&w.headers[0])),
+		uintptr(len(conns)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 || int(got) != len(conns) {
 		return false // the listing that follows discards any remaining replies
 	}
 	for i := range conns {
 		b := w.recvBuf[i*maxReplySize : i*maxReplySize+int(min(w.headers[i].len, maxReplySize))]
-		if len(b) < unix.NLMSG_HDRLEN || n.Uint16(b[4:]) != unix.SOCK_DIAG_BY_FAMILY || n.Uint32(b[8:]) != first+uint32(i) {
+		if len(b) < unix.NLMSG_HDRLEN || n.Uint16(b[4:]) != unix.SOCK_DIAG_BY_FAMILY ||
+			n.Uint32(b[8:]) != first+uint32(i) {
 			return false // the connection has been closed
 		}
 		c, ok, err := parseConn(b[unix.NLMSG_HDRLEN:min(len(b), int(n.Uint32(b)))])

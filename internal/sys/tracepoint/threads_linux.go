@@ -122,7 +122,10 @@ func openThreads(groups int) (*Threads, error) {
 		return nil, errors.Join(err, a.close())
 	}
 	now := monotonicNanos()
-	return &Threads{attachedObject: a, totalsMem: memory, groups: make([]groupState, groups), openedAt: now, resumedAt: now}, nil
+	return &Threads{
+		attachedObject: a, totalsMem: memory, groups: make([]groupState, groups), openedAt: now,
+		resumedAt: now,
+	}, nil
 }
 
 // Close detaches the programs.

@@ -252,7 +252,9 @@ func (c *Client) sendUnrouted(ctx context.Context, deadline time.Time, req histo
 
 // routeAndSend chooses a node, sends the operation and follows redirects. It sets the attempt's From field. An error
 // means that there was no node to send the operation to.
-func (c *Client) routeAndSend(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
+func (c *Client) routeAndSend(
+	ctx context.Context, deadline time.Time, shard int, req history.Request,
+) (Attempt, error) {
 	c.followMembers()
 	if s, ok := c.caller.(Spreader); ok && s.Spreads(req) {
 		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.nextEndpoint()].Addr)

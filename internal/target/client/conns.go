@@ -111,7 +111,9 @@ func (cs *Conns) Drop(addr string) {
 
 // Ask sends a request to an address and calls read for the reply. On failure the connection is dropped unless [Await]
 // timed out, and sent reports whether any part of the request may have arrived.
-func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
+func (cs *Conns) Ask(
+	ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error,
+) (sent bool, err error) {
 	conn := cs.byAddr[addr]
 	if conn == nil || conn.written == 0 {
 		if conn, err = cs.connect(ctx, addr, deadline); err != nil {

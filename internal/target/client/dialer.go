@@ -98,7 +98,10 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	defer d.mu.Unlock()
 	s = d.shared[id]
 	if s == nil {
-		s = &sharedState{down: map[string]outage{}, connectedAt: map[string]time.Time{}, idleAskers: map[string][]Asker{}}
+		s = &sharedState{
+			down: map[string]outage{}, connectedAt: map[string]time.Time{},
+			idleAskers: map[string][]Asker{},
+		}
 		switch {
 		case len(to.Endpoints) == 1:
 		case to.LeaderOf != nil:

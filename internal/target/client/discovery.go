@@ -113,7 +113,8 @@ func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard in
 			return "", ErrNoRoles
 		}
 		v := d.bestLeader(shard, failed.addr)
-		if v != nil && began.Sub(v.repliedAt) < maxClaimAge && (v.Addr != failed.addr || v.repliedAt.After(failed.since)) {
+		if v != nil && began.Sub(v.repliedAt) < maxClaimAge &&
+			(v.Addr != failed.addr || v.repliedAt.After(failed.since)) {
 			return v.Addr, nil
 		}
 		if ctx.Err() != nil {
@@ -313,7 +314,8 @@ func (d *discovery) recordReply(v *nodeView, queriedAt time.Time, leaders []stri
 		someHaveRoles := false
 		someLackRoles := false
 		for i := range d.nodes {
-			someHaveRoles, someLackRoles = someHaveRoles || d.nodes[i].err == nil, someLackRoles || errors.Is(d.nodes[i].err, ErrNoRoles)
+			someHaveRoles, someLackRoles = someHaveRoles || d.nodes[i].err == nil, someLackRoles ||
+				errors.Is(d.nodes[i].err, ErrNoRoles)
 		}
 		d.noRoles = d.noRoles || (someLackRoles && !someHaveRoles)
 	}

@@ -34,7 +34,8 @@ var testEndpoints = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", A
 
 func newFakeStore(leader string) *store {
 	return &store{
-		leader: leader, reportedLeader: leader, down: map[string]bool{}, silent: map[string]bool{}, restarts: map[string]int{},
+		leader: leader, reportedLeader: leader, down: map[string]bool{}, silent: map[string]bool{},
+		restarts: map[string]int{},
 	}
 }
 
@@ -226,7 +227,8 @@ func TestClientsRecoverFromUnresponsiveLeaderAfterOneTimeout(t *testing.T) {
 			began := time.Now()
 			doOnAll(clients[:1], history.Put)
 			got := doOnAll(clients, history.Put) // The idle clients must not try the dead connection.
-			if took := time.Since(began); got["ok "+next] != len(clients) || took > outage+queryOverlapDelay+queryInterval {
+			if took := time.Since(began); got["ok "+next] != len(clients) ||
+				took > outage+queryOverlapDelay+queryInterval {
 				t.Errorf("%v after %v, want all at %s soon after %v", got, took, next, outage)
 			}
 		})
@@ -314,7 +316,8 @@ func TestClientsConnectBeforeTheLoad(t *testing.T) {
 			time.Sleep(time.Second)
 			got := doOnAll(clients, history.Get)
 			if got["ok"] != 100 || s.dials != 100 || s.leaderQueries != questions || questions > len(testEndpoints) {
-				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions, s.leaderQueries)
+				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions,
+					s.leaderQueries)
 			}
 		})
 	}

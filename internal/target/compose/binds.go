@@ -26,7 +26,8 @@ func (p *project) markSharedBinds() {
 			}
 		}
 	}
-	shared := slices.DeleteFunc(slices.Clone(all), func(b bindMount) bool { return !slices.ContainsFunc(all, b.sharesWritesWith) })
+	shared := slices.DeleteFunc(slices.Clone(all),
+		func(b bindMount) bool { return !slices.ContainsFunc(all, b.sharesWritesWith) })
 	slices.SortStableFunc(shared, func(a, b bindMount) int { return len(a.path) - len(b.path) })
 	for _, b := range all {
 		i := slices.IndexFunc(shared, func(top bindMount) bool { return isUnder(b.path, top.path) })

@@ -169,7 +169,8 @@ func (p *project) assignRoles() {
 	}
 	for _, s := range replicas {
 		s.replica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, defaultPort), declaredPort, defaultPort,
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, defaultPort), declaredPort,
+			defaultPort,
 			s.store().port)
 		if s.port == 0 && !p.isDraft {
 			p.failField("port", "write services: {"+s.Name+": {port: 7000}}",

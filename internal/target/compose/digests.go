@@ -57,7 +57,8 @@ func (p *project) withPinned(images []image.Image, ref, path string) []image.Ima
 // target.images, or an empty entry if it cannot guess.
 func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, string) {
 	i, ok := findPinned(all, s.Image)
-	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || (len(i.Names) > 0 && !inSameRepository(i, s.Image)) {
+	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 ||
+		(len(i.Names) > 0 && !inSameRepository(i, s.Image)) {
 		return image.Image{}, ""
 	}
 	alsoPinned := func(o *service) bool {

@@ -37,7 +37,8 @@ networks:
 	} {
 		r := resolveProject(t, `services: {a: {image: tool, networks: {n: {ipv4_address: 172.28.0.2}}}, b: {image: tool, `+
 			b+"}}"+networks, nil)
-		if got := formatContainers(r, func(c *plan.Container) any { return c.Instances }); !strings.Contains(got, want) {
+		if got := formatContainers(r, func(c *plan.Container) any { return c.Instances }); !strings.Contains(got,
+			want) {
 			t.Errorf("%s: %s, want %s", b, got, want)
 		}
 	}
@@ -65,7 +66,8 @@ func TestResolveMarksSharedMounts(t *testing.T) {
 
 func TestResolveRecordsIgnoredKeysAndUnsetsValuelessVariables(t *testing.T) {
 	r := resolveProject(t, `services: {db: {image: "db:1", ports: [7000], sysctls: {a: 1}, environment: [B]}}`, nil)
-	if got := formatContainers(r, func(c *plan.Container) any { return c.Ignored }); got != "[sysctls (compose.yaml:1)]" {
+	if got := formatContainers(r,
+		func(c *plan.Container) any { return c.Ignored }); got != "[sysctls (compose.yaml:1)]" {
 		t.Fatalf("ignored: %s", got)
 	}
 	if value, set := r.Groups[0].Program.Env["B"]; set {

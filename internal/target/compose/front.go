@@ -68,8 +68,10 @@ func (p *project) findFront(sets [][]*service) *Front {
 // frontScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be the
 // entry point.
 func (p *project) frontScore(s *service, stateful []*service) int {
-	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") && s.nameHasWord(proxyWords)
-	if p.httpPort(s) == 0 || s.nameHasWord(supportToolWords) || routesByDocker || path.Base(s.repository()) == "mongo-express" {
+	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") &&
+		s.nameHasWord(proxyWords)
+	if p.httpPort(s) == 0 || s.nameHasWord(supportToolWords) || routesByDocker ||
+		path.Base(s.repository()) == "mongo-express" {
 		return 0
 	}
 	healthPort, _ := p.healthURL(s)

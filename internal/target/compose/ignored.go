@@ -108,7 +108,8 @@ func ignoredPaths(tree map[string]any, prefix string) (paths []string) {
 		switch {
 		case slices.Contains(supportedKeys, wildcardNetwork(path)), tree[name] == nil, isMap && len(below) == 0:
 		case path == "deploy.mode" && tree[name] == "replicated":
-		case slices.ContainsFunc(supportedKeys, func(h string) bool { return strings.HasPrefix(h, wildcardNetwork(path)+".") }):
+		case slices.ContainsFunc(supportedKeys,
+			func(h string) bool { return strings.HasPrefix(h, wildcardNetwork(path)+".") }):
 			paths = append(paths, ignoredPaths(below, path+".")...)
 		default:
 			paths = append(paths, path)

@@ -49,7 +49,8 @@ func (p *project) findImages(services []*service) {
 			p.warn(s.Name, "image", "the image is matched by its name in target.images",
 				"%s has no digest to verify", p.portablePath(img.Source))
 		} else if !exact {
-			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portablePath(img.Source))
+			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests",
+				p.portablePath(img.Source))
 		}
 	}
 	if missing == nil || p.errors != nil {
@@ -170,7 +171,8 @@ func (p *project) supplyCommands(services, missing []*service) (commands []strin
 			names = append(names, shellQuote(s.Image))
 		}
 	}
-	return append(commands, "docker save -o "+shellQuote(resolvePath(p.displayDir, archive))+" "+strings.Join(names, " "))
+	return append(commands, "docker save -o "+shellQuote(resolvePath(p.displayDir, archive))+" "+
+		strings.Join(names, " "))
 }
 
 // shellQuote quotes a word for the shell, if necessary.

@@ -63,7 +63,8 @@ func (p *project) mounts(s *service) []plan.Mount {
 		add(p.fileMount(s, "secrets", "/run/secrets", types.FileReferenceConfig(ref), from))
 	}
 	for _, ref := range s.Configs {
-		add(p.fileMount(s, "configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(p.Configs[ref.Source])))
+		add(p.fileMount(s, "configs", "/", types.FileReferenceConfig(ref),
+			types.FileObjectConfig(p.Configs[ref.Source])))
 	}
 	// A data directory also replaces a shared volume at the same path.
 	for _, target := range p.spec.Services[s.Name].Data {

@@ -23,7 +23,8 @@ func accessFlags(a *access.Access) (flags []string) {
 		flags = append(flags, "--bcrypt-cost=4") // at the default cost, a probe's login can time out on a busy host
 	}
 	if a.HasTLS() {
-		flags = append(flags, "--trusted-ca-file="+kind.CAFile, "--cert-file="+kind.CertFile, "--key-file="+kind.KeyFile)
+		flags = append(flags, "--trusted-ca-file="+kind.CAFile, "--cert-file="+kind.CertFile,
+			"--key-file="+kind.KeyFile)
 	}
 	return flags
 }

@@ -64,8 +64,10 @@ func startMembers(t *testing.T, count int) []*member {
 	}
 	for _, m := range all {
 		clients := "http://" + m.Addr
-		m.cmd = exec.CommandContext(t.Context(), path, "--name", m.Node, "--data-dir", filepath.Join(t.TempDir(), "etcd"), "--log-level", "error",
-			"--listen-client-urls", clients, "--advertise-client-urls", clients, "--listen-peer-urls", m.peer, "--initial-advertise-peer-urls", m.peer,
+		m.cmd = exec.CommandContext(t.Context(), path, "--name", m.Node, "--data-dir",
+			filepath.Join(t.TempDir(), "etcd"), "--log-level", "error",
+			"--listen-client-urls", clients, "--advertise-client-urls", clients, "--listen-peer-urls", m.peer,
+			"--initial-advertise-peer-urls", m.peer,
 			"--initial-cluster", strings.Join(cluster, ","))
 		m.cmd.Stderr = &m.log
 		if err := m.cmd.Start(); err != nil {
@@ -81,7 +83,8 @@ func startMembers(t *testing.T, count int) []*member {
 	}
 	for _, m := range all {
 		c := newClient(t, m.Node, nil, all...)
-		if r := doWithTimeout(t, c, 30*time.Second, history.Request{Kind: history.Get, Key: "ready"}); r.Outcome != history.OK {
+		if r := doWithTimeout(t, c, 30*time.Second,
+			history.Request{Kind: history.Get, Key: "ready"}); r.Outcome != history.OK {
 			t.Fatalf("%s does not serve: %v", m.Node, r.Err)
 		}
 	}
@@ -159,14 +162,16 @@ func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 		c := newClient(t, "any", nil, members...)
 		wg.Go(func() {
 			for j := range each {
-				if r := doWithTimeout(t, c, 10*time.Second, history.Request{Kind: history.Append, Key: "k", Value: fmt.Sprintf("+%d.%d", i, j)}); r.Outcome != history.OK {
+				if r := doWithTimeout(t, c, 10*time.Second,
+					history.Request{Kind: history.Append, Key: "k", Value: fmt.Sprintf("+%d.%d", i, j)}); r.Outcome != history.OK {
 					t.Errorf("client %d: %v", i, r.Err)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	r := doWithTimeout(t, newClient(t, "any", nil, members...), 5*time.Second, history.Request{Kind: history.Get, Key: "k"})
+	r := doWithTimeout(t, newClient(t, "any", nil, members...), 5*time.Second,
+		history.Request{Kind: history.Get, Key: "k"})
 	if r.Found == nil {
 		t.Fatal(r.Err)
 	}
@@ -191,7 +196,8 @@ func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
 func TestExternalPutToPausedServerHasUnknownOutcome(t *testing.T) {
 	members := startMembers(t, 1)
 	c := newClient(t, "leader", nil, members...)
-	if r := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
+	if r := doWithTimeout(t, c, 5*time.Second,
+		history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
 		t.Fatal(r.Err)
 	}
 	needs.Supported(t, pause(members[0].cmd.Process))
@@ -218,7 +224,8 @@ func TestExternalClientsFollowTheLeader(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = cc.Close() })
-			if st, err := pb.NewMaintenanceClient(cc.ClientConn).Status(t.Context(), &pb.StatusRequest{}); err == nil && st.GetLeader() == st.GetHeader().GetMemberId() {
+			if st, err := pb.NewMaintenanceClient(cc.ClientConn).Status(t.Context(), &pb.StatusRequest{}); err == nil &&
+				st.GetLeader() == st.GetHeader().GetMemberId() {
 				return m.Node, st, cc
 			}
 		}
@@ -235,7 +242,8 @@ func TestExternalClientsFollowTheLeader(t *testing.T) {
 	}
 	for _, m := range list.GetMembers() {
 		if m.GetID() != st.GetLeader() {
-			if _, err := pb.NewMaintenanceClient(cc.ClientConn).MoveLeader(t.Context(), &pb.MoveLeaderRequest{TargetID: m.GetID()}); err != nil {
+			if _, err := pb.NewMaintenanceClient(cc.ClientConn).MoveLeader(t.Context(),
+				&pb.MoveLeaderRequest{TargetID: m.GetID()}); err != nil {
 				t.Fatal(err)
 			}
 			break

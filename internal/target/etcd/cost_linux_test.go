@@ -205,7 +205,8 @@ func startWithoutBrownout(b *testing.B, ctx context.Context) benchCluster {
 		name, ip := fmt.Sprint("n", i+1), fmt.Sprint("10.0.0.", i+1)
 		clients, peers := "http://"+ip+":2379", "http://"+ip+":2380"
 		cmd := exec.CommandContext(ctx, path, "--name="+name, "--data-dir="+filepath.Join(dir, name),
-			"--listen-client-urls="+clients, "--advertise-client-urls="+clients, "--listen-peer-urls="+peers, "--initial-advertise-peer-urls="+peers,
+			"--listen-client-urls="+clients, "--advertise-client-urls="+clients, "--listen-peer-urls="+peers,
+			"--initial-advertise-peer-urls="+peers,
 			"--initial-cluster="+strings.Join(members, ","))
 		cmd.Env = append(os.Environ(), fmt.Sprint("GOMAXPROCS=", max(1, (runtime.NumCPU()+2)/3)))
 		cmd.SysProcAttr = &syscall.SysProcAttr{}

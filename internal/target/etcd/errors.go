@@ -28,13 +28,28 @@ type refusal struct {
 }
 
 var refusals = []refusal{
-	{rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), client.Never, "before it is proposed, while much is committed and not applied: processInternalRaftRequestOnce"},
-	{rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader), client.Never, "before the request is looked at, since we ask for it: newUnaryInterceptor"},
+	{
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), client.Never,
+		"before it is proposed, while much is committed and not applied: processInternalRaftRequestOnce",
+	},
+	{
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader), client.Never,
+		"before the request is looked at, since we ask for it: newUnaryInterceptor",
+	},
 	{rpctypes.ErrorDesc(rpctypes.ErrGRPCNotCapable), client.Never, "the same, while a cluster comes up"},
-	{"raft proposal dropped", client.Never, "by the node's own Raft, which has no leader or hands its lead over: raft.Step; a proposal that was sent on to the leader is dropped in silence"},
+	{
+		"raft proposal dropped", client.Never,
+		"by the node's own Raft, which has no leader or hands its lead over: raft.Step; a proposal that was sent on to the leader is dropped in silence",
+	},
 
-	{rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner), client.Refused, "before the request is looked at: newUnaryInterceptor"},
-	{rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooLarge), client.Refused, "before it is proposed: processInternalRaftRequestOnce"},
+	{
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner), client.Refused,
+		"before the request is looked at: newUnaryInterceptor",
+	},
+	{
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooLarge), client.Refused,
+		"before it is proposed: processInternalRaftRequestOnce",
+	},
 	{"grpc: received message larger than max", client.Refused, "by gRPC, before etcd has it"},
 	{rpctypes.ErrorDesc(rpctypes.ErrGRPCEmptyKey), client.Refused, "checkPutRequest, checkTxnRequest"},
 	{rpctypes.ErrorDesc(rpctypes.ErrGRPCTooManyOps), client.Refused, "checkTxnRequest"},

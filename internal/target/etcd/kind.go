@@ -68,10 +68,13 @@ var settings = []kind.Setting{
 // reservedFlags lists the etcd flags that the "flags" setting must not contain. Each maps to the setting to use
 // instead, or to "" if brownout sets the flag itself.
 var reservedFlags = map[string]string{
-	"name": "", "data-dir": "", "wal-dir": "", "config-file": "", "listen-peer-urls": "", "listen-client-urls": "", "listen-client-http-urls": "",
-	"initial-advertise-peer-urls": "", "advertise-client-urls": "", "initial-cluster": "", "initial-cluster-state": "", "initial-cluster-token": "",
-	"discovery": "", "discovery-srv": "", "force-new-cluster": "",
-	"heartbeat-interval": "heartbeat", "election-timeout": "election", "snapshot-count": "snapshot_count", "quota-backend-bytes": "quota",
+	"name": "", "data-dir": "", "wal-dir": "", "config-file": "", "listen-peer-urls": "", "listen-client-urls": "",
+	"listen-client-http-urls":     "",
+	"initial-advertise-peer-urls": "", "advertise-client-urls": "", "initial-cluster": "", "initial-cluster-state": "",
+	"initial-cluster-token": "",
+	"discovery":             "", "discovery-srv": "", "force-new-cluster": "",
+	"heartbeat-interval": "heartbeat", "election-timeout": "election", "snapshot-count": "snapshot_count",
+	"quota-backend-bytes": "quota",
 }
 
 // checkSettings returns the mistakes in the heartbeat and election settings, and in the extra flags.
@@ -87,7 +90,8 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 		if config[at] == "" {
 			at = "heartbeat"
 		}
-		bad(at, "election %s is less than 5 times heartbeat %s, which etcd refuses", quantity.Duration(election), quantity.Duration(heartbeat))
+		bad(at, "election %s is less than 5 times heartbeat %s, which etcd refuses", quantity.Duration(election),
+			quantity.Duration(heartbeat))
 	}
 	for _, name := range []string{"heartbeat", "election"} {
 		if d := kind.Duration(all, name); d%time.Millisecond != 0 {

@@ -61,7 +61,8 @@ func isEtcdError(err error, known ...error) bool {
 
 // needsToken reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
 func needsToken(err error) bool {
-	return isEtcdError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision)
+	return isEtcdError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken,
+		rpctypes.ErrGRPCAuthOldRevision)
 }
 
 // isPermissionDenied reports whether err means that the user lacks a permission or does not exist. The user may be the

@@ -31,7 +31,9 @@ func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Requ
 }
 
 // runWatchTxn runs a transaction of the watch workload, which deletes one key and writes several others.
-func runWatchTxn(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (*pb.ResponseHeader, error) {
+func runWatchTxn(
+	ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer,
+) (*pb.ResponseHeader, error) {
 	q := catalog.QueryOf(req)
 	remove := &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(q.Delete)}}
 	ops := []*pb.RequestOp{{Request: remove}}

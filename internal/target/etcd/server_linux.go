@@ -176,7 +176,8 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return cluster.Status{}, err
 	}
 	return cluster.Status{
-		Node: n.Name(), Ready: leader != "", Role: role(st), Leader: leader, Term: st.GetRaftTerm(), Applied: st.GetRaftAppliedIndex(),
+		Node: n.Name(), Ready: leader != "", Role: role(st), Leader: leader, Term: st.GetRaftTerm(),
+		Applied: st.GetRaftAppliedIndex(),
 	}, nil
 }
 

@@ -16,13 +16,19 @@ func putIf(condition *pb.Compare, key, value string) *pb.TxnRequest {
 
 // valueIs returns the condition that key has the given value. It never holds for an absent key.
 func valueIs(key, value string) *pb.Compare {
-	return &pb.Compare{Key: []byte(key), Target: pb.Compare_VALUE, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_Value{Value: []byte(value)}}
+	return &pb.Compare{
+		Key: []byte(key), Target: pb.Compare_VALUE, Result: pb.Compare_EQUAL,
+		TargetUnion: &pb.Compare_Value{Value: []byte(value)},
+	}
 }
 
 // revisionIs returns the condition that key was last written at the given revision. Revision 0 means that the key is
 // absent.
 func revisionIs(key string, revision int64) *pb.Compare {
-	return &pb.Compare{Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+	return &pb.Compare{
+		Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL,
+		TargetUnion: &pb.Compare_ModRevision{ModRevision: revision},
+	}
 }
 
 // failureBranchKVs returns what a [putIf] transaction read when its condition did not hold.

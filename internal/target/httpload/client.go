@@ -149,7 +149,10 @@ func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 	}
-	a := client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status))}
+	a := client.Attempt{
+		Result: client.Maybe,
+		Err:    fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status)),
+	}
 	// Only reads and 4xx responses certainly had no effect. After any other status, such as a proxy's 504, the
 	// application may have done the work.
 	if isRead(r) || status/100 == 4 {

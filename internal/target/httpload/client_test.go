@@ -102,7 +102,8 @@ func TestPlaceholdersAndHeadersReachTheServer(t *testing.T) {
 	seen := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		seen <- fmt.Sprintln(r.Method, r.Host, r.RequestURI, r.Header.Get("X-Id"), r.Header.Get("Content-Type"), string(body))
+		seen <- fmt.Sprintln(r.Method, r.Host, r.RequestURI, r.Header.Get("X-Id"), r.Header.Get("Content-Type"),
+			string(body))
 	}))
 	defer server.Close()
 	rep := dial(t, clusterOf(server, plan.HTTPRequest{

@@ -51,7 +51,8 @@ func (r Recipe) Build(ctx context.Context, version string, progress io.Writer) (
 		return Program{}, err
 	}
 	if err := g.run(ctx, "get", r.Package+"@v"+version); err != nil {
-		return Program{}, fmt.Errorf("get %s %s: %w (known to work: %s)", name, version, err, strings.Join(r.Known, ", "))
+		return Program{}, fmt.Errorf("get %s %s: %w (known to work: %s)", name, version, err,
+			strings.Join(r.Known, ", "))
 	}
 	made := filepath.Join(work, r.Program)
 	if err := g.run(ctx, "build", "-trimpath", "-o", made, r.Package); err != nil {
@@ -124,7 +125,8 @@ func (e *goError) Is(target error) bool {
 }
 
 func (e *goError) proxyUnreachable() bool {
-	return containsAny(e.output, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
+	return containsAny(e.output, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake",
+		"connection reset")
 }
 
 // containsAny reports whether text contains any of the substrings.
@@ -138,7 +140,8 @@ func summarizeOutput(out string) string {
 	var lines []string
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
-		if line != "" && !strings.HasPrefix(line, "go: downloading ") && !strings.HasPrefix(line, "go: added ") && !strings.HasPrefix(line, "go: upgraded ") {
+		if line != "" && !strings.HasPrefix(line, "go: downloading ") && !strings.HasPrefix(line, "go: added ") &&
+			!strings.HasPrefix(line, "go: upgraded ") {
 			lines = append(lines, strings.TrimPrefix(line, "go: "))
 		}
 	}

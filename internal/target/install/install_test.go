@@ -31,7 +31,8 @@ func TestVersionMatchingAndOrdering(t *testing.T) {
 			t.Errorf("newest of %v for %q = %q, want %q", all, tt.wanted, got, tt.want)
 		}
 	}
-	if compareVersions("3.8.0", "3.8.0-rc.0") <= 0 || compareVersions("3.10.0", "3.9.9") <= 0 || compareVersions("1.0.0", "1.0.0") != 0 {
+	if compareVersions("3.8.0", "3.8.0-rc.0") <= 0 || compareVersions("3.10.0", "3.9.9") <= 0 ||
+		compareVersions("1.0.0", "1.0.0") != 0 {
 		t.Error("versions are ordered otherwise than they were released")
 	}
 }
@@ -74,7 +75,8 @@ func TestFindReturnsNewestBuiltVersion(t *testing.T) {
 		}
 	}
 	_, _, err := etcdRecipe.Find("3.7")
-	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "brownout target build etcd@3.7") || !strings.Contains(err.Error(), "3.6.17, 3.6.9, 3.5.36") {
+	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "brownout target build etcd@3.7") ||
+		!strings.Contains(err.Error(), "3.6.17, 3.6.9, 3.5.36") {
 		t.Errorf("without a version that is wanted: %v", err)
 	}
 }
@@ -213,7 +215,8 @@ func TestSearchDirsIncludesSudoUserCache(t *testing.T) {
 	t.Setenv(DirEnv, "")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("SUDO_USER", me.Username)
-	if got, want := searchDirs(), filepath.Join(me.HomeDir, ".cache", "brownout", "targets"); len(got) != 2 || got[1] != want {
+	if got, want := searchDirs(), filepath.Join(me.HomeDir, ".cache", "brownout", "targets"); len(got) != 2 ||
+		got[1] != want {
 		t.Errorf("programs are looked for in %v, want %s, too", got, want)
 	}
 }

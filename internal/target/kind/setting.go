@@ -58,7 +58,8 @@ func (s Setting) Canonical(t string) (string, error) {
 	case Time:
 		v, err := quantity.ParseDuration(t)
 		if err == nil && !s.inRange(int64(v)) {
-			err = fmt.Errorf("%s is not in %s..%s", t, quantity.Duration(time.Duration(s.Least)), quantity.Duration(time.Duration(s.Most)))
+			err = fmt.Errorf("%s is not in %s..%s", t, quantity.Duration(time.Duration(s.Least)),
+				quantity.Duration(time.Duration(s.Most)))
 		}
 		return quantity.Duration(v), err
 	case Count, Bytes:

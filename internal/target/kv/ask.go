@@ -24,7 +24,9 @@ type Answer struct {
 
 // Ask sends the command in words to the node that serves its key, words[1]. It first finds and connects to that node
 // with a read-only command, so the timing is that of a client that already knows the cluster.
-func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string) (Answer, error) {
+func Ask(
+	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string,
+) (Answer, error) {
 	if len(words) < 2 {
 		return Answer{}, errors.New("the command has no key")
 	}
@@ -45,7 +47,9 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 }
 
 // askNode sends a command to one node. If that node does not serve the key, next is the address to try instead.
-func askNode(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string) (a Answer, next string, err error) {
+func askNode(
+	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string,
+) (a Answer, next string, err error) {
 	conn, err := dial(ctx, addr)
 	if err != nil {
 		return a, "", err

@@ -54,7 +54,8 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	}
 	spec := workload.Spec{
 		Load: plan.Load{
-			Keys: 4, Dist: "uniform", Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 500, Clients: 8, Timeout: time.Second,
+			Keys: 4, Dist: "uniform", Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 500, Clients: 8,
+			Timeout: time.Second,
 		},
 		Target: Kind.Name, Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, End: 1200 * time.Millisecond,
 		Spool: filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
@@ -89,7 +90,8 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 
 func TestClientContinuesAPartialWrite(t *testing.T) {
 	s := newFake(t)
-	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}})
+	c, err := NewDialer().Dial(t.Context(),
+		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}})
 	if err != nil {
 		t.Fatal(err)
 	}

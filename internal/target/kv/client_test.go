@@ -247,7 +247,8 @@ func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
 			rep := doWithTimeout(t, dialTo(t, "leader", s), timeout, putRequest)
 			n := len(s.commands())
 			if rep.Outcome != tt.want || rep.Node != "n1" || (n == 1) != (tt.asked == "1") {
-				t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err, tt.want, tt.asked)
+				t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err,
+					tt.want, tt.asked)
 			}
 		})
 	}
@@ -285,7 +286,8 @@ func TestClientTracksLeaderPerShard(t *testing.T) {
 	for i := range 20 {
 		key := "k" + strconv.Itoa(i)
 		want := endpoints[slots.ShardOf(key, shards)].Node
-		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: key, Value: "v"}); rep.Outcome != history.OK || rep.Node != want {
+		if rep := doWithTimeout(t, c, 5*time.Second,
+			history.Request{Kind: history.Put, Key: key, Value: "v"}); rep.Outcome != history.OK || rep.Node != want {
 			t.Errorf("put %s: %s by %s (%v), want ok by %s", key, rep.Outcome, rep.Node, rep.Err, want)
 		}
 	}
@@ -303,16 +305,19 @@ func TestLocalReadsGoToTheLeader(t *testing.T) {
 		if args[0] != "CLUSTER" {
 			return "", false
 		}
-		return fmt.Sprintf("*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n$%d\r\n%s\r\n:%s\r\n$2\r\nid\r\n", len(host), host, port), true
+		return fmt.Sprintf("*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n$%d\r\n%s\r\n:%s\r\n$2\r\nid\r\n", len(host),
+			host, port), true
 	}
 	endpoints := []workload.Endpoint{{Node: "n1", Addr: behind.addr()}, {Node: "n2", Addr: leader.addr()}}
 	for reads, want := range map[string]string{"local": "n2", "": "n1"} {
-		c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Prefer: "leader", Options: map[string]string{"reads": reads}})
+		c, err := NewDialer().Dial(t.Context(),
+			workload.Cluster{Endpoints: endpoints, Prefer: "leader", Options: map[string]string{"reads": reads}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want || rep.Outcome != history.OK {
+		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want ||
+			rep.Outcome != history.OK {
 			t.Errorf("reads %q: %s by %s (%v), want ok by %s", reads, rep.Outcome, rep.Node, rep.Err, want)
 		}
 	}
@@ -374,7 +379,8 @@ func TestClientIsUsableAfterUnknownOutcome(t *testing.T) {
 		t.Fatalf("silence: %+v", rep)
 	}
 	// A late reply to the first request must not be mistaken for the reply to the second.
-	if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
+	if rep := doWithTimeout(t, c, 5*time.Second,
+		history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
 		t.Errorf("after it: %+v", rep)
 	}
 }
@@ -385,7 +391,8 @@ func TestDialValidatesRoutingModeAndEndpoints(t *testing.T) {
 		prefer string
 		bad    bool
 	}{{"leader", false}, {"any", false}, {"nearest", false}, {"n1", false}, {"", false}, {"n9", true}, {"follower", true}} {
-		if _, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: e, Prefer: tt.prefer}); (err != nil) != tt.bad {
+		if _, err := NewDialer().Dial(t.Context(),
+			workload.Cluster{Endpoints: e, Prefer: tt.prefer}); (err != nil) != tt.bad {
 			t.Errorf("Dial %q: %v", tt.prefer, err)
 		}
 	}
@@ -406,7 +413,8 @@ func BenchmarkPut(b *testing.B) {
 			s.serve(conn)
 		}
 	}()
-	c, err := NewDialer().Dial(b.Context(), workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, Prefer: "leader"})
+	c, err := NewDialer().Dial(b.Context(),
+		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, Prefer: "leader"})
 	if err != nil {
 		b.Fatal(err)
 	}

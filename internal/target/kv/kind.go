@@ -13,7 +13,8 @@ import (
 
 // Kind describes kvserver, brownout's own store.
 var Kind = kind.Kind{
-	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
+	Name: "kvserver", Client: "redis-cli -h NODE INFO",
+	Doc:      "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: checkSettings, Admin: adminPaths,
 	Guarantees: guarantees, Failover: failoverTime, Refuses: refusalReason,
 	Actions: []string{
@@ -94,8 +95,9 @@ var settings = []kind.Setting{
 		Doc: "time without a quorum after which the leader steps down; at most heartbeat",
 	},
 	{
-		Name: "commit_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "50ms",
-		Doc: "interval at which an idle leader sends the commit index",
+		Name: "commit_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute),
+		Default: "50ms",
+		Doc:     "interval at which an idle leader sends the commit index",
 	},
 	{
 		Name: "rpc_timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute),
@@ -106,15 +108,19 @@ var settings = []kind.Setting{
 		Default: "2s", Doc: "time with unacknowledged bytes after which a peer connection is closed",
 	},
 	{
-		Name: "timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute), Default: "5s",
-		Doc: "server-side timeout of a client command",
+		Name: "timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute),
+		Default: "5s",
+		Doc:     "server-side timeout of a client command",
 	},
 	{Name: "snapshot_threshold", Least: 1, Most: 1 << 40, Default: "8192", Doc: "log entries between snapshots"},
 	{
 		Name: "snapshot_interval", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Hour),
 		Default: "30s", Doc: "interval between checks for a due snapshot",
 	},
-	{Name: "trailing_logs", Least: 1, Most: 1 << 40, Default: "4096", Doc: "number of log entries kept after a snapshot"},
+	{
+		Name: "trailing_logs", Least: 1, Most: 1 << 40, Default: "4096",
+		Doc: "number of log entries kept after a snapshot",
+	},
 	{
 		Name: "snapshot_bytes", Form: kind.Bytes, Least: 1 << 10, Most: 1 << 40, Default: "64MiB",
 		Doc: "log size that also triggers a snapshot and is kept after it, unless the state is larger; the default " +
@@ -126,8 +132,10 @@ var settings = []kind.Setting{
 			"one; the default is divided among the shards",
 	},
 	{Name: "bug", Form: kind.Word, Words: []string{
-		"none", "stale-follower-read", "unguarded-lease", "dirty-read", "ack-before-quorum", "ack-before-fsync", "double-apply",
-		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot", "snapshot-names", "hang-after-election",
+		"none", "stale-follower-read", "unguarded-lease", "dirty-read", "ack-before-quorum", "ack-before-fsync",
+		"double-apply",
+		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot",
+		"snapshot-names", "hang-after-election",
 		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
 	{Name: "allow_bugs", Form: kind.Word, Words: boolWords, Default: "false", Doc: "allows planted bugs (see bug)"},
@@ -136,8 +144,9 @@ var settings = []kind.Setting{
 		Doc: "after a restart, the first read of each key takes this long, one read at a time; 0s is off",
 	},
 	{
-		Name: "cache_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms",
-		Doc: "a cache miss that takes longer fails and leaves its key uncached",
+		Name: "cache_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute),
+		Default: "200ms",
+		Doc:     "a cache miss that takes longer fails and leaves its key uncached",
 	},
 	{Name: "defend", Form: kind.Word, Words: boolWords, Default: "false", Doc: "turns all defences on"},
 	{
@@ -165,7 +174,10 @@ var settings = []kind.Setting{
 		Name: "procs", Least: 0, Most: 1 << 10, Default: "0",
 		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
 	},
-	{Name: "log_cache", Least: 1, Most: 1 << 16, Default: "1024", Doc: "number of log entries kept in memory to send to followers"},
+	{
+		Name: "log_cache", Least: 1, Most: 1 << 16, Default: "1024",
+		Doc: "number of log entries kept in memory to send to followers",
+	},
 	{
 		Name: "log_cache_bytes", Form: kind.Bytes, Least: 1, Most: 1 << 34, Default: "32MiB",
 		Doc: "maximum size of the entries in log_cache; the default is divided among the shards",
@@ -223,7 +235,8 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 		heartbeat = time.Second
 	}
 	if v := kind.Duration(config, "election"); v != 0 && v < heartbeat {
-		addMistake("election", "election %s is less than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))
+		addMistake("election", "election %s is less than heartbeat %s", quantity.Duration(v),
+			quantity.Duration(heartbeat))
 	}
 	if v := kind.Duration(config, "lease"); v > heartbeat {
 		addMistake("lease", "lease %s is more than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))

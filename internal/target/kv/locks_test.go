@@ -39,7 +39,8 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 			for n, p := range peers {
 				c := kvserver.Config{
 					ID: p.ID, Log: "memory", Client: p.Client, Raft: p.Raft, Peers: peers, Kick: n == 0, Lock: mode,
-					Admin: filepath.Join(dir, p.ID), SnapshotThreshold: 200, SnapshotInterval: kvserver.Duration(20 * time.Millisecond), LogLevel: "off",
+					Admin: filepath.Join(dir, p.ID), SnapshotThreshold: 200,
+					SnapshotInterval: kvserver.Duration(20 * time.Millisecond), LogLevel: "off",
 				}
 				nodes.Go(func() {
 					if err := kvserver.Run(ctx, c, io.Discard); err != nil {

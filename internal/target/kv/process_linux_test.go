@@ -80,8 +80,9 @@ func startInNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec
 		}
 	})
 	return s, g, workload.Spec{
-		Load: testLoad, Seed: 7, Target: "kvserver", Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:6379"}},
-		Spool: filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
+		Load: testLoad, Seed: 7, Target: "kvserver",
+		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:6379"}},
+		Spool:     filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
 	}
 }
 
@@ -121,7 +122,8 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := int64(spec.Rate * 1.2); rep.Offered < want/2 || rep.OK != rep.Offered || rep.Lateness.N != rep.Sent || rep.SpoolBytes == 0 {
+	if want := int64(spec.Rate * 1.2); rep.Offered < want/2 || rep.OK != rep.Offered || rep.Lateness.N != rep.Sent ||
+		rep.SpoolBytes == 0 {
 		t.Errorf("report = %+v, want some %d operations, all ok", rep, want)
 	}
 	if p := g.Progress(); p.OKPerS == 0 || p.P99 == 0 {
@@ -145,7 +147,8 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	for i, op := range ops {
 		if op.Phase == "final" {
 			final++
-			if got := s.values[op.Key]; (op.Result == nil && got != "") || (op.Result != nil && *op.Result != (history.Padding{Size: 64}).Short(got)) {
+			if got := s.values[op.Key]; (op.Result == nil && got != "") ||
+				(op.Result != nil && *op.Result != (history.Padding{Size: 64}).Short(got)) {
 				t.Errorf("final read of %s = %v, the server has %q", op.Key, op.Result, got)
 			}
 		}

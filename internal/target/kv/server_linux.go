@@ -50,7 +50,10 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 // New returns the target for the given settings, which are fields of kvserver's configuration. It reports all errors at
 // once.
 func New(settings map[string]string) (*Server, error) {
-	t := &Server{config: map[string]any{}, nodeOverrides: map[string]map[string]any{}, askers: map[askerKey]*kvserver.Asker{}}
+	t := &Server{
+		config: map[string]any{}, nodeOverrides: map[string]map[string]any{},
+		askers: map[askerKey]*kvserver.Asker{},
+	}
 	t.founderPeers = map[string][]peer{}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
@@ -204,7 +207,8 @@ func cacheJSON(self peer) ([]byte, error) {
 	client := hostPort(self.addr, kvClientPort)
 	raft := hostPort(self.addr, kvRaftPort)
 	return json.MarshalIndent(kvserver.Config{
-		ID: self.name, Dir: kvDataDir, Admin: kvAdminSocket, Client: self.listenAddrs(), Raft: raft, Log: "memory", Kick: true, Dumps: kvNotesDir,
+		ID: self.name, Dir: kvDataDir, Admin: kvAdminSocket, Client: self.listenAddrs(), Raft: raft, Log: "memory",
+		Kick: true, Dumps: kvNotesDir,
 		Peers: []kvserver.Peer{{ID: self.name, Raft: raft, Client: client}},
 	}, "", "  ")
 }
@@ -270,9 +274,13 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	// A leader is ready once it has applied the barrier of its term. A follower is ready once it knows a leader.
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
-	out := cluster.Status{Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied, Ready: ready(st.GroupStatus)}
+	out := cluster.Status{
+		Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied,
+		Ready: ready(st.GroupStatus),
+	}
 	for _, g := range st.Shards {
-		out.Shards = append(out.Shards, cluster.ShardStatus{Role: g.Role, Leader: g.Leader, Term: g.Term, Applied: g.Applied})
+		out.Shards = append(out.Shards,
+			cluster.ShardStatus{Role: g.Role, Leader: g.Leader, Term: g.Term, Applied: g.Applied})
 		out.Ready = out.Ready && ready(g.GroupStatus)
 	}
 	return out, nil
@@ -318,11 +326,16 @@ func (t *Server) asker(socket, what string) *kvserver.Asker {
 func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 	v := map[string]float64{
 		run.KVClients: float64(m.Clients), run.KVCommands: float64(m.Commands), run.KVFailures: float64(m.Failures),
-		run.KVEntries: float64(m.Entries), run.KVEntryCommands: float64(m.EntryCommands), run.KVQueued: float64(m.Queued),
-		run.KVStoreBytes: float64(m.StoreBytes), run.KVReadsConfirmed: float64(m.ReadsConfirmed), run.KVPeerFailed: float64(m.PeerFailed),
-		run.KVGoroutines: float64(m.Runtime.Goroutines), run.KVHeap: float64(m.Runtime.HeapBytes), run.KVMemory: float64(m.Runtime.TotalBytes),
-		run.KVGCCycles: float64(m.Runtime.GCCycles), run.KVGCCPU: float64(m.Runtime.GCCPUNS), run.KVMutexWait: float64(m.Runtime.MutexWaitNS),
-		run.KVAllocated: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS), run.KVGCPause: float64(m.Runtime.GCPauses.SumNS),
+		run.KVEntries: float64(m.Entries), run.KVEntryCommands: float64(m.EntryCommands),
+		run.KVQueued:     float64(m.Queued),
+		run.KVStoreBytes: float64(m.StoreBytes), run.KVReadsConfirmed: float64(m.ReadsConfirmed),
+		run.KVPeerFailed: float64(m.PeerFailed),
+		run.KVGoroutines: float64(m.Runtime.Goroutines), run.KVHeap: float64(m.Runtime.HeapBytes),
+		run.KVMemory:   float64(m.Runtime.TotalBytes),
+		run.KVGCCycles: float64(m.Runtime.GCCycles), run.KVGCCPU: float64(m.Runtime.GCCPUNS),
+		run.KVMutexWait: float64(m.Runtime.MutexWaitNS),
+		run.KVAllocated: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS),
+		run.KVGCPause:  float64(m.Runtime.GCPauses.SumNS),
 		run.KVRunnable: float64(m.Runtime.Runnable),
 	}
 	v[run.LogFsyncs] = float64(m.Fsync.Count)
@@ -343,8 +356,9 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 		set(run.KVPauseMax, pause, float64(h.MaxNS))
 	}
 	steps := map[string]kvserver.Latency{
-		"lock_apply_wait": m.Locks.ApplyWait, "lock_apply_hold": m.Locks.ApplyHold, "lock_read_wait": m.Locks.ReadWait, "lock_read_hold": m.Locks.ReadHold,
-		"codec_encode": m.Codec.Encode.Entry, "codec_decode": m.Codec.Decode.Entry,
+		"lock_apply_wait": m.Locks.ApplyWait, "lock_apply_hold": m.Locks.ApplyHold, "lock_read_wait": m.Locks.ReadWait,
+		"lock_read_hold": m.Locks.ReadHold,
+		"codec_encode":   m.Codec.Encode.Entry, "codec_decode": m.Codec.Decode.Entry,
 	}
 	if d := m.Downstream; d != nil {
 		v[run.KVDownstreamQueued] = float64(d.Queued)
@@ -378,8 +392,9 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 // prefix are those of shard 0.
 func addRaftMetrics(v map[string]float64, group string, stats map[string]string) {
 	for name, stat := range map[string]string{
-		run.KVRaftCommitIndex: "commit_index", run.KVRaftAppliedIndex: "applied_index", run.KVRaftLastLogIndex: "last_log_index",
-		run.KVRaftTerm: "term", run.KVRaftPending: "fsm_pending", run.KVRaftLastContact: "last_contact",
+		run.KVRaftCommitIndex: "commit_index", run.KVRaftAppliedIndex: "applied_index",
+		run.KVRaftLastLogIndex: "last_log_index",
+		run.KVRaftTerm:         "term", run.KVRaftPending: "fsm_pending", run.KVRaftLastContact: "last_contact",
 	} {
 		if x, err := strconv.ParseFloat(stats[stat], 64); err == nil {
 			v[run.MetricName(name, group)] = x

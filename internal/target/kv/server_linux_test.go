@@ -50,7 +50,8 @@ func TestCommandGeneratesValidConfigForEveryNode(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", n.Name(), err, cmd.Files["run/kv.json"])
 		}
 		if c.ID != n.Name() || len(c.Peers) != 3 || c.Log != "bolt" || c.MaxBatch != 64 || c.Kick != (i == 0) ||
-			time.Duration(c.Heartbeat) != 500*time.Millisecond || !strings.HasPrefix(c.Client, n.IP4().String()+":6379") {
+			time.Duration(c.Heartbeat) != 500*time.Millisecond ||
+			!strings.HasPrefix(c.Client, n.IP4().String()+":6379") {
 			t.Errorf("%s: %+v", n.Name(), c)
 		}
 	}
@@ -74,10 +75,12 @@ func TestDownstreamConfigPointsToCacheNode(t *testing.T) {
 	}
 	cache := cluster.NewCache(t.TempDir(), n.Peers())
 	d := config(n).Downstream
-	if d == nil || d.Addr != cache.IP4().String()+":6379" || d.Retries != 2 || d.OnError != "ignore" || time.Duration(d.Timeout) != 50*time.Millisecond {
+	if d == nil || d.Addr != cache.IP4().String()+":6379" || d.Retries != 2 || d.OnError != "ignore" ||
+		time.Duration(d.Timeout) != 50*time.Millisecond {
 		t.Errorf("downstream of a node: %+v", d)
 	}
-	if c := config(cache); c.ID != "cache" || c.Downstream != nil || len(c.Peers) != 1 || c.Log != "memory" || !strings.HasPrefix(c.Client, d.Addr) || c.Stages != "" {
+	if c := config(cache); c.ID != "cache" || c.Downstream != nil || len(c.Peers) != 1 || c.Log != "memory" ||
+		!strings.HasPrefix(c.Client, d.Addr) || c.Stages != "" {
 		t.Errorf("the cache: %+v", c)
 	}
 	for _, tt := range []struct {
@@ -119,7 +122,8 @@ func startKV(t testing.TB) (addr, admin string) {
 	}
 	dir := t.TempDir()
 	c := kvserver.Config{
-		ID: "n1", Dir: filepath.Join(dir, "data"), Client: free(), Raft: free(), Admin: filepath.Join(dir, "admin.sock"), Kick: true, LogLevel: "off",
+		ID: "n1", Dir: filepath.Join(dir, "data"), Client: free(), Raft: free(), Admin: filepath.Join(dir,
+			"admin.sock"), Kick: true, LogLevel: "off",
 	}
 	c.Peers = []kvserver.Peer{{ID: "n1", Raft: c.Raft, Client: c.Client}}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -136,7 +140,8 @@ func startKV(t testing.TB) (addr, admin string) {
 // This test runs the real client against the real server, and then checks the server's metrics.
 func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 	addr, admin := startKV(t)
-	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})
+	c, err := NewDialer().Dial(t.Context(),
+		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +149,8 @@ func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
 		rep := doWithTimeout(t, c, 20*time.Second, req)
-		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
+		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) ||
+			(found != nil && *found != *rep.Found) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
@@ -194,10 +200,12 @@ func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 
 func TestFlattenedMetricsMatchDeclaredMetricNames(t *testing.T) {
 	stats := map[string]string{
-		"state": "Leader", "term": "2", "commit_index": "7", "applied_index": "7", "last_log_index": "8", "fsm_pending": "0", "last_contact": "0",
+		"state": "Leader", "term": "2", "commit_index": "7", "applied_index": "7", "last_log_index": "8",
+		"fsm_pending": "0", "last_contact": "0",
 	}
 	runtest.Names(t, run.RuntimeSource, flattenMetrics(kvserver.Metrics{
-		Downstream: &kvserver.DownstreamMetrics{}, Raft: stats, Shards: []kvserver.ShardMetrics{{Raft: stats}, {Raft: stats}},
+		Downstream: &kvserver.DownstreamMetrics{}, Raft: stats,
+		Shards: []kvserver.ShardMetrics{{Raft: stats}, {Raft: stats}},
 	}))
 }
 

@@ -13,7 +13,10 @@ import (
 )
 
 // managedFields lists the fields of kvserver's configuration that brownout sets, and that a scenario must not set.
-var managedFields = []string{"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps", "downstream"}
+var managedFields = []string{
+	"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps",
+	"downstream",
+}
 
 // Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
 func (t *Server) Settings() (config, downstream map[string]string, err error) {

@@ -33,7 +33,8 @@ func TestCheckRejectsDisablingADefenceWhenDefendIsSet(t *testing.T) {
 		if name == "defend" {
 			continue
 		}
-		if got := checkSettings(map[string]string{"defend": "true", name: off}); len(got) != 1 || got[0].Setting != name {
+		if got := checkSettings(map[string]string{"defend": "true", name: off}); len(got) != 1 ||
+			got[0].Setting != name {
 			t.Errorf("%s: %s with defend: mistakes %v, want one", name, off, got)
 		}
 		if got := checkSettings(map[string]string{name: off}); len(got) != 0 {

@@ -223,7 +223,10 @@ func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *cl
 	case answer.Error != nil:
 		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // a read has no effect
 	case answer.Message == nil:
-		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data)}
+		return e, &client.Attempt{
+			Result: client.Maybe,
+			Err:    fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data),
+		}
 	}
 	e.revision = answer.Message.Seq
 	if (message{header: string(answer.Message.Hdrs)}).headerField(headerOperation) == "" {
@@ -253,7 +256,10 @@ func (c *caller) publish(at callScope, key, header, value string) (seq uint64, a
 		Seq   uint64    `json:"seq"`
 	}
 	if err := json.Unmarshal(m.data, &ack); err != nil {
-		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to put: %w", history.ErrUnreadable, err)}, false
+		return 0, client.Attempt{
+			Result: client.Maybe,
+			Err:    fmt.Errorf("%w to put: %w", history.ErrUnreadable, err),
+		}, false
 	}
 	if ack.Error != nil {
 		result, conflict := classifyWriteError(ack.Error.ErrCode)

@@ -77,7 +77,9 @@ func answerPings(to *client.Conn) bool {
 
 // request sends a message and returns the reply. After an error, sent reports whether the server may have received any
 // of the message.
-func (c *conn) request(ctx context.Context, addr string, deadline time.Time, subject, header string, data []byte) (m message, sent bool, err error) {
+func (c *conn) request(
+	ctx context.Context, addr string, deadline time.Time, subject, header string, data []byte,
+) (m message, sent bool, err error) {
 	inbox := c.nextInbox()
 	c.sendBuf = appendMessage(c.sendBuf[:0], subject, inbox, header, data)
 	sent, err = c.Ask(ctx, addr, deadline, c.sendBuf, func(in *bufio.Reader) (err error) {

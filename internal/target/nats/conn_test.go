@@ -27,7 +27,8 @@ func TestReadAnswer(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, err, tt.wrong)
 			continue
 		}
-		if tt.wrong == nil && (m.status != tt.want.status || m.header != tt.want.header || string(m.data) != string(tt.want.data)) {
+		if tt.wrong == nil && (m.status != tt.want.status || m.header != tt.want.header ||
+			string(m.data) != string(tt.want.data)) {
 			t.Errorf("%s: %+v, want %+v", tt.name, m, tt.want)
 		}
 	}

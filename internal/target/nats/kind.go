@@ -16,8 +16,9 @@ import (
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: checkSettings, Guarantees: guarantees,
-	Logins:  []string{kind.UserPassword, kind.Token},
-	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: whyActionUnsupported,
+	Logins:    []string{kind.UserPassword, kind.Token},
+	Actions:   []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot},
+	Refuses:   whyActionUnsupported,
 	Workloads: []string{"watch", catalog.Stream, catalog.Queue},
 	Fixed:     []string{settingReads}, NoRejoin: "NATS does not take a removed server back within a run",
 }
@@ -64,7 +65,8 @@ var settings = []kind.Setting{
 		Doc: "fsync interval, or always to fsync before each acknowledgement",
 	},
 	{
-		Name: settingReads, Form: kind.Word, Words: []string{readsFromLeader, readsFromAnyReplica}, Default: readsFromLeader,
+		Name: settingReads, Form: kind.Word, Words: []string{readsFromLeader, readsFromAnyReplica},
+		Default: readsFromLeader,
 		Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only " +
 			"while it is partitioned",
 	},

@@ -109,7 +109,8 @@ func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte
 				routes = append(routes, strconv.Quote("nats://"+p.Host()+":"+strconv.Itoa(clusterPort)))
 			}
 		}
-		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort), strings.Join(routes, ", "))
+		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort),
+			strings.Join(routes, ", "))
 	}
 	if t.systemAccount {
 		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", operator)

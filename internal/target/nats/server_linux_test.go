@@ -60,7 +60,8 @@ func TestConfigurationHasSettingsAndRoutesToPeers(t *testing.T) {
 			t.Errorf("no %s in\n%s", part, text)
 		}
 	}
-	if alone := string(s.configuration(cluster.NewNode(t.TempDir(), 0, 1), s.Config)); strings.Contains(alone, "cluster {") {
+	if alone := string(s.configuration(cluster.NewNode(t.TempDir(), 0, 1), s.Config)); strings.Contains(alone,
+		"cluster {") {
 		t.Errorf("a cluster of one:\n%s", alone)
 	}
 }
@@ -78,7 +79,8 @@ func TestStatusComesFromBucketRaftGroup(t *testing.T) {
 	} {
 		g, err := parseBucketGroup(fmt.Appendf(nil, form, tt.state, tt.leader))
 		st := g.status("n2")
-		if err != nil || st.Role != tt.want.Role || st.Leader != tt.want.Leader || st.Ready != tt.want.Ready || st.Term != 3 || st.Applied != 9 {
+		if err != nil || st.Role != tt.want.Role || st.Leader != tt.want.Leader || st.Ready != tt.want.Ready ||
+			st.Term != 3 || st.Applied != 9 {
 			t.Errorf("%s: %+v, %v, want %+v", tt.state, st, err, tt.want)
 		}
 	}
@@ -102,7 +104,8 @@ func TestExternalKeyValueClients(t *testing.T) {
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
 		rep := doWithTimeout(t, client, 10*time.Second, req)
-		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
+		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) ||
+			(found != nil && *found != *rep.Found) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
@@ -137,10 +140,12 @@ func TestExternalKeyValueClients(t *testing.T) {
 	}
 	direct := to
 	direct.Options = map[string]string{settingReads: readsFromAnyReplica}
-	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second, history.Request{Kind: history.Get, Key: "none"}); rep.Outcome != history.OK || rep.Found != nil {
+	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second,
+		history.Request{Kind: history.Get, Key: "none"}); rep.Outcome != history.OK || rep.Found != nil {
 		t.Errorf("a direct get of nothing: %+v", rep)
 	}
-	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second, getRequest); rep.Outcome != history.OK || rep.Found == nil {
+	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second, getRequest); rep.Outcome != history.OK ||
+		rep.Found == nil {
 		t.Errorf("a direct get: %+v", rep)
 	}
 }

@@ -80,7 +80,10 @@ func parseBucketGroup(body []byte) (raftGroup, error) {
 }
 
 func (g raftGroup) status(node string) cluster.Status {
-	st := cluster.Status{Node: node, Role: cluster.RoleFollower, Leader: g.Peers[g.Leader].Name, Term: g.Term, Applied: g.Applied}
+	st := cluster.Status{
+		Node: node, Role: cluster.RoleFollower, Leader: g.Peers[g.Leader].Name, Term: g.Term,
+		Applied: g.Applied,
+	}
 	switch g.State {
 	case "LEADER":
 		st.Role = cluster.RoleLeader

@@ -223,7 +223,10 @@ func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 		return e, errDropped
 	}
 	key := strings.TrimPrefix(m.subject, keyPrefix)
-	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.headerField(headerOperation) != ""}, nil
+	return catalog.Entry{
+		Key: key, Value: string(m.data), Revision: revision,
+		Deleted: m.headerField(headerOperation) != "",
+	}, nil
 }
 
 // answerControl replies to a heartbeat or flow-control message. It returns errDropped if the message shows that the

@@ -319,7 +319,10 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 		case <-ctx.Done():
 		case <-timer.C:
 		}
-		return client.Attempt{Result: client.Maybe, Err: &client.NoAnswerError{Err: context.DeadlineExceeded}, Broken: true}
+		return client.Attempt{
+			Result: client.Maybe, Err: &client.NoAnswerError{Err: context.DeadlineExceeded},
+			Broken: true,
+		}
 	}
 }
 
@@ -362,7 +365,8 @@ func (l *execClient) parseReply(line []byte, req history.Request) (client.Attemp
 		}
 		return client.Attempt{Result: client.Never, Reply: rep, Err: reason}, nil
 	}
-	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", history.ClientGarbled, a.Outcome)
+	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown",
+		history.ClientGarbled, a.Outcome)
 }
 
 // A stderrTail forwards a program's standard error to the log and keeps the last 4 KiB.

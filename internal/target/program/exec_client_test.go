@@ -70,7 +70,8 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
 			got := c.Do(ctx, history.Request{Kind: history.Get, Key: "k7"})
-			if got.Outcome != tt.want.Outcome || got.Node != tt.want.Node || (got.Found == nil) != (tt.want.Found == nil) || (got.Found != nil && *got.Found != *tt.want.Found) {
+			if got.Outcome != tt.want.Outcome || got.Node != tt.want.Node ||
+				(got.Found == nil) != (tt.want.Found == nil) || (got.Found != nil && *got.Found != *tt.want.Found) {
 				t.Errorf("%+v, want %+v", got, tt.want)
 			}
 			if tt.why != "" && (got.Err == nil || !strings.Contains(got.Err.Error(), tt.why)) {

@@ -23,10 +23,14 @@ var Declarable = []kind.Setting{
 	},
 	{
 		Name: "isolation", Form: kind.Word,
-		Words: []string{"read_uncommitted", "read_committed", "snapshot_isolation", "serializable", "strict_serializable"},
-		Doc:   "isolation level of transactions; the workload txn is judged by it unless expect names one",
+		Words: []string{
+			"read_uncommitted", "read_committed", "snapshot_isolation", "serializable",
+			"strict_serializable",
+		},
+		Doc: "isolation level of transactions; the workload txn is judged by it unless expect names one",
 	},
-	workloadGuaranteeSetting("watch"), workloadGuaranteeSetting("lease"), workloadGuaranteeSetting("stream"), workloadGuaranteeSetting("queue"),
+	workloadGuaranteeSetting("watch"), workloadGuaranteeSetting("lease"), workloadGuaranteeSetting("stream"),
+	workloadGuaranteeSetting("queue"),
 }
 
 func workloadGuaranteeSetting(workload string) kind.Setting {

@@ -31,7 +31,8 @@ func findInImage(image, name, path string) (inside, file string, err error) {
 		}
 	}
 	for _, inside := range candidates {
-		fd, err := unix.Openat2(int(root.Fd()), inside, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
+		fd, err := unix.Openat2(int(root.Fd()), inside,
+			&unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
 		if err != nil {
 			continue
 		}

@@ -26,11 +26,13 @@ func TestFindInImage(t *testing.T) {
 		{"absolute", "", "/usr/bin/absolute", "opt/store-7"},
 		{"relative", "", "/usr/bin/relative", "usr/bin/relative"},
 	} {
-		if inside, file, err := findInImage(image, tt.name, tt.path); err != nil || inside != tt.inside || file != in(tt.file) {
+		if inside, file, err := findInImage(image, tt.name, tt.path); err != nil || inside != tt.inside ||
+			file != in(tt.file) {
 			t.Errorf("%s: %s, %s, %v; want %s, %s", tt.name, inside, file, err, tt.inside, tt.file)
 		}
 	}
-	if _, _, err := findInImage(image, "sh", ""); err == nil || !strings.Contains(err.Error(), "has no sh in /usr/local/sbin") {
+	if _, _, err := findInImage(image, "sh", ""); err == nil ||
+		!strings.Contains(err.Error(), "has no sh in /usr/local/sbin") {
 		t.Errorf("a program that only the host has: %v", err)
 	}
 }

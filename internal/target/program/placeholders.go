@@ -159,7 +159,8 @@ func placeholderValue(whole, format string, me int, nodes []Place) (string, erro
 	case dotted:
 		return scalarValue(word, candidates[0]), nil
 	case me < 0:
-		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal, candidates[0].Name, word)
+		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal,
+			candidates[0].Name, word)
 	}
 	return scalarValue(word, nodes[me]), nil
 }
@@ -170,7 +171,8 @@ func formatNodes(word, format string, nodes []Place) (text string, err error) {
 	for _, n := range nodes {
 		parts = append(parts, formatFieldPattern().ReplaceAllStringFunc(format, func(m string) string {
 			if !slices.Contains(scalarPlaceholders, m[1:len(m)-1]) {
-				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m, strings.Join(scalarPlaceholders, ">, <"))
+				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m,
+					strings.Join(scalarPlaceholders, ">, <"))
 			}
 			return scalarValue(m[1:len(m)-1], n)
 		}))

@@ -118,7 +118,8 @@ func (t *Target) resolveClient(dir string) error {
 	t.client = Lines
 	argv := slices.Clone(t.spec.Client)
 	for i, a := range argv {
-		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../") {
+		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") ||
+			strings.HasPrefix(a, "../") {
 			if _, err := os.Stat(p); err != nil {
 				return fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", a, dir)
 			}

@@ -71,7 +71,8 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st 
 	t.sql.lastQueryOK.Store(n.Name(), err == nil)
 	if !access.Refused(err) {
 		t.sql.refusedSince.Delete(n.Name())
-	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
+	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(),
+		time.Now()); time.Since(first.(time.Time)) < loginGrace {
 		a.Err = errors.New(err.Error()) // during the grace period, hide the refusal, which would end the run
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}

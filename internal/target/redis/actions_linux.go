@@ -19,7 +19,9 @@ const handoverTimeout = 1500 * time.Millisecond
 
 // adminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
 // server is only busy.
-func (t *Server) adminCommands(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
+func (t *Server) adminCommands(
+	ctx context.Context, n *cluster.Node, port int, commands ...[]string,
+) ([]resp.Reply, error) {
 	replies, err := t.probe.query(ctx, n, port, commands...)
 	for _, r := range replies {
 		switch {
@@ -133,7 +135,8 @@ func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, r
 		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
 	}
 	for _, p := range members {
-		if _, failed := t.adminCommands(ctx, p, sentinelPort, commands...); failed != nil && p.Membership() != cluster.Down {
+		if _, failed := t.adminCommands(ctx, p, sentinelPort, commands...); failed != nil &&
+			p.Membership() != cluster.Down {
 			return failed
 		}
 	}
@@ -162,7 +165,11 @@ var maintenanceOps = map[cluster.Maintenance]struct {
 	count, active, status string
 }{
 	cluster.Snapshot: {[]string{"BGSAVE", "SCHEDULE"}, "rdb_saves", "rdb_bgsave_in_progress", "rdb_last_bgsave_status"},
-	cluster.Compact:  {[]string{"BGREWRITEAOF"}, "aof_rewrites", "aof_rewrite_in_progress", "aof_last_bgrewrite_status"},
+	cluster.Compact: {
+		[]string{"BGREWRITEAOF"},
+		"aof_rewrites", "aof_rewrite_in_progress",
+		"aof_last_bgrewrite_status",
+	},
 }
 
 // Maintain implements [cluster.Maintained].

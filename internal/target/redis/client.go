@@ -142,7 +142,9 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 }
 
 // readFromReplica sends a read to a replica, or to the primary if no replica can serve it.
-func (c *caller) readFromReplica(ctx context.Context, primary string, deadline time.Time, req history.Request) client.Attempt {
+func (c *caller) readFromReplica(
+	ctx context.Context, primary string, deadline time.Time, req history.Request,
+) client.Attempt {
 	for range c.nodes {
 		addr := c.nodes[0]
 		if addr != primary {
@@ -178,7 +180,8 @@ func (c *caller) exchange(
 	waits := c.waitReplicas != "" && !req.Kind.IsRead() && req.Kind != history.Dequeue
 	if waits {
 		replies = append(replies, &acks)
-		c.sendBuf = resp.AppendCommand(c.sendBuf, "WAIT", c.waitReplicas, strconv.FormatInt(max(1, c.waitTimeout.Milliseconds()), 10))
+		c.sendBuf = resp.AppendCommand(c.sendBuf, "WAIT", c.waitReplicas,
+			strconv.FormatInt(max(1, c.waitTimeout.Milliseconds()), 10))
 	}
 	sent, err := c.conns.Ask(ctx, addr, deadline, c.sendBuf, resp.Into(replies...))
 	if err != nil {
@@ -252,7 +255,9 @@ func (c *caller) checkReplicated(acks resp.Reply) error {
 }
 
 // failedAttempt returns the result of an operation that got an error reply or an unexpected reply.
-func (c *caller) failedAttempt(ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error) client.Attempt {
+func (c *caller) failedAttempt(
+	ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error,
+) client.Attempt {
 	a := client.Attempt{Err: err}
 	if r.Kind != '-' { // the connection is out of sync, so later replies would be mismatched too
 		c.conns.Drop(addr)

@@ -218,7 +218,8 @@ func TestWriteToReplicaIsRedirectedToPrimary(t *testing.T) {
 
 // Clients must follow the Sentinel, because a former primary accepts writes until it learns that it was replaced.
 func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
-	old, primary := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$3\r\nold"}), newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$3\r\nnew"})
+	old, primary := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$3\r\nold"}), newFakeServer(t,
+		map[string]string{"SET": "+OK", "GET": "$3\r\nnew"})
 	sentinel := newFakeServer(t, map[string]string{"SENTINEL": primary.sentinelAddrReply()})
 	options := map[string]string{"sentinel": sentinel.port()}
 	c := dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
@@ -234,7 +235,8 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
 	doWithTimeout(t, c, time.Second, putRequest)
-	if rep := doWithTimeout(t, c, time.Second, getRequest); rep.Node != "n1" || rep.Found == nil || *rep.Found != "old" {
+	if rep := doWithTimeout(t, c, time.Second, getRequest); rep.Node != "n1" || rep.Found == nil ||
+		*rep.Found != "old" {
 		t.Errorf("a read from a replica: %+v", rep)
 	}
 	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Node != "n2" {

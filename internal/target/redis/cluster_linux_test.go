@@ -29,7 +29,8 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 			c := targettest.Up(t, target, cluster.Config{})
 			to := targettest.Clients(c)
 			client := dial(t, to)
-			if rep := doWithTimeout(t, client, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n1" {
+			if rep := doWithTimeout(t, client, 5*time.Second, putRequest); rep.Outcome != history.OK ||
+				rep.Node != "n1" {
 				t.Fatalf("first write: %+v", rep)
 			}
 			first := c.Nodes()[0]
@@ -41,7 +42,8 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				return err == nil && len(pids) == 0
 			})
 			waitUntil(t, ctx, "another node takes a write", func() bool { // the first attempt may still go to the dead node
-				return doWithTimeout(t, client, 30*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
+				return doWithTimeout(t, client, 30*time.Second,
+					history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
 			})
 			if err := first.Start(ctx); err != nil {
 				t.Fatal(err)
@@ -51,7 +53,8 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				return st.Role == cluster.RoleFollower && st.Ready
 			})
 			to.Prefer = "n1"
-			if rep := doWithTimeout(t, dial(t, to), 5*time.Second, getRequest); rep.Node != "n1" || rep.Found == nil || *rep.Found != "w" {
+			if rep := doWithTimeout(t, dial(t, to), 5*time.Second, getRequest); rep.Node != "n1" || rep.Found == nil ||
+				*rep.Found != "w" {
 				t.Errorf("a read from it: %+v", rep)
 			}
 		})

@@ -35,7 +35,10 @@ var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.
 
 // fixedSettings lists the settings that a restart cannot change: those of the clients, and those that Sentinel or the
 // cluster persists.
-var fixedSettings = []string{settingWait, settingWaitTimeout, settingReads, settingFailoverTimeout, settingShards, settingAnnounce}
+var fixedSettings = []string{
+	settingWait, settingWaitTimeout, settingReads, settingFailoverTimeout, settingShards,
+	settingAnnounce,
+}
 
 // Durable holds the settings that make writes wait for fsync.
 var Durable = map[string]string{settingFsync: "always"}
@@ -73,11 +76,15 @@ var settings = []kind.Setting{
 		Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; " +
 			"no: left to the kernel",
 	},
-	{Name: settingWait, Least: 0, Most: 24, Default: "0", Doc: "replicas that must acknowledge a write (the client sends " +
-		"WAIT after each). If fewer do so in time, the outcome is unknown"},
 	{
-		Name: settingWaitTimeout, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms",
-		Doc: "timeout of WAIT; requires wait",
+		Name: settingWait, Least: 0, Most: 24, Default: "0",
+		Doc: "replicas that must acknowledge a write (the client sends " +
+			"WAIT after each). If fewer do so in time, the outcome is unknown",
+	},
+	{
+		Name: settingWaitTimeout, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute),
+		Default: "500ms",
+		Doc:     "timeout of WAIT; requires wait",
 	},
 	{
 		Name: settingMinReplicas, Least: 0, Most: 24, Default: "0",
@@ -89,7 +96,8 @@ var settings = []kind.Setting{
 			"min_replicas_to_write",
 	},
 	{
-		Name: settingDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s",
+		Name: settingDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+		Default: "1s",
 		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
 			"default is 30s); with shards, cluster-node-timeout",
 	},
@@ -100,8 +108,9 @@ var settings = []kind.Setting{
 			"default is 3m)",
 	},
 	{
-		Name: settingReads, Form: kind.Word, Words: []string{readsFromPrimary, readsFromReplica}, Default: readsFromPrimary,
-		Doc: "where clients with endpoints: leader send reads; replica reads may be stale",
+		Name: settingReads, Form: kind.Word, Words: []string{readsFromPrimary, readsFromReplica},
+		Default: readsFromPrimary,
+		Doc:     "where clients with endpoints: leader send reads; replica reads may be stale",
 	},
 	{
 		Name: settingShards, Least: 1, Most: 25,
@@ -118,14 +127,23 @@ var settings = []kind.Setting{
 
 // checkSettings returns the mistakes in config that validating each setting by itself does not find.
 func checkSettings(config map[string]string) (out []kind.Mistake) {
-	for _, s := range []struct{ name, of string }{{settingWaitTimeout, settingWait}, {settingReplicaLag, settingMinReplicas}} {
+	for _, s := range []struct{ name, of string }{
+		{settingWaitTimeout, settingWait},
+		{settingReplicaLag, settingMinReplicas},
+	} {
 		if config[s.name] != "" && (config[s.of] == "" || config[s.of] == "0") {
-			out = append(out, kind.Mistake{Setting: s.name, Msg: fmt.Sprintf("%s has no effect without %s", s.name, s.of)})
+			out = append(out, kind.Mistake{
+				Setting: s.name,
+				Msg:     fmt.Sprintf("%s has no effect without %s", s.name, s.of),
+			})
 		}
 	}
 	if d := kind.Duration(config, settingReplicaLag); d%time.Second != 0 {
 		out = append(out,
-			kind.Mistake{Setting: settingReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[settingReplicaLag])})
+			kind.Mistake{
+				Setting: settingReplicaLag,
+				Msg:     fmt.Sprintf("%s: must be whole seconds", config[settingReplicaLag]),
+			})
 	}
 	return append(out, checkCluster(config)...)
 }
@@ -147,7 +165,8 @@ func checkCluster(config map[string]string) (out []kind.Mistake) {
 	case config[settingReads] == readsFromReplica:
 		bad(settingReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
 	case config[settingFailoverTimeout] != "" && config[settingFailoverTimeout] != defaultFailoverTimeout:
-		bad(settingFailoverTimeout, "a Redis Cluster has no Sentinel", "remove it; down_after sets cluster-node-timeout")
+		bad(settingFailoverTimeout, "a Redis Cluster has no Sentinel",
+			"remove it; down_after sets cluster-node-timeout")
 	}
 	return out
 }

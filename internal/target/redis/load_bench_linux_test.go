@@ -44,7 +44,9 @@ func BenchmarkLoadGenerator(b *testing.B) {
 }
 
 // cpuPerOperation calls runLoad, and returns the CPU time per operation of its child process, in nanoseconds.
-func cpuPerOperation(b *testing.B, port string, runLoad func(b *testing.B, port string) (ops int64, err error)) float64 {
+func cpuPerOperation(
+	b *testing.B, port string, runLoad func(b *testing.B, port string) (ops int64, err error),
+) float64 {
 	var before, after syscall.Rusage
 	err1 := syscall.Getrusage(syscall.RUSAGE_CHILDREN, &before)
 	ops, err2 := runLoad(b, port)

@@ -40,7 +40,8 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	addr := conn.RemoteAddr().String()
 	text := strings.ToLower(r.Text)
 	switch { // Do not quote these two replies in the error, because they may contain the password.
-	case isUnknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text, "no password is"):
+	case isUnknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text,
+		"no password is"):
 		return &access.RefusedError{What: addr + " has no password", Remedy: "remove target.auth, or add its user"}
 	case strings.HasPrefix(text, "err wrong number"):
 		return &access.RefusedError{What: addr + " has no users", Remedy: "remove target.auth.user"}
@@ -77,7 +78,8 @@ func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialF
 	plain := client.Conns{Connect: base}
 	defer plain.Close()
 	var r resp.Reply
-	_, failed := plain.Ask(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"), resp.Into(&r))
+	_, failed := plain.Ask(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"),
+		resp.Into(&r))
 	if failed == nil && (r.Text == "PONG" || asRefusal(a, addr, r) != nil) {
 		return access.TLSUnsupported(addr)
 	}

@@ -54,7 +54,8 @@ func TestFindExplainsWhyServerBinaryIsUnusable(t *testing.T) {
 
 func TestSettingsAppearInConfigFiles(t *testing.T) {
 	s := &Server{Installed: kind.Installed{Config: map[string]string{
-		settingFsync: "always", settingMinReplicas: "1", settingReplicaLag: "2s", settingDownAfter: "300ms", settingFailoverTimeout: "3s", settingConf: "hz 50\nmaxmemory 10mb",
+		settingFsync: "always", settingMinReplicas: "1", settingReplicaLag: "2s", settingDownAfter: "300ms",
+		settingFailoverTimeout: "3s", settingConf: "hz 50\nmaxmemory 10mb",
 	}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	files := s.Command(n).Files
@@ -63,7 +64,8 @@ func TestSettingsAppearInConfigFiles(t *testing.T) {
 		"run/first/server.conf": {"replicaof 10.77.0.1 6379"},
 		"run/first/sentinel.conf": {
 			"sentinel monitor brownout 10.77.0.1 6379 2", "sentinel failover-timeout brownout 3000",
-			"sentinel known-replica brownout 10.77.0.3 6379", "sentinel known-sentinel brownout 10.77.0.3 26379 " + sentinelID(n.Peers()[2]),
+			"sentinel known-replica brownout 10.77.0.3 6379", "sentinel known-sentinel brownout 10.77.0.3 26379 " +
+				sentinelID(n.Peers()[2]),
 		},
 	} {
 		for _, line := range lines {
@@ -123,11 +125,13 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 	} {
 		tt.want.Node, tt.want.Term = "n2", 4
 		st, err := statusFromReplies(n, pong, tt.role, tt.leader, epoch)
-		if err != nil || st.Node != tt.want.Node || st.Role != tt.want.Role || st.Leader != tt.want.Leader || st.Ready != tt.want.Ready || st.Applied != tt.want.Applied || st.Term != 4 {
+		if err != nil || st.Node != tt.want.Node || st.Role != tt.want.Role || st.Leader != tt.want.Leader ||
+			st.Ready != tt.want.Ready || st.Applied != tt.want.Applied || st.Term != 4 {
 			t.Errorf("%s: %+v, %v, want %+v", tt.name, st, err, tt.want)
 		}
 	}
-	if _, err := statusFromReplies(n, resp.Reply{Kind: '-', Text: "LOADING"}, arrayReply("master", "7"), arrayReply("10.77.0.2", "6379"), epoch); err == nil {
+	if _, err := statusFromReplies(n, resp.Reply{Kind: '-', Text: "LOADING"}, arrayReply("master", "7"),
+		arrayReply("10.77.0.2", "6379"), epoch); err == nil {
 		t.Error("a server that loads its data is ready")
 	}
 }
@@ -142,7 +146,8 @@ func startServer(t *testing.T, f flavour, args ...string) string {
 	addr := ln.Addr().String()
 	ln.Close()
 	_, port, _ := net.SplitHostPort(addr)
-	cmd := exec.Command(f.program, append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", ""}, args...)...)
+	cmd := exec.Command(f.program,
+		append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", ""}, args...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +177,8 @@ func TestExternalKeyValueOperations(t *testing.T) {
 			want := func(req history.Request, found *string, swapped bool) {
 				t.Helper()
 				rep := doWithTimeout(t, c, 10*time.Second, req)
-				if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || (found != nil && *found != *rep.Found) {
+				if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) ||
+					(found != nil && *found != *rep.Found) {
 					t.Errorf("%s: %+v", req.Kind, rep)
 				}
 			}
@@ -190,7 +196,8 @@ func TestExternalKeyValueOperations(t *testing.T) {
 			want(getRequest, nil, false)
 
 			alone := dial(t, workload.Cluster{Options: map[string]string{optWait: "1", optWaitTime: "10ms"}}, addr)
-			if rep := doWithTimeout(t, alone, 10*time.Second, putRequest); rep.Outcome != history.Unknown || !strings.Contains(rep.Err.Error(), "0 of 1 replicas") {
+			if rep := doWithTimeout(t, alone, 10*time.Second, putRequest); rep.Outcome != history.Unknown ||
+				!strings.Contains(rep.Err.Error(), "0 of 1 replicas") {
 				t.Errorf("a write that no replica has: %+v", rep)
 			}
 
@@ -212,7 +219,8 @@ func expectRefused(t *testing.T, c workload.Client, req history.Request, word st
 	t.Helper()
 	var rep history.Reply
 	for range 20 {
-		if rep = doWithTimeout(t, c, 200*time.Millisecond, req); rep.Err == nil || strings.Contains(rep.Err.Error(), word) {
+		if rep = doWithTimeout(t, c, 200*time.Millisecond, req); rep.Err == nil ||
+			strings.Contains(rep.Err.Error(), word) {
 			break
 		}
 	}

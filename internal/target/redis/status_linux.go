@@ -21,7 +21,8 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	sentinel, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
+	sentinel, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName},
+		[]string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
 		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
@@ -42,13 +43,15 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 	}
 	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
 	unset := details["down-after-milliseconds"] == "30000" // Sentinel's default
-	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
+	if unset && len(n.Replicas()) == 1 &&
+		limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
 	if details["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
 		return false, nil
 	}
-	r, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
+	r, err := t.probe.query(ctx, n, sentinelPort,
+		[]string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
 	if err == nil && r[0].Kind == '-' {
 		err = errors.New(r[0].Text)
 	}

@@ -58,7 +58,8 @@ func offsetOf(id string) (int64, error) {
 	ms, msErr := strconv.ParseUint(first, 10, 43)
 	sequence, err := strconv.ParseUint(second, 10, 64)
 	if msErr != nil || err != nil || sequence >= offsetsPerMillisecond {
-		return 0, fmt.Errorf("entry id %.40q is not MILLISECONDS-SEQUENCE with a sequence below %d", id, offsetsPerMillisecond)
+		return 0, fmt.Errorf("entry id %.40q is not MILLISECONDS-SEQUENCE with a sequence below %d", id,
+			offsetsPerMillisecond)
 	}
 	return int64(ms*offsetsPerMillisecond + sequence), nil
 }

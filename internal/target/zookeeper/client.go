@@ -394,7 +394,9 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 
 // roundTrip sends the caller's buffered requests and reads the reply. ifUnanswered becomes the operation's result if
 // the requests were sent but no reply arrived.
-func (o *operation) roundTrip(ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error)) (code replyCode, err error) {
+func (o *operation) roundTrip(
+	ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error),
+) (code replyCode, err error) {
 	wasSent, err := o.c.conns.Ask(o.ctx, o.addr, o.deadline, o.c.sendBuf, func(in *bufio.Reader) (err error) {
 		code, err = read(in)
 		return err

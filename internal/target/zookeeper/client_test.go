@@ -67,7 +67,8 @@ func TestKeyValueOperations(t *testing.T) {
 		} {
 			step.req.Key = testKey
 			a := call(t, c, n.addr(), step.req)
-			if a.Result != client.Answered || a.Reply.Outcome != history.OK || a.Reply.Swapped != step.swapped || !equalPtr(a.Reply.Found, step.found) {
+			if a.Result != client.Answered || a.Reply.Outcome != history.OK || a.Reply.Swapped != step.swapped ||
+				!equalPtr(a.Reply.Found, step.found) {
 				t.Errorf("reads %s, step %d %s: %+v", reads, i, step.req.Kind, a)
 			}
 		}
@@ -105,7 +106,8 @@ func TestUnansweredRequestIsUnknownOnlyIfItWrites(t *testing.T) {
 		}
 		e.intercept = func(request string) (replyCode, bool, bool) { return 0, request == tt.silent, false }
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: tt.kind, Key: testKey, Expect: "old", Value: "new"})
+		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(),
+			history.Request{Kind: tt.kind, Key: testKey, Expect: "old", Value: "new"})
 		var asked []string
 		for _, r := range e.requests() {
 			word, _, _ := strings.Cut(r, " ")
@@ -139,7 +141,8 @@ func TestErrorCodeDeterminesWriteResult(t *testing.T) {
 		e := newEnsemble()
 		e.intercept = func(string) (replyCode, bool, bool) { return tt.code, false, true }
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: history.Put, Key: testKey, Value: "v"})
+		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(),
+			history.Request{Kind: history.Put, Key: testKey, Value: "v"})
 		if a.Result != tt.want || a.Err == nil || a.Broken {
 			t.Errorf("error %d: %+v, want %v", tt.code, a, tt.want)
 		}
@@ -161,7 +164,8 @@ func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
 			return 0, false, false
 		}
 		n := e.startNode(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsLocal, n)), n.addr(), history.Request{Kind: kind, Key: testKey, Expect: "old", Value: "+new"})
+		a := call(t, newCaller(t, clusterOf("any", readsLocal, n)), n.addr(),
+			history.Request{Kind: kind, Key: testKey, Expect: "old", Value: "+new"})
 		if now := e.znodes[znodePath(testKey)]; a.Result != client.Answered || now.version != 6 || sets != 2 {
 			t.Errorf("%s: %+v after %d tries, version %d", kind, a, sets, now.version)
 		}

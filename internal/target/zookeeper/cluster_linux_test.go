@@ -29,7 +29,8 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	for _, n := range c.Nodes() {
 		lives += n.Lives()
 		v, err := target.Metrics(t.Context(), n)
-		if err != nil || v[run.ZKTransactions] == 0 || v[run.ZKEpoch] != 2 || v["other_pause_count"]+v["gc_pause_count"] == 0 {
+		if err != nil || v[run.ZKTransactions] == 0 || v[run.ZKEpoch] != 2 ||
+			v["other_pause_count"]+v["gc_pause_count"] == 0 {
 			t.Errorf("%s: %v, %v", n.Name(), v, err)
 		}
 	}

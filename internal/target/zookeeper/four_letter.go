@@ -19,7 +19,9 @@ const maxFourLetterReply = 1 << 20
 
 // sendFourLetter sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
 // dialer.
-func sendFourLetter(ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, timeout time.Duration) (string, error) {
+func sendFourLetter(
+	ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, timeout time.Duration,
+) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if connect == nil {

@@ -22,7 +22,8 @@ func TestParseSrvr(t *testing.T) {
 	if got, err := parseSrvr(srvrReply); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := parseSrvr("This ZooKeeper instance is not currently serving requests\n"); !errors.Is(err, errNotServing) {
+	if _, err := parseSrvr("This ZooKeeper instance is not currently serving requests\n"); !errors.Is(err,
+		errNotServing) {
 		t.Errorf("of a node without a leader: %v", err)
 	}
 	for _, bad := range []string{"", "srvr is not executed because it is not in the whitelist.\n", "Mode: leader\n", "Zxid: 0x1\n", "Mode: leader\nZxid: 0xg\n", "Mode: leader\nZxid: 0x1\nSent: many\n"} {

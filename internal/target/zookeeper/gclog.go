@@ -88,7 +88,8 @@ func (l *gcLog) parseLine(line string) {
 		to.lengths.Record(ns)
 		return
 	}
-	if strings.Contains(head, "start") || (!strings.Contains(text, "Pause ") && !strings.Contains(text, "Collection") && !strings.Contains(text, "Stall")) {
+	if strings.Contains(head, "start") || (!strings.Contains(text, "Pause ") && !strings.Contains(text, "Collection") &&
+		!strings.Contains(text, "Stall")) {
 		return
 	}
 	if m := stallLine.FindStringSubmatch(text); m != nil {

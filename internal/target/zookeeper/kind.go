@@ -72,7 +72,10 @@ var settings = []kind.Setting{
 
 // reservedFields lists the zoo.cfg fields that "zoo_cfg" must not contain, because brownout sets them or they have
 // their own setting.
-var reservedFields = []string{"dataDir", "dataLogDir", "clientPort", "clientPortAddress", "tickTime", "syncLimit", "dynamicConfigFile", "4lw.commands.whitelist"}
+var reservedFields = []string{
+	"dataDir", "dataLogDir", "clientPort", "clientPortAddress", "tickTime", "syncLimit",
+	"dynamicConfigFile", "4lw.commands.whitelist",
+}
 
 // checkSettings returns the mistakes in the garbage settings and in the extra zoo.cfg lines.
 func checkSettings(config map[string]string) (out []kind.Mistake) {

@@ -24,7 +24,8 @@ func TestCheckSettings(t *testing.T) {
 		for _, m := range checkSettings(tt.config) {
 			all = append(all, m.Setting+": "+m.Msg)
 		}
-		if got := strings.Join(all, "\n"); len(all) > 1 || (got == "") != (tt.want == "") || !strings.HasPrefix(got, tt.want) {
+		if got := strings.Join(all, "\n"); len(all) > 1 || (got == "") != (tt.want == "") ||
+			!strings.HasPrefix(got, tt.want) {
 			t.Errorf("%v: %q, want %q", tt.config, got, tt.want)
 		}
 	}

@@ -113,7 +113,8 @@ func addServerMetrics(v map[string]float64, s server, monitor map[string]float64
 		}
 	}
 	for name, zk := range map[string]string{
-		"request_read": "readlatency", "request_update": "updatelatency", "quorum_ack": "quorum_ack_latency", "txnlog_fsync": "fsynctime",
+		"request_read": "readlatency", "request_update": "updatelatency", "quorum_ack": "quorum_ack_latency",
+		"txnlog_fsync": "fsynctime",
 	} {
 		count, ok := monitor["zk_cnt_"+zk]
 		if !ok {

@@ -72,7 +72,10 @@ func (t *Target) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (name string, options map[string]string) {
-	options = map[string]string{optionReads: settingValue(t.config, "reads"), optionTick: settingValue(t.config, optionTick)}
+	options = map[string]string{
+		optionReads: settingValue(t.config, "reads"),
+		optionTick:  settingValue(t.config, optionTick),
+	}
 	if t.config["zoo_cfg"]+t.config["jvm"] != "" {
 		options[optionCustom] = "true"
 	}
@@ -153,7 +156,8 @@ func (t *Target) jvmOptions(config map[string]string, processNumber int) []strin
 		"-Xlog:gc*,safepoint:file=/notes/" + gcLogName(processNumber) + ":uptime,tags:filecount=0",
 		"-XX:+ExitOnOutOfMemoryError", "-XX:ErrorFile=/notes/crash.log",
 		"-XX:-UsePerfData", // otherwise the JVM writes to a file at each collection
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
+		"-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		// Runs are short, so fast compilation matters more than highly optimized code.
 		"-XX:TieredStopAtLevel=1",
 		"-Dsun.net.inetaddr.ttl=1", // by default, a peer's old address would be cached for 30 s
@@ -215,7 +219,8 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 
 // queryNode sends a four-letter command to n from inside its network namespace, and returns the reply.
 func queryNode(ctx context.Context, n *cluster.Node, word string) (string, error) {
-	return sendFourLetter(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
+	return sendFourLetter(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word,
+		inside.Within)
 }
 
 // Status implements [cluster.Target].

@@ -39,7 +39,8 @@ func TestCommandAppliesSettingsToJVMAndZooConfig(t *testing.T) {
 	c := target.Command(cluster.NewNode(t.TempDir(), 1, 3))
 	line := strings.Join(c.Argv, " ")
 	for _, want := range []string{
-		" 2 /usr/bin/java ", "-Xmx134217728 ", "file=/notes/gc-1.log", "-XX:+UseZGC", "-Dx=1 -Dy=2 Garbage /run/admin.sock 1048576 0 org.apache",
+		" 2 /usr/bin/java ", "-Xmx134217728 ", "file=/notes/gc-1.log", "-XX:+UseZGC",
+		"-Dx=1 -Dy=2 Garbage /run/admin.sock 1048576 0 org.apache",
 	} {
 		if !strings.Contains(line, want) {
 			t.Errorf("no %q in %s", want, line)
@@ -59,7 +60,8 @@ func TestCommandAppliesSettingsToJVMAndZooConfig(t *testing.T) {
 
 func TestSettingsIncludeDefaults(t *testing.T) {
 	config, _, err := (&Target{config: map[string]string{"gc": "serial"}}).Settings()
-	if err != nil || config["gc"] != "serial" || config["heap"] != "268435456" || config["snap_count"] != "100000" || config["jvm"] != "" {
+	if err != nil || config["gc"] != "serial" || config["heap"] != "268435456" || config["snap_count"] != "100000" ||
+		config["jvm"] != "" {
 		t.Errorf("%v, %v", config, err)
 	}
 }
@@ -71,11 +73,13 @@ func TestExternalUnusableHomeIsRejected(t *testing.T) {
 		{t.TempDir(), "zookeeper-3.9.3.jar", "nodes cannot access"},
 	} {
 		if tt.jar != "" {
-			if err := errors.Join(os.Mkdir(filepath.Join(tt.home, "lib"), 0o755), os.WriteFile(filepath.Join(tt.home, "lib", tt.jar), nil, 0o644)); err != nil {
+			if err := errors.Join(os.Mkdir(filepath.Join(tt.home, "lib"), 0o755),
+				os.WriteFile(filepath.Join(tt.home, "lib", tt.jar), nil, 0o644)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := findInstallation(tt.home); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
+		if _, err := findInstallation(tt.home); !errors.Is(err, errors.ErrUnsupported) ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.home, err, tt.want)
 		}
 	}
@@ -122,10 +126,12 @@ func TestExternalGarbageClassMatchesItsJavaSource(t *testing.T) {
 		return ""
 	}})
 	dir := t.TempDir()
-	if out, err := exec.CommandContext(t.Context(), "javac", "--release", "17", "-g:none", "-d", dir, "jvm/Garbage.java").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "javac", "--release", "17", "-g:none", "-d", dir,
+		"jvm/Garbage.java").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "Garbage.class")); err != nil || !bytes.Equal(b, garbageClass) {
-		t.Errorf("jvm/Garbage.class is not what jvm/Garbage.java says (%v): go generate ./internal/target/zookeeper", err)
+		t.Errorf("jvm/Garbage.class is not what jvm/Garbage.java says (%v): go generate ./internal/target/zookeeper",
+			err)
 	}
 }

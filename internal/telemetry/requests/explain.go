@@ -133,7 +133,8 @@ func (q *query) findCalls(r *request) (during, following *call) {
 		}
 		// A request that was answered before its call ended did not wait for the call. A request whose client gave up
 		// did.
-		awaited := (r.failed || end-minMessageGap <= r.finishTime()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
+		awaited := (r.failed || end-minMessageGap <= r.finishTime()) &&
+			(c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
 		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
 			during = c
 			latest = end

@@ -287,7 +287,8 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 		}
 		s.countExchange()
 		// The kernel notes the arrival on a new socket only while tracing is on.
-		counted := (s.arrivedTraced && s.unreadSince != 0) || (s.unreadSince == 0 && known && (s.reader == nil || k.tracing()))
+		counted := (s.arrivedTraced && s.unreadSince != 0) ||
+			(s.unreadSince == 0 && known && (s.reader == nil || k.tracing()))
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, counted: counted},
 			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
@@ -396,7 +397,8 @@ func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 		if c.parent != nil && c.parent.awaitsReply() {
 			t.resumeCaller(c, k.now)
 		}
-	case c.awaitsReply() && k.now-c.written > minMessageGap && (c.parent == nil || c.parent != t.current) && c.unsentWhy == "":
+	case c.awaitsReply() && k.now-c.written > minMessageGap && (c.parent == nil || c.parent != t.current) &&
+		c.unsentWhy == "":
 		s.countOutOfOrder()
 		c.lost = true
 	}

@@ -150,12 +150,14 @@ func (k *Tracker) Flush(end int64) []run.RequestSample {
 	for tid, t := range k.threads {
 		k.sumCPU(t, end)
 		t.trim(oldest - timelineRetention)
-		if last := t.lastSpan(); last.state == unknown && last.from <= end && (t.exited || end-last.from > idleRetention) {
+		if last := t.lastSpan(); last.state == unknown && last.from <= end &&
+			(t.exited || end-last.from > idleRetention) {
 			delete(k.threads, tid)
 			k.removedThreads = append(k.removedThreads, t)
 		}
 	}
-	k.removedThreads = slices.DeleteFunc(k.removedThreads, func(t *thread) bool { return t.clearIfEnded(oldest - timelineRetention) })
+	k.removedThreads = slices.DeleteFunc(k.removedThreads,
+		func(t *thread) bool { return t.clearIfEnded(oldest - timelineRetention) })
 	maps.DeleteFunc(k.sockets, func(_ uint64, s *socket) bool {
 		s.closed = s.closed || end-s.lastUsed > idleRetention
 		if !s.closed || s.lastUsed > end {

@@ -126,11 +126,13 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 			s.receive(3, 11).arrive(1).wake(1, 3).read(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked timer": 50 * ms, "blocked request blocked timer": 50 * ms}},
 		{"a client gives up before the upstream answers", func(s *script) {
-			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(100).addEvent(tp.Event{Kind: tp.Closed, Socket: 1})
+			s.receive(1, 1).write(1, 11).sleep(1,
+				tp.InEpoll).advanceMS(100).addEvent(tp.Event{Kind: tp.Closed, Socket: 1})
 			s.advanceMS(50).receive(1, 11)
 		}, parts{"peer 10.0.0.11:80": 100 * ms}},
 		{"a proxy waits for two upstreams", func(s *script) {
-			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(5).receive(1, 2).write(1, 12).sleep(1, tp.InEpoll).advanceMS(2)
+			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(5).receive(1, 2).write(1, 12).sleep(1,
+				tp.InEpoll).advanceMS(2)
 			s.receive(1, 12).write(1, 2).sleep(1, tp.InEpoll).advanceMS(73).receive(1, 11).write(1, 1)
 		}, parts{"peer 10.0.0.11:80": 80 * ms, "peer 10.0.0.12:80": 2 * ms}},
 		{"an event loop serves others until a timer expires", func(s *script) {
@@ -156,7 +158,8 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 			s.receive(2, 2).wake(1, 2).write(1, 1)
 		}, parts{"peer relayed 10.0.0.2": 20 * ms}},
 		{"only requests from before a pause count", func(s *script) {
-			s.receive(1, 1).sleep(1, tp.InSleep).addEvent(tp.Event{Kind: tp.Paused}).advanceMS(1).receive(2, 2).advanceMS(9)
+			s.receive(1, 1).sleep(1, tp.InSleep).addEvent(tp.Event{Kind: tp.Paused}).advanceMS(1).receive(2,
+				2).advanceMS(9)
 			s.write(2, 2).timeout(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
 		{"a stall that began in a pause counts from its end", func(s *script) {
@@ -232,7 +235,8 @@ func FuzzTracker(f *testing.F) {
 			s.Flush(s.advanceMS(100_000).time)
 		}
 		if len(s.threads)+len(s.removedThreads)+len(s.sockets)+len(s.socketsByAddr)+len(s.requests)+len(s.calls) > 0 {
-			t.Errorf("left over: %d threads, %d requests, %d calls", len(s.removedThreads), len(s.requests), len(s.calls))
+			t.Errorf("left over: %d threads, %d requests, %d calls", len(s.removedThreads), len(s.requests),
+				len(s.calls))
 		}
 	})
 }

@@ -159,7 +159,8 @@ func FuzzUpdate(f *testing.F) {
 				seen[name] = true
 			}
 		}
-		if diff := cmp.Diff(alone.lastValues, both.lastValues); (err == nil) != (want == nil) || (err == nil && diff != "") {
+		if diff := cmp.Diff(alone.lastValues, both.lastValues); (err == nil) != (want == nil) ||
+			(err == nil && diff != "") {
 			t.Errorf("%v, want %v\n%s", err, want, diff)
 		}
 	})

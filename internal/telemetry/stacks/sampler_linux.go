@@ -208,7 +208,10 @@ func (s *Sampler) listProcesses() {
 		for _, pid := range pids {
 			p := s.procs[pid]
 			if p == nil {
-				p = &process{node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{}, threads: map[int]*polledThread{}}
+				p = &process{
+					node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{},
+					threads: map[int]*polledThread{},
+				}
 				s.procs[pid] = p
 			}
 			p.gone = false
@@ -402,7 +405,10 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 
 // Check returns an error if this host does not allow stack sampling.
 func Check() error {
-	s, err := perf.Open(perf.Options{Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth, Ring: os.Getpagesize()})
+	s, err := perf.Open(perf.Options{
+		Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth,
+		Ring: os.Getpagesize(),
+	})
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,9 @@ func (t *thread) addRecentStack(s *stack) {
 // distributeWait divides ns evenly among the thread's recent stacks that can have led to a wait in fn. The kernel
 // reports the function of every waiting thread, but full stacks only for a sample of the waits. frames returns the
 // names of a stack. If no recent stack matches, fallback may supply one from another thread, or "".
-func (t *thread) distributeWait(fn string, ns int64, frames func(*stack) string, fallback func() string, add func(frames string, ns int64)) {
+func (t *thread) distributeWait(
+	fn string, ns int64, frames func(*stack) string, fallback func() string, add func(frames string, ns int64),
+) {
 	var matching []string
 	for _, s := range t.recentStacks {
 		if s != nil && canLeadToWait(frames(s), fn) {
@@ -105,9 +107,12 @@ func isSTW(frames string) bool { return strings.Contains(frames, ";runtime.stopT
 
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
 var commonFrames = map[string]bool{
-	"entry_SYSCALL_64_after_hwframe": true, "do_syscall_64": true, "x64_sys_call": true, "schedule": true, "__schedule": true, "preempt_schedule_common": true,
-	"el0t_64_sync": true, "el0t_64_sync_handler": true, "el0_svc": true, "do_el0_svc": true, "el0_svc_common": true, "invoke_syscall": true,
-	"finish_task_switch": true, "pvm_irq_enable": true, "__raw_callee_save_pvm_irq_enable": true, "runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true,
+	"entry_SYSCALL_64_after_hwframe": true, "do_syscall_64": true, "x64_sys_call": true, "schedule": true,
+	"__schedule": true, "preempt_schedule_common": true,
+	"el0t_64_sync": true, "el0t_64_sync_handler": true, "el0_svc": true, "do_el0_svc": true, "el0_svc_common": true,
+	"invoke_syscall":     true,
+	"finish_task_switch": true, "pvm_irq_enable": true, "__raw_callee_save_pvm_irq_enable": true,
+	"runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true,
 }
 
 // joinFrames joins function names, given innermost first, into a semicolon-separated stack with the outermost first.

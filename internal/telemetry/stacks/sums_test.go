@@ -34,7 +34,8 @@ func TestWaitTimeIsSplitAmongMatchingStacks(t *testing.T) {
 		"do_fsync":      {"other;do_fsync": 100},
 	} {
 		got := map[string]int64{}
-		th.distributeWait(in, 100, func(s *stack) string { return s.frames }, func() string { return "other;" + in }, func(f string, ns int64) { got[f] += ns })
+		th.distributeWait(in, 100, func(s *stack) string { return s.frames }, func() string { return "other;" + in },
+			func(f string, ns int64) { got[f] += ns })
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("%s (-want +got):\n%s", in, d)
 		}

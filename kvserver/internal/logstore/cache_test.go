@@ -47,7 +47,8 @@ func TestCacheTracksLogSizeInBytes(t *testing.T) {
 			held += len(l.Data)
 		}
 		if held != c.bytes || held > 5000 || len(c.newest) > 20 {
-			t.Fatalf("round %d: %d entries of %d bytes are in memory, counted as %d; want 20 and 5000 at most", round, len(c.newest), held, c.bytes)
+			t.Fatalf("round %d: %d entries of %d bytes are in memory, counted as %d; want 20 and 5000 at most", round,
+				len(c.newest), held, c.bytes)
 		}
 		first, _ = mem.FirstIndex()
 		sum := uint64(0)

@@ -68,7 +68,9 @@ func openSnapshots(dir string, log hclog.Logger) (*snapshotStore, error) {
 }
 
 // Create implements [raft.SnapshotStore].
-func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshotStore) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(v, index, term, c, cIndex, t)
 	if err != nil {
 		return nil, err

@@ -74,7 +74,8 @@ func TestSnapshotDirectoryIsSyncedBeforeRename(t *testing.T) {
 		t.Fatalf("snapshot: %v; list %v %v", err, all, lerr)
 	}
 	// The snapshot's directory was synced before its rename, and held both files by then.
-	if got := d.names[filepath.Join("snapshots", all[0].ID+tmpSuffix)]; !slices.Equal(got, []string{"meta.json", "state.bin"}) {
+	if got := d.names[filepath.Join("snapshots", all[0].ID+tmpSuffix)]; !slices.Equal(got,
+		[]string{"meta.json", "state.bin"}) {
 		t.Errorf("names that were synced are %v, of %v", got, d.names)
 	}
 

@@ -71,7 +71,8 @@ func TestNodeRetriesTermWriteUntilDiskRecovers(t *testing.T) {
 	}
 	disk.failing.Store(true)
 	// gets no reply while the disk fails
-	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("b"), Term: 4}, &raft.AppendEntriesResponse{})
+	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("b"), Term: 4},
+		&raft.AppendEntriesResponse{})
 	eventually(t, "attempt", func() bool { return disk.failedWrites.Load() >= 3 })
 	store.Shutdown() // abort the retries, or the test would hang
 }

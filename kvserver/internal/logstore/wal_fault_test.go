@@ -93,7 +93,8 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 				}
 				killed := openAfterKill(t, dir)
 				if a, b := current.check(killed), ifPersisted.check(killed); a != nil && b != nil {
-					t.Errorf("after %d operations and a kill, the log is neither as before (%v) nor as after (%v)", okOps, a, b)
+					t.Errorf("after %d operations and a kill, the log is neither as before (%v) nor as after (%v)",
+						okOps, a, b)
 				}
 				if last, _ := killed.LastIndex(); killed.StoreLogs(makeLogs(last+1, last+1, 3)) != nil {
 					t.Errorf("after %d operations and a kill, the log takes no entry", okOps)

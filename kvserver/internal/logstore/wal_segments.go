@@ -43,7 +43,8 @@ func (s *segments) open() (*wal.WAL, error) {
 	if err := s.finishRotation(); err != nil {
 		return nil, fmt.Errorf("rotate a full segment: %w", err)
 	}
-	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.size), wal.WithMetaStore(s.meta), wal.WithSegmentFiler(s))
+	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.size), wal.WithMetaStore(s.meta),
+		wal.WithSegmentFiler(s))
 }
 
 // RecoverTail implements [types.SegmentFiler]. It reuses the newest segment if finishRotation has already recovered it,
@@ -94,7 +95,8 @@ func (s *segments) finishRotation() error {
 // addSegment adds a segment to state for the entries from index on, and returns it.
 func (s *segments) addSegment(state *types.PersistentState, index uint64) types.SegmentInfo {
 	next := types.SegmentInfo{
-		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.size), Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
+		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.size), Codec: wal.CodecBinaryV1,
+		CreateTime: time.Now(),
 	}
 	state.NextSegmentID++
 	state.Segments = append(state.Segments, next)
@@ -162,7 +164,8 @@ func (s *segments) sealAt(info *types.SegmentInfo, last uint64) error {
 		}
 	}
 	if info.MaxIndex < last {
-		return fmt.Errorf("%w: file of entry %d ends with entry %d, want %d", types.ErrCorrupt, info.BaseIndex, info.MaxIndex, last)
+		return fmt.Errorf("%w: file of entry %d ends with entry %d, want %d", types.ErrCorrupt, info.BaseIndex,
+			info.MaxIndex, last)
 	}
 	info.MaxIndex = last
 	return nil

@@ -103,7 +103,8 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 				}
 				for i := uint64(1); i <= tt.kept+2; i++ {
 					var l raft.Log
-					if err := store.GetLog(i, &l); err != nil || (i > tt.kept && string(l.Data) != string(want[i-tt.kept-1].Data)) || (i <= tt.kept && l.Term != 1) {
+					if err := store.GetLog(i, &l); err != nil || (i > tt.kept &&
+						string(l.Data) != string(want[i-tt.kept-1].Data)) || (i <= tt.kept && l.Term != 1) {
 						t.Fatalf("entry %d is %d %q, %v", i, l.Term, l.Data, err)
 					}
 				}
@@ -152,7 +153,8 @@ func TestWALReportsCauseOfFailedRepair(t *testing.T) {
 	disk.opsLeft.Store(1)
 	_ = store.StoreLogs(makeLogs(4, 4, 1))
 	for range 2 {
-		if err := store.StoreLogs(makeLogs(4, 4, 1)); !errors.Is(err, errInjectedIO) || !strings.Contains(err.Error(), "repair") {
+		if err := store.StoreLogs(makeLogs(4, 4, 1)); !errors.Is(err, errInjectedIO) ||
+			!strings.Contains(err.Error(), "repair") {
 			t.Errorf("err = %v, want that the log is not repaired, and why", err)
 		}
 	}

@@ -131,7 +131,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 // reader's memory stays within a small multiple of the input's size.
 func FuzzReadCommands(f *testing.F) {
 	for _, s := range []string{
-		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "PING\r\n", "*1\r\n$4\r\nPING\r\n*9000000000000000000\r\n", "*3\r\n$9000000000\r\n",
+		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "PING\r\n", "*1\r\n$4\r\nPING\r\n*9000000000000000000\r\n",
+		"*3\r\n$9000000000\r\n",
 		"set \"a\\x00\" 'b'\r\n", "*-1\r\n*0\r\n\r\n", "*1\r\n$0\r\n\r\n$", "*1048576\r\n$0\r\n\r\n", "\x00\xff*1\r\n",
 	} {
 		f.Add([]byte(s), byte(3))
@@ -145,7 +146,8 @@ func FuzzReadCommands(f *testing.F) {
 			t.Errorf("whole: %q, %v; in pieces of %d: %q, %v", whole, err, 1+int(step), cut, err2)
 		}
 		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argSlots) > limit+maxSlots {
-			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans), cap(r.argSlots), c.n)
+			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans),
+				cap(r.argSlots), c.n)
 		}
 	})
 }

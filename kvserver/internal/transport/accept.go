@@ -12,7 +12,8 @@ import (
 // transientAcceptErrors are the errors of accept(2) that are worth a retry: a shortage of file descriptors or memory,
 // an interrupted call, or a peer that has already disconnected.
 var transientAcceptErrors = []syscall.Errno{
-	syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EPROTO, syscall.EINTR,
+	syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EPROTO,
+	syscall.EINTR,
 }
 
 // Accept waits for the next connection until ctx ends. It retries after transient errors such as EMFILE.

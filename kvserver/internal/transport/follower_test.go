@@ -35,7 +35,9 @@ func startFollower(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.S
 	return startFollowerWithSnapshots(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
 }
 
-func startFollowerWithSnapshots(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) follower {
+func startFollowerWithSnapshots(
+	t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore,
+) follower {
 	t.Helper()
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
@@ -62,7 +64,9 @@ func rpcHeaderFrom(id string, p peer) raft.RPCHeader {
 }
 
 // append sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
-func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
+func (f follower) append(
+	id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log,
+) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
 	if err := p.AppendEntries("f", f.addr, req, &resp); err != nil {
 		f.t.Error(err)
@@ -233,10 +237,12 @@ func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne(t *testing.T) {
 				t.Helper()
 				members := raft.EncodeConfiguration(n.raft.GetConfiguration().Configuration())
 				req := &raft.InstallSnapshotRequest{
-					RPCHeader: rpcHeaderFrom("a", a), SnapshotVersion: 1, Term: 3, LastLogIndex: 5, LastLogTerm: 3, Configuration: members, ConfigurationIndex: 1, Size: 5,
+					RPCHeader: rpcHeaderFrom("a", a), SnapshotVersion: 1, Term: 3, LastLogIndex: 5, LastLogTerm: 3,
+					Configuration: members, ConfigurationIndex: 1, Size: 5,
 				}
 				var resp raft.InstallSnapshotResponse
-				if err := a.InstallSnapshot("f", f.addr, req, &resp, strings.NewReader("state")); err != nil || !resp.Success {
+				if err := a.InstallSnapshot("f", f.addr, req, &resp, strings.NewReader("state")); err != nil ||
+					!resp.Success {
 					t.Fatalf("snapshot: %+v, %v", resp, err)
 				}
 			}
@@ -249,7 +255,8 @@ func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne(t *testing.T) {
 			eventually(t, "applied entries", func() bool { return n.raft.AppliedIndex() == 7 })
 			install()
 			if applied, last := n.raft.AppliedIndex(), n.raft.LastIndex(); applied != 7 || last != 7 {
-				t.Errorf("after an old snapshot, entries up to %d are applied and %d is the last, want 7 and 7", applied, last)
+				t.Errorf("after an old snapshot, entries up to %d are applied and %d is the last, want 7 and 7",
+					applied, last)
 			}
 			var l raft.Log
 			if err := logs.GetLog(7, &l); err != nil || l.Term != 3 {

@@ -294,5 +294,6 @@ func decodeMessage(b []byte, m any) error {
 // isHeartbeat reports whether m is an AppendEntries request without entries, log position or commit index.
 func isHeartbeat(m any) bool {
 	a, ok := m.(*raft.AppendEntriesRequest)
-	return ok && a.Term != 0 && len(a.Addr) > 0 && a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
+	return ok && a.Term != 0 && len(a.Addr) > 0 && a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 &&
+		a.LeaderCommitIndex == 0
 }

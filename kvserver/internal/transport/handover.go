@@ -65,7 +65,8 @@ func (h *handOverState) observeLeaderTerm(term uint64) {
 
 // checkVote refuses a forced election in any term but the one after the handover's.
 func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
-	if handOverTerm := h.acceptedTerm.Load(); req.LeadershipTransfer && handOverTerm != 0 && req.Term != handOverTerm+1 {
+	if handOverTerm := h.acceptedTerm.Load(); req.LeadershipTransfer && handOverTerm != 0 &&
+		req.Term != handOverTerm+1 {
 		return fmt.Errorf("election for term %d: %w", req.Term, errStaleHandOver)
 	}
 	return nil

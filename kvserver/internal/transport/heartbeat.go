@@ -56,7 +56,8 @@ func (b *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft
 	// NoRetryBackoff marks a fast-path reply. The library reads that field only in rejections (raft@v1.8.0
 	// replication.go:257).
 	return &raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: a.Term, LastLog: r.LastIndex(), Success: true, NoRetryBackoff: true,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: a.Term, LastLog: r.LastIndex(),
+		Success: true, NoRetryBackoff: true,
 	}
 }
 
@@ -99,7 +100,8 @@ func (in *inbound) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respon
 // if another heartbeat is still waiting or was forwarded recently. The main loop's reply is discarded.
 func (l *Group) forwardHeartbeat(a *raft.AppendEntriesRequest) {
 	b := l.fastPath
-	if last := b.lastForwarded.Load(); (last != nil && time.Since(*last) < b.forwardInterval) || !b.forwarding.CompareAndSwap(false, true) {
+	if last := b.lastForwarded.Load(); (last != nil && time.Since(*last) < b.forwardInterval) ||
+		!b.forwarding.CompareAndSwap(false, true) {
 		return
 	}
 	l.goIfOpen(func() {

@@ -207,7 +207,10 @@ func (in *inbound) handleAppend(q queuedAppend, respond chan raft.RPCResponse) e
 		in.mux.recorder.Note(&stages.Record{
 			Kind: stages.Receive, Group: q.f.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
 			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
-			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.mux.recorder.Now()},
+			T: [9]int64{
+				stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded,
+				stages.ReceiveAnswered: in.mux.recorder.Now(),
+			},
 		})
 	}
 	return err

@@ -115,7 +115,10 @@ func (n *lane) dial() error {
 	if err != nil {
 		return err
 	}
-	c := &outbound{Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{}, out: n.mux.handshake()}
+	c := &outbound{
+		Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{},
+		out: n.mux.handshake(),
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.mux.goIfOpen(func() { n.drop(c, n.receive(c)) }) {

@@ -109,7 +109,9 @@ func (p *pipeline) fail(err error) {
 
 // AppendEntries implements [raft.AppendPipeline]. It ignores the response argument; the returned future holds the
 // response.
-func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f := p.claimSentAhead(req); f != nil {

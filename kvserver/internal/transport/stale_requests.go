@@ -39,7 +39,9 @@ func (l *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
 // skipOutdatedSnapshot discards a snapshot that holds nothing new and returns a successful reply. For any other
 // snapshot it returns nil. The library would roll back to the old snapshot and delete the later entries, although a
 // leader may have counted this node as holding them (raft@v1.8.0 raft.go:1837).
-func (l *Group) skipOutdatedSnapshot(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
+func (l *Group) skipOutdatedSnapshot(
+	m *raft.InstallSnapshotRequest, data io.Reader,
+) (*raft.InstallSnapshotResponse, error) {
 	r := l.fastPath.raft.Load()
 	if r == nil || m.LastLogIndex > r.AppliedIndex() || m.Term < r.CurrentTerm() {
 		return nil, nil
@@ -47,7 +49,10 @@ func (l *Group) skipOutdatedSnapshot(m *raft.InstallSnapshotRequest, data io.Rea
 	if _, err := io.Copy(io.Discard, data); err != nil {
 		return nil, err
 	}
-	return &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: m.Term, Success: true}, nil
+	return &raft.InstallSnapshotResponse{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		Term:      m.Term, Success: true,
+	}, nil
 }
 
 // adoptStaleAppend implements the planted bug Config.AcceptStale. If the bug is enabled and a is from an earlier term,

@@ -39,7 +39,8 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 					behind++
 				}
 			}
-			t.Logf("the library's transport, MaxRPCsInFlight %d: the follower stayed behind in %d of %d tries", inFlight, behind, tries)
+			t.Logf("the library's transport, MaxRPCsInFlight %d: the follower stayed behind in %d of %d tries",
+				inFlight, behind, tries)
 		}
 	}
 	kvTransport := func() (raft.Transport, raft.ServerAddress) { p := newPeer(t, time.Second); return p, p.addr }
@@ -69,7 +70,8 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 			t.Fatal(err)
 		}
 		defer r.Shutdown() // do not wait for the shutdown, which never completes on a leader with the bug
-		nodes[i], members.Servers = r, append(members.Servers, raft.Server{Suffrage: suffrage, ID: c.LocalID, Address: addr})
+		nodes[i], members.Servers = r, append(members.Servers,
+			raft.Server{Suffrage: suffrage, ID: c.LocalID, Address: addr})
 	}
 	leader, follower := nodes[0], nodes[1]
 	if err := leader.BootstrapCluster(members).Error(); err != nil {
@@ -87,7 +89,8 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 	eventually(t, "entries on the follower", func() bool { return follower.LastIndex() > 20 })
 	release := logs[1].blockWrites(errors.New("the disk timed out"))
 	defer release()
-	eventually(t, "follower that is behind", func() bool { return logs[1].blockedWrites.Load() > 0 && leader.LastIndex() > follower.LastIndex()+50 })
+	eventually(t, "follower that is behind",
+		func() bool { return logs[1].blockedWrites.Load() > 0 && leader.LastIndex() > follower.LastIndex()+50 })
 	release()
 	want, end := leader.LastIndex(), time.Now().Add(timeout)
 	for tick := time.Tick(2 * time.Millisecond); follower.LastIndex() < want; {

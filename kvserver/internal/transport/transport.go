@@ -337,7 +337,8 @@ func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *r
 	defer l.closeConn(conn)
 	const bytesPerTimeout = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
 	conn.SetDeadline(time.Now().Add(l.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
-	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.group, kind: kindSnapshot}, "", req)); err != nil {
+	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.group, kind: kindSnapshot}, "",
+		req)); err != nil {
 		return err
 	}
 	if _, err := io.CopyN(conn, data, req.Size); err != nil {

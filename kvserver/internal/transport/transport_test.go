@@ -60,7 +60,8 @@ func TestMessageEncodingRoundTrips(t *testing.T) {
 			t.Errorf("%T: %v; id %d (-sent +received):\n%s", pair[0], err, f.id, diff)
 		}
 		for _, text := range []string{"", "some error"} {
-			f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 8, group: 5, kind: kind | replyBit}, text, pair[1])))
+			f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 8, group: 5, kind: kind | replyBit},
+				text, pair[1])))
 			if err != nil {
 				t.Fatalf("%T: %v", pair[1], err)
 			}
@@ -165,7 +166,8 @@ func TestRPCReturnsThePeersError(t *testing.T) {
 	a, b := newPeer(t, 0), newPeer(t, 0)
 	go b.answer(t, &raft.RequestVoteResponse{}, errors.New("no vote for you"))
 	var resp raft.RequestVoteResponse
-	if err := a.RequestVote("b", b.addr, sampleMessages()[kindVote][0].(*raft.RequestVoteRequest), &resp); err == nil || err.Error() != "no vote for you" {
+	if err := a.RequestVote("b", b.addr, sampleMessages()[kindVote][0].(*raft.RequestVoteRequest), &resp); err == nil ||
+		err.Error() != "no vote for you" {
 		t.Errorf("RequestVote = %v, want the peer's error", err)
 	}
 }
@@ -178,7 +180,8 @@ func TestUnansweredRequestTimesOutAndLaneReconnects(t *testing.T) {
 	}
 	go b.answer(t, successReply, nil) // consumes the request that timed out on the old connection
 	go b.answer(t, successReply, nil)
-	eventually(t, "new connection", func() bool { return a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp) == nil })
+	eventually(t, "new connection",
+		func() bool { return a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp) == nil })
 }
 
 func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
@@ -201,7 +204,8 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	// Three messages of 16 MiB exceed any socket buffer, but sending them must not block.
 	var sent []*raft.AppendEntriesRequest
 	for i := range uint64(3) {
-		req := makeAppendRequest(2, 4+i, 2, &raft.Log{Index: 5 + i, Term: 2, Data: bytes.Repeat([]byte{byte(i)}, 16<<20)})
+		req := makeAppendRequest(2, 4+i, 2,
+			&raft.Log{Index: 5 + i, Term: 2, Data: bytes.Repeat([]byte{byte(i)}, 16<<20)})
 		if _, err := p.AppendEntries(req, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +224,8 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := m.(*raft.AppendEntriesRequest); got.PrevLogEntry != want.PrevLogEntry || !bytes.Equal(got.Entries[0].Data, want.Entries[0].Data) {
+		if got := m.(*raft.AppendEntriesRequest); got.PrevLogEntry != want.PrevLogEntry ||
+			!bytes.Equal(got.Entries[0].Data, want.Entries[0].Data) {
 			t.Errorf("message %d arrived otherwise than it was sent", i)
 		}
 	}

@@ -40,14 +40,16 @@ func Nested(file []byte) error {
 		return errors.New("no slices")
 	}
 	for at, all := range tracks {
-		slices.SortStableFunc(all, func(a, b slice) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(b.end, a.end)) })
+		slices.SortStableFunc(all,
+			func(a, b slice) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(b.end, a.end)) })
 		var open []slice
 		for _, s := range all {
 			for len(open) > 0 && open[len(open)-1].end <= s.start {
 				open = open[:len(open)-1]
 			}
 			if k := len(open); k > 0 && s.end > open[k-1].end {
-				return fmt.Errorf("process %d, track %d: %+v begins in %+v and ends after it", at[0], at[1], s, open[k-1])
+				return fmt.Errorf("process %d, track %d: %+v begins in %+v and ends after it", at[0], at[1],
+					s, open[k-1])
 			}
 			open = append(open, s)
 		}

@@ -58,7 +58,8 @@ func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 			}
 		}
 		if b.Safe > 0 {
-			edge.Points = append(edge.Points, plot.Point{X: x - 0.5, Y: b.Safe / size}, plot.Point{X: x + 0.5, Y: b.Safe / size})
+			edge.Points = append(edge.Points, plot.Point{X: x - 0.5, Y: b.Safe / size},
+				plot.Point{X: x + 0.5, Y: b.Safe / size})
 		}
 	}
 	c.Lines = slices.DeleteFunc(append([]plot.Line{edge}, marks...), func(l plot.Line) bool { return l.Points == nil })

@@ -43,7 +43,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		if first.Run == "" {
 			first = m
 		}
-		h := fmt.Sprintf("%s, %d CPUs, %s of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs, quantity.Size(m.Host.MemoryBytes>>20<<20), firstWord(m.Host.Kernel))
+		h := fmt.Sprintf("%s, %d CPUs, %s of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs,
+			quantity.Size(m.Host.MemoryBytes>>20<<20), firstWord(m.Host.Kernel))
 		if !slices.Contains(hosts, h) {
 			hosts = append(hosts, h)
 		}
@@ -55,7 +56,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	}
 	s := d.Sweep
 	var b strings.Builder
-	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "), first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
+	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "),
+		first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
 	var factors []string
 	for i, f := range s.Factors {
 		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
@@ -72,7 +74,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 			maxForeignCPU = max(maxForeignCPU, v.Foreign)
 		}
 	}
-	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*maxForeignCPU)
+	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ",
+		100*maxForeignCPU)
 	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
 	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
 		summary = "arithmetic means with their range (lowest to highest trial"

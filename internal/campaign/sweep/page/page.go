@@ -90,7 +90,8 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 
 // fileName turns a metric's name into a portable file name of lower-case letters, digits and hyphens.
 func fileName(name string) string {
-	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
+	return strings.Join(strings.FieldsFunc(name,
+		func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
 }
 
 func formatRange(d *sweep.Design, z sweep.Zone) string {

@@ -56,7 +56,8 @@ func writeSweepPage(t *testing.T, file string) string {
 				times = 1
 			}
 			for name, p50 := range map[string]float64{"baseline": 1e6, "fault": 1e6 * times * (1 + 0.05*float64(v.Block))} {
-				v.Phases = append(v.Phases, run.Phase{Name: name, Ops: map[string]run.Ops{"all": {Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}}})
+				v.Phases = append(v.Phases,
+					run.Phase{Name: name, Ops: map[string]run.Ops{"all": {Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}}})
 			}
 			trials = append(trials, v)
 		}
@@ -91,7 +92,8 @@ func TestPage(t *testing.T) {
 	}
 	for _, name := range drawn {
 		pdf := strings.TrimSuffix(name, ".svg") + ".pdf"
-		if b, err := os.ReadFile(pdf); err != nil || !bytes.HasPrefix(b, []byte("%PDF-")) || !bytes.Contains(b, []byte("/FontFile2")) {
+		if b, err := os.ReadFile(pdf); err != nil || !bytes.HasPrefix(b, []byte("%PDF-")) ||
+			!bytes.Contains(b, []byte("/FontFile2")) {
 			t.Errorf("%s is no PDF with its fonts: %v", pdf, err)
 		}
 		f, err := os.Open(name)

@@ -34,5 +34,8 @@ func TLS(tb testing.TB) *access.TLS {
 		tb.Fatal(err)
 	}
 	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	return &access.TLS{CA: cert, Cert: cert, Key: pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})}
+	return &access.TLS{
+		CA: cert, Cert: cert,
+		Key: pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private}),
+	}
 }

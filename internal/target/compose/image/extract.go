@@ -41,8 +41,9 @@ type extractor struct {
 
 func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
 	return &extractor{
-		root: root, idBase: idBase, setOwners: os.Geteuid() == 0, readBudget: newBudget(limit), writeBudget: newBudget(limit),
-		skipped: map[string]bool{},
+		root: root, idBase: idBase, setOwners: os.Geteuid() == 0, readBudget: newBudget(limit),
+		writeBudget: newBudget(limit),
+		skipped:     map[string]bool{},
 	}
 }
 

@@ -150,7 +150,8 @@ func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
 		}
 	}
 	bomb := gzipped(buildLayer("zeros=" + strings.Repeat("\x00", 2<<20)))
-	if dir, err := applyLayers(t, bomb); err == nil || !strings.Contains(err.Error(), LimitEnv) || listTree(t, dir) != "" {
+	if dir, err := applyLayers(t, bomb); err == nil || !strings.Contains(err.Error(), LimitEnv) ||
+		listTree(t, dir) != "" {
 		t.Errorf("a file above the limit: %v", err)
 	}
 }
@@ -200,7 +201,8 @@ func ociLayout(annotations map[string]string) (files []imagetest.Entry) {
 		return v1.Descriptor{MediaType: kind, Digest: imagetest.Digest(b), Size: int64(len(b))}
 	}
 	layers := []v1.Descriptor{
-		add(types.OCILayer, gzipped(sampleImage.Layers[0])), add(types.OCILayerZStd, zstdCompressed(sampleImage.Layers[1])),
+		add(types.OCILayer, gzipped(sampleImage.Layers[0])), add(types.OCILayerZStd,
+			zstdCompressed(sampleImage.Layers[1])),
 	}
 	index := v1.IndexManifest{Manifests: []v1.Descriptor{{Digest: imagetest.Digest(nil)}}}
 	for _, arch := range []string{"s390x", runtime.GOARCH} {
@@ -218,7 +220,8 @@ func TestCacheUnpacksEachArchiveFormat(t *testing.T) {
 	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sampleImage)
 	write(t, dir+"/saved.tar", saved)
 	write(t, dir+"/saved.tar.gz", gzipped(saved))
-	write(t, dir+"/oci.tar.zst", zstdCompressed(imagetest.Tar(ociLayout(map[string]string{fullNameAnnotation: dockerHub + "/db:1"})...)))
+	write(t, dir+"/oci.tar.zst",
+		zstdCompressed(imagetest.Tar(ociLayout(map[string]string{fullNameAnnotation: dockerHub + "/db:1"})...)))
 	for _, f := range ociLayout(map[string]string{refNameAnnotation: "1"}) {
 		write(t, filepath.Join(dir, "db", f.Name), f.Content)
 	}
