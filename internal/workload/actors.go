@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// actors are the running [catalog.Actor]s of a load. A nil pointer has none.
+// actors tracks the running [catalog.Actor]s of a load. Its methods do nothing on a nil pointer.
 type actors struct {
 	stage   atomic.Int64
 	ops     atomic.Int64
@@ -47,7 +47,7 @@ func (p *pool) startActors() {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.actors = &actors{cancel: cancel}
 	for _, s := range p.sessions {
-		// a copy: later calls replace p's spec
+		// Each session gets a pool with a copy of the spec, because later calls from the supervisor replace p.spec.
 		s.all = p.actors
 		s.ledger = &p.ledger
 		s.pool = &pool{spec: p.spec, clock: p.clock, dialer: p.dialer}
@@ -66,17 +66,19 @@ func (a *actors) enter(stage catalog.Stage) {
 	}
 }
 
-// Time limits of the drain.
+// Time limits of the drain, in which the actors read what remains after the final reads.
 const (
-	// longDrain lets actors wait out a lag and prove a stall. They end by themselves unless they still make progress.
+	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove a stall. An actor that
+	// makes no more progress ends earlier by itself.
 	longDrain = 3 * payload.StallAfter
-	// shortDrain applies where they could prove nothing: the store has not recovered, or accepts no marker.
+	// shortDrainTimeout applies if a longer wait could not prove a stall, because the store has not recovered or does
+	// not accept the marker write.
 	shortDrain   = 5 * time.Second
 	markerWithin = 10 * time.Second
 	markerPause  = 100 * time.Millisecond
 )
 
-// drainExtra returns how much longer than the patience of the final reads a drain may take.
+// extraDrainTime returns how much longer than the timeout of the final reads a drain may take.
 func drainExtra(l plan.Load) time.Duration {
 	if w, _ := catalog.Named(l.Kind); w.Actors == nil {
 		return 0
@@ -84,8 +86,8 @@ func drainExtra(l plan.Load) time.Duration {
 	return markerWithin + longDrain
 }
 
-// drain writes the workload's marker and lets the actors finish. within is the patience of the final reads, which is
-// at most shortDrain for a store that has not recovered.
+// drain writes the workload's marker and waits for the actors to finish. timeout is the timeout of the final reads,
+// which is at most shortDrainTimeout for a store that has not recovered.
 func (p *pool) drain(ctx context.Context, d Dialer, within time.Duration) {
 	switch {
 	case p.actors == nil || len(p.sessions) == 0:
@@ -98,7 +100,8 @@ func (p *pool) drain(ctx context.Context, d Dialer, within time.Duration) {
 	p.actors.drain(ctx, within)
 }
 
-// mark reports whether the store acknowledged a marker. It has a client of its own, since actors are pinned to nodes.
+// writeMarker sends the marker write that the actors wait for, and reports whether the store acknowledged it. It uses a
+// new client, since the actors' clients are pinned to nodes.
 func (p *pool) mark(ctx context.Context, d Dialer, within time.Duration) bool {
 	pass := keyPass{name: history.Final, keys: 1, clients: 1, patience: within}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, _ int) bool {
@@ -115,7 +118,7 @@ func (p *pool) mark(ctx context.Context, d Dialer, within time.Duration) bool {
 	return err == nil && len(missed) == 0
 }
 
-// drain lets the actors finish, and stops those that have not after the duration within.
+// drain waits for the actors to finish, and cancels those that are still running after timeout.
 func (a *actors) drain(ctx context.Context, within time.Duration) {
 	if a == nil {
 		return
@@ -139,7 +142,7 @@ type session struct {
 	actor  catalog.Actor
 	client Client
 	log    *history.Log
-	number int // of its client; it stays after an unknown outcome
+	number int // unlike in the load's pool, it does not change after an unknown outcome
 	pool   *pool
 	all    *actors
 	ledger *catalog.Ledger
@@ -192,10 +195,10 @@ func (s *session) Reconnect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_ = s.client.Close() // a connection that does not close well is closed all the same
+	_ = s.client.Close() // the old client is discarded even if Close fails
 	s.client = c
 	s.number = s.newNumber()
-	_ = warm(ctx, []Client{c}) // the operations report a client that is not ready
+	_ = warm(ctx, []Client{c}) // if the client is not ready, its operations fail with the reason
 	return nil
 }
 

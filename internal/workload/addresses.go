@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// addressEvery is how often a connection checks whether its node has another address.
+// addressPollInterval is how often a connection checks whether its node's address has changed.
 const addressEvery = 50 * time.Millisecond
 
 // FollowAddresses returns a cluster whose Connect reaches each endpoint's node at the address that Nodes reports. The
@@ -20,14 +20,15 @@ func (c Cluster) FollowAddresses() Cluster {
 	c.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		to := c.CurrentAddr(addr)
 		moved := func() bool { return c.CurrentAddr(addr) != to }
-		// The old address is silent: neither an attempt nor an idle connection would end by itself.
+		// The old address does not respond, so neither a connection attempt nor an idle connection would fail by
+		// itself.
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go onMove(moved, func() bool { return ctx.Err() == nil }, cancel)
 		conn, err := connect(ctx, network, to)
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			go onMove(moved, func() bool { return isOpen(tcp) }, func() {
-				_ = tcp.CloseRead() // its owner closes it
+				_ = tcp.CloseRead() // only a shutdown: the client that owns the connection closes it
 				_ = tcp.CloseWrite()
 			})
 		}
@@ -36,7 +37,7 @@ func (c Cluster) FollowAddresses() Cluster {
 	return c
 }
 
-// onMove calls end if moved becomes true while active is.
+// onAddressChange polls moved for as long as active returns true, and calls end once if moved returns true.
 func onMove(moved, active func() bool, end func()) {
 	for tick := time.Tick(addressEvery); active(); <-tick {
 		if moved() {
@@ -51,7 +52,7 @@ func isOpen(conn *net.TCPConn) bool {
 	return err == nil && raw.Control(func(uintptr) {}) == nil
 }
 
-// CurrentAddr replaces an endpoint's host in addr with the one that its node has now.
+// CurrentAddr replaces an endpoint's host in addr with the current host of the endpoint's node.
 func (c Cluster) CurrentAddr(addr string) string {
 	if !c.follows {
 		return addr
@@ -70,8 +71,9 @@ func (c Cluster) CurrentAddr(addr string) string {
 	return addr
 }
 
-// EndpointAt returns the endpoint's address for a host:port that a store names, by its current IP address or by its
-// node's name. It returns "" for an address that the endpoint's node has lost, and any other address unchanged.
+// EndpointAt maps a host:port that a store reports to the address of the matching endpoint. The host may be the node's
+// current IP address or its name. It returns "" for an address that the endpoint's node has lost, and any other address
+// unchanged.
 func (c Cluster) EndpointAt(named string) string {
 	for _, e := range c.Endpoints {
 		_, port, _ := net.SplitHostPort(e.Addr)

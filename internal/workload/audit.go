@@ -13,59 +13,67 @@ import (
 	"brownout/internal/plan"
 )
 
-// An AuditSpec describes the store to the audit: the read of a key before its first write after a crash or a failover.
-// Without that read, the write would hide the loss of the key's earlier value.
+// An AuditSpec describes the properties of the store that the audit depends on. The audit reads each key before its
+// first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
-	// EveryWrite audits each write after the first loss notice, for a failover that nothing announces.
+	// EveryWrite audits each write after the first loss notice. It is for stores whose failovers cannot be observed.
 	EveryWrite bool `json:"every_write,omitempty"`
-	Lagging    bool `json:"lagging,omitempty"`  // an old value does not prove a loss; see [versions]
-	Converge   bool `json:"converge,omitempty"` // with Lagging: the final reads wait for the latest value
+	// Lagging is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
+	Lagging bool `json:"lagging,omitempty"`
+	// Converge makes the final reads retry until they return the latest value. It requires Lagging.
+	Converge bool `json:"converge,omitempty"`
 }
 
-// A Notice tells the load what the supervisor has seen.
+// A Notice is a message from the supervisor to the audit about the state of the store.
 type Notice struct {
-	Loss   bool `json:"loss"`   // the store may have lost writes just now
-	Faulty bool `json:"faulty"` // a fault is active or a node is not ready, until the next notice
+	Loss bool `json:"loss"` // the store may have lost writes just now
+	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
+	Faulty bool `json:"faulty"`
 }
 
-// Times of the audit.
+// Timing of the audit.
 const (
-	// unsettledFor is how long after the last fault a store may still be failing over.
+	// failoverWindow is how long after the last fault a store may still be failing over.
 	unsettledFor = 5 * time.Second
-	// errorsEvery bounds the epochs that failed writes start, so that audits do not add to an overload.
+	// errorEpochInterval is the minimum age of an epoch before a failed write starts the next one, so that audit reads
+	// do not add to an overload.
 	errorsEvery = time.Second
 )
 
-// An audit tracks which keys must be read before their next write. An epoch starts whenever the store may have lost
+// An audit tracks which keys must be read before their next write. A new epoch starts whenever the store may have lost
 // writes.
 //
-// Invariant: a key's stamp is the current epoch only if a read that began in this epoch has answered or was given up,
-// or the key had no value before this epoch. It is 0 for a key without a value.
+// Invariant: a key's entry in auditedEpochs is the current epoch only if a read that began in this epoch has completed
+// or was given up, or the key had no value before this epoch. The entry is 0 for a key without a value.
 type audit struct {
 	AuditSpec
 	toLeader bool      // each client sends all writes to one leader
-	versions *versions // nil unless Lagging
+	versions *versions // nil unless Lagging is set
 	epoch    atomic.Uint32
-	stamps   []atomic.Uint32 // by key number; empty for a workload without audits
+	stamps   []atomic.Uint32 // indexed by key number; empty if the workload has no audits
 	ids      atomic.Int64
 	failing  atomic.Bool // the latest operation did not succeed
-	slots    []auditSlot // by client; each belongs to the goroutine that has the client
+	slots    []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
 
 	mu       sync.Mutex
 	acked    map[string]bool // the nodes that acknowledged a write in this epoch
-	began    time.Time       // of this epoch
+	began    time.Time       // when the current epoch began
 	faulty   bool
 	notified time.Time
 }
 
+// An auditSlot is the audit's state for one client of the load.
 type auditSlot struct {
-	// An audit read overlaps the write that waits for it, so it has its own log and client number.
+	// reader sends the client's audit reads. Such a read overlaps the write that waits for it, so the reader has its
+	// own log and client number.
 	reader reader
 
-	wrote string // the node that acknowledged the client's last write; "" after the client has left it
-	epoch uint32 // of that acknowledgement
-	moved bool   // another node has answered the client since
+	// writeNode is the node that acknowledged the client's last write. It is "" after the client has stopped writing to
+	// that node.
+	wrote string
+	epoch uint32 // the epoch in which that write was acknowledged
+	moved bool   // a node other than writeNode sent the client's latest reply
 }
 
 const firstEpoch = 1
@@ -94,7 +102,7 @@ func keyNumber(key string) int {
 	return n
 }
 
-// stamp returns nil for a key that is not audited.
+// auditedEpoch returns the key's entry in auditedEpochs, or nil for a key that is not audited.
 func (a *audit) stamp(key string) *atomic.Uint32 {
 	if n := keyNumber(key); n >= 0 && n < len(a.stamps) {
 		return &a.stamps[n]
@@ -112,21 +120,21 @@ func (a *audit) notice(n Notice) {
 	}
 }
 
-// nextEpoch requires a.mu.
+// nextEpoch starts a new epoch. The caller must hold a.mu.
 func (a *audit) nextEpoch() {
 	a.epoch.Add(1)
 	a.began = time.Now()
 	clear(a.acked)
 }
 
-// unsettled reports whether a fault can explain a failed operation.
+// recentlyFaulty reports whether a fault is active or recent enough to explain a failed operation.
 func (a *audit) unsettled() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.faulty || time.Since(a.notified) < unsettledFor
 }
 
-// needs reports whether an operation must wait for a read of its key.
+// needsRead reports whether an operation must wait for an audit read of its key.
 func (a *audit) needs(kind history.Kind, key string) bool {
 	epoch := a.epoch.Load()
 	if epoch == firstEpoch || kind.IsRead() {
@@ -136,22 +144,23 @@ func (a *audit) needs(kind history.Kind, key string) bool {
 	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.EveryWrite)
 }
 
-// suspects reports whether an operation needs [BeforeSend] or an audit read.
+// mayNeedRead reports whether an operation needs an audit read, or the check in [BeforeSend] because its client has
+// changed nodes.
 func (a *audit) suspects(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
 	return a.slots[slot].moved && !kind.IsRead() || a.needs(kind, row.Key)
 }
 
-// wrote notes a write that was sent in an epoch and may have taken effect.
+// noteWrite records that a write of key was sent in the given epoch and may have taken effect.
 func (a *audit) wrote(key string, epoch uint32) {
 	if s := a.stamp(key); s != nil && (s.Load() == 0 || s.Load() > epoch) {
 		s.Store(epoch)
 	}
 }
 
-// leave notes that a client no longer writes to its node. Clients see a failover before the supervisor does, and a
-// deposed leader may acknowledge writes long after it. So an epoch starts if that node has acknowledged a write in the
-// current one, and the current one has the given age.
+// leaveNode records that a client has stopped writing to its node. Clients see a failover before the supervisor does,
+// and a deposed leader may acknowledge writes long after the failover. So a new epoch starts if that node has
+// acknowledged a write in the current epoch. leaveNode does nothing if the current epoch is younger than minEpochAge.
 func (a *audit) leave(s *auditSlot, age time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -164,7 +173,7 @@ func (a *audit) leave(s *auditSlot, age time.Duration) {
 	s.wrote = ""
 }
 
-// ended takes the outcome of a scheduled operation.
+// noteOutcome updates the audit with the outcome of a scheduled operation.
 func (a *audit) ended(at *attempt, op *history.Op) {
 	ok := op.Outcome == history.OK
 	a.failing.Store(!ok)
@@ -180,7 +189,7 @@ func (a *audit) ended(at *attempt, op *history.Op) {
 	if !a.Replicated {
 		return
 	}
-	// A client program need not name the node.
+	// A client program may leave the node empty in its reply.
 	switch node := cmp.Or(op.Node, "?"); {
 	case !ok:
 		if !a.toLeader && s.wrote != "" && a.epoch.Load() > firstEpoch && a.unsettled() {
@@ -195,11 +204,12 @@ func (a *audit) ended(at *attempt, op *history.Op) {
 	}
 }
 
-// errAuditFirst makes a client return a write unsent.
+// errAuditFirst is the error with which a client gives up a write without sending it, because the key needs an audit
+// read first.
 var errAuditFirst = errors.New("not sent: the key must be read first")
 
-// BeforeSend is called by a client that waits or retries within [Client.Do], each time it is about to send to a node.
-// After an error it sends nothing, and returns [history.Fail] with that error.
+// BeforeSend must be called by a client that waits or retries within [Client.Do], each time it is about to send to a
+// node. If BeforeSend returns an error, the client must send nothing and return [history.Fail] with that error.
 func BeforeSend(ctx context.Context, node string) error {
 	d, ok := ctx.(*deadline)
 	if !ok || d.write == nil {

@@ -8,8 +8,9 @@ import (
 	"brownout/internal/history"
 )
 
-// send has the client do an attempt that has begun. A write first waits for the audit of its key. A read that
-// succeeds does not use up the write's timeout, but the attempt takes at most two timeouts.
+// send passes an attempt to its client and waits for the reply. A write first waits for the audit read of its key, if
+// one is needed. A successful audit read does not use up the write's timeout, but the attempt takes at most two
+// timeouts in total.
 func (c *caller) send(a *attempt) {
 	if a.req.Kind.IsRead() {
 		c.end(a, c.ask(c.clients[a.slot], a.call, a.req))
@@ -39,8 +40,9 @@ func (c *caller) send(a *attempt) {
 			break
 		}
 	}
-	// The read is no part of the write's service time. What it took beyond the time of the write is an outage, which
-	// the write would have waited for. The call stays before the moment at which the write was sent.
+	// Exclude the audit read from the write's service time by moving the call time forward. The shift is at most the
+	// write's own duration: if the read took longer, the rest was an outage that the write would have waited for, too.
+	// The call time stays before the moment at which the write was sent.
 	own := min(reading, a.ret-a.call-reading)
 	if c.spec.Load.Closed && a.due == a.call {
 		a.due += own
@@ -48,7 +50,8 @@ func (c *caller) send(a *attempt) {
 	a.call += own
 }
 
-// clear audits the key of a write, and reports whether the write may be sent. If not, the write fails as the read did.
+// auditKey audits the key of a write, and reports whether the write may be sent. If not, the write must fail with the
+// error of the returned reply. A write of a key whose reads are stale is redirected to the spare key.
 func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 	key := a.req.Key
 	v := c.audit.versions
@@ -57,7 +60,8 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 			if c.audit.unsettled() {
 				return rep, false
 			}
-			c.audit.stamp(key).Store(a.epoch) // a store that serves no read of the key may still serve writes
+			// Give up the audit of this key: a store that fails its reads may still serve its writes.
+			c.audit.stamp(key).Store(a.epoch)
 			return rep, c.clock.Now() < until
 		}
 	}
@@ -69,8 +73,8 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 	return history.Reply{}, true
 }
 
-// readBeforeWrite sends the audit read that a write waits for. The write's client is idle meanwhile, and reaches the
-// node that will get the write, so it sends the read unless that must bypass a proxy.
+// readBeforeWrite sends the audit read that a write waits for. It uses the write's own client, which is idle meanwhile
+// and reaches the node that will get the write. If the read must bypass a proxy, it uses the reader pool instead.
 func (l *load) readBeforeWrite(slot int, key string, until time.Duration) history.Reply {
 	if l.bypassProxy {
 		r := <-l.readers.idle
@@ -82,7 +86,7 @@ func (l *load) readBeforeWrite(slot int, key string, until time.Duration) histor
 	return l.readKey(r, key, until)
 }
 
-// readKey sends an audit read, and records it if it is evidence.
+// readKey sends an audit read. It records the read in the history if the read succeeded and is not known to be stale.
 func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply {
 	epoch := l.audit.epoch.Load()
 	req := l.workload.Final(key)
@@ -114,21 +118,22 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	return rep
 }
 
-// Bounds of the operations that a [readAhead] looks at.
+// Bounds on the number of planned operations that a [readAhead] scans.
 const (
 	leastAhead = 16
 	mostAhead  = 1024
 )
 
-// A readAhead has the readers audit the keys of an open loop's next writes, so that these need not wait.
+// A readAhead wraps the [driver] of an open loop. It sends audit reads for the keys of upcoming writes through the
+// reader pool, so that these writes need not wait when they are due.
 type readAhead struct {
 	driver
 	load    *load
 	goRead  func(func()) // starts a goroutine that the load waits for
-	planned []item       // taken from the driver, and not yet due
-	looked  int          // how many of them were considered in the epoch
+	planned []item       // operations taken from the driver that are not due yet
+	looked  int          // how many of planned have been scanned in this epoch
 	epoch   uint32
-	reading map[string]bool // the keys of planned whose read was started in the epoch
+	reading map[string]bool // the keys in planned whose audit read was started in this epoch
 }
 
 func (r *readAhead) next() item {
@@ -142,7 +147,8 @@ func (r *readAhead) next() item {
 	return it
 }
 
-// read starts at most n audit reads. It adds nothing to an outage.
+// startReads starts at most n audit reads. It starts none while operations are failing, so that it adds no load during
+// an outage.
 func (r *readAhead) read(ctx context.Context, n int) {
 	l := r.load
 	epoch := l.audit.epoch.Load()

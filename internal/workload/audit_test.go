@@ -16,14 +16,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// A crasher is a store that can go down, fail over, and serve reads from an old copy. Its clients wait while it is down.
+// A crashingStore is an in-memory store that can go down, fail over, and serve reads from an old copy. Its clients wait
+// while it is down.
 type crasher struct {
 	mu           sync.Mutex
 	values, copy map[string]*string
-	undo         func() // of the last write
+	undo         func() // reverts the last write
 	down         bool
 	leader       string
-	slowBy       time.Duration // added to each request
+	slowBy       time.Duration // extra latency of each request
 }
 
 const crasherTakes = time.Millisecond
@@ -62,6 +63,7 @@ func (s *crasher) try(ctx context.Context, req history.Request) (history.Reply, 
 	return history.Reply{Outcome: history.OK, Node: s.leader, Found: old}, !s.down
 }
 
+// runAfter calls f with the store's lock held once d has passed.
 func (s *crasher) at(d time.Duration, f func()) {
 	time.AfterFunc(d, func() {
 		s.mu.Lock()
@@ -70,7 +72,7 @@ func (s *crasher) at(d time.Duration, f func()) {
 	})
 }
 
-// audited offers 4 s of writes, with the events that script schedules, and returns the history.
+// runAuditedLoad runs the load l for 4 s, with the events that script schedules, and returns the history.
 func audited(t *testing.T, l plan.Load, a AuditSpec, script func(*crasher, *audit)) (ops []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
@@ -115,7 +117,8 @@ func TestOneLostWriteIsFoundAlthoughItsKeyIsWrittenAgain(t *testing.T) {
 	restart := func(after time.Duration) func(*crasher, *audit) {
 		return func(s *crasher, a *audit) {
 			s.at(crash, func() { s.down = true })
-			s.at(crash+100*time.Millisecond, func() { a.notice(Notice{Loss: true, Faulty: true}) }) // writes wait already
+			// writes are already waiting by then
+			s.at(crash+100*time.Millisecond, func() { a.notice(Notice{Loss: true, Faulty: true}) })
 			s.at(crash+after, func() { s.down = false })
 		}
 	}
@@ -137,7 +140,8 @@ func TestOneLostWriteIsFoundAlthoughItsKeyIsWrittenAgain(t *testing.T) {
 		}},
 		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crasher, a *audit) {
 			restart(300*time.Millisecond)(s, a)
-			for _, from := range []time.Duration{crash / 2, 3 * time.Second} { // over the restart, and the final reads
+			// reads are stale during the restart and during the final reads
+			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
 				s.at(from, func() { s.copy = maps.Clone(s.values) })
 				s.at(from+1500*time.Millisecond, func() { s.copy = nil })
 			}
@@ -190,7 +194,7 @@ func TestAuditReadsOccupyNoClientOfTheLoad(t *testing.T) {
 	l.Keys = 200
 	l.Clients = 1
 	l.Rate = 400
-	// waited returns the time that all writes waited for the only client, and the number of audit reads.
+	// waited returns the total time that the writes waited for the only client, and the number of audit reads.
 	waited := func(loss bool) (sum time.Duration, reads int) {
 		synctest.Test(t, func(t *testing.T) {
 			for _, op := range audited(t, l, AuditSpec{}, func(s *crasher, a *audit) {

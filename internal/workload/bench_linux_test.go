@@ -12,8 +12,8 @@ import (
 	"brownout/internal/sys/timerfd"
 )
 
-// BenchmarkPacer offers a load to a target in memory and reports how late the
-// testbed was, and what it cost.
+// BenchmarkPacer runs a load against an in-memory store, and reports the generator's scheduling delay and CPU time per
+// operation.
 func BenchmarkPacer(b *testing.B) {
 	for _, rate := range []float64{1000, 5000, 20_000} {
 		b.Run(fmt.Sprintf("%.0f-per-s", rate), func(b *testing.B) {
@@ -47,7 +47,7 @@ func BenchmarkPacer(b *testing.B) {
 	}
 }
 
-// used is the CPU time of this process.
+// processCPUTime returns the CPU time that this process has used.
 func used() time.Duration {
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {

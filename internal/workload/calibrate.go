@@ -17,9 +17,8 @@ import (
 // ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
 var ErrNoneSucceeded = errors.New("no operation succeeded for most of the time")
 
-// calibrate runs the load's mix as a closed loop for d and
-// returns the operations a second that it sustains: the median over parts of
-// that time, the first tenth left out, when connections are made.
+// calibrate runs the load's mix as a closed loop for d and returns the sustained operations per second. It splits d
+// into ten parts and takes the median rate. The first part is left out, because the clients connect during it.
 func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) {
 	const parts = 10
 	spec := p.spec.Load
@@ -70,13 +69,14 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 	return 0, err
 }
 
-// calibrationIDs is the id after which those of an HTTP load's calibration begin. It fits a 32-bit column.
+// calibrationBaseID is added to the operation ids in the calibration of an HTTP load. The sum fits a 32-bit column.
 const calibrationIDs = 1_000_000_000
 
-// loadKeys matches the start of each key in a payload.
+// payloadKeyPattern matches the start of each key in a JSON payload.
 var loadKeys = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"k(\d)`) })
 
-// calibrationRequest returns an operation that no history records. It avoids the keys whose values are checked.
+// calibrationRequest returns the request for a row of the calibration, which is not recorded in the history. The
+// request avoids the keys whose values are checked.
 func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	kind := history.Kind(row.Kind)
 	if !p.spec.Load.Source().Keyed {
@@ -87,7 +87,7 @@ func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
 	req.Data = history.Data(loadKeys().ReplaceAllString(row.Data, `"cal$1`))
 	if row.Value != "" {
-		// A token of its own: a store that deduplicates must not know the load's values already.
+		// Use a value that the load never writes, or a store that deduplicates would already have the load's values.
 		req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
 	}
 	if kind == history.CAS {

@@ -11,30 +11,30 @@ import (
 // An attempt is one request of an operation.
 type attempt struct {
 	item
-	slot      int // of its client
+	slot      int // the index of its client in the pool
 	req       history.Request
 	call, ret time.Duration
 	rep       history.Reply
-	epoch     uint32 // of the audit, when the request was sent
-	streak    int    // see [streak.begin]
-	onWire    bool   // the event loop has sent some of the request
+	epoch     uint32 // the audit's epoch when the request was sent
+	streak    int    // the streak that the request belongs to; see [streak.begin]
+	onWire    bool   // the event loop has already sent some or all of the request
 }
 
-// A caller turns planned operations into requests, and their replies into the history.
+// A caller turns planned operations into requests, and records their replies in the history.
 type caller struct {
 	*load
-	op                    history.Op // the latest, which points to the texts below
+	op                    history.Op // the latest operation; its pointers refer to the strings below
 	value, expect, result string
 }
 
-// A job is an operation of an open loop, and the client that does it.
+// A job is an operation of an open loop together with the slot of the client that performs it.
 type job struct {
 	slot int
 	item
 }
 
-// assign has a goroutine do a job. There are only as many goroutines as clients were ever busy at once, so a large
-// pool costs little until it is needed.
+// assign passes a job to an idle goroutine, or starts a new goroutine for it. There are only as many goroutines as
+// clients were ever busy at once, so a large pool costs little until it is needed.
 func (l *load) assign(slot int, it item) {
 	processors.assigned.Add(1)
 	select {
@@ -44,7 +44,8 @@ func (l *load) assign(slot int, it item) {
 	}
 }
 
-// work does jobs, and after each one the queued operations, as that job's client. It begins nothing after ctx's end.
+// runJobs is the loop of a worker goroutine. After each job it performs queued operations with that job's client. It
+// sends no new operation after ctx has ended.
 func (l *load) work(ctx context.Context, first job) {
 	c := &caller{load: l}
 	a := new(attempt)
@@ -71,7 +72,7 @@ func (c *caller) do(ctx context.Context, a *attempt, it item) {
 	c.complete(ctx, a)
 }
 
-// closedLoop is one client of a closed loop.
+// closedLoop runs one client of a closed loop until the load ends.
 func (l *load) closedLoop(ctx context.Context, slot int) {
 	c := &caller{load: l}
 	a := &attempt{slot: slot}
@@ -95,7 +96,7 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 // store that never compares would pass.
 const mismatchInterval = 16
 
-// prepare makes the request of a planned operation.
+// prepare builds the request of a planned operation in a.
 func (c *caller) prepare(a *attempt, it item) {
 	kind := history.Kind(it.row.Kind)
 	if it.wire == "" && it.row.Value != "" {
@@ -115,7 +116,7 @@ func (c *caller) prepare(a *attempt, it item) {
 	}
 }
 
-// initial returns what a cas expects of a key that no client has seen a value of.
+// initialValue returns the value that a cas expects if no client has seen a value of the key yet.
 func (c *caller) initial(key string) string {
 	n, err := strconv.ParseInt(key[1:], 10, 64)
 	if !c.preloaded || err != nil {
@@ -124,7 +125,7 @@ func (c *caller) initial(key string) string {
 	return c.workload.Stream(history.Preloaded+n, history.Put, key).Value
 }
 
-// begin notes that an attempt is about to be sent.
+// begin sets the call time of an attempt that is about to be sent, and counts it as in flight.
 func (c *caller) begin(a *attempt) {
 	n := c.inFlight.Add(1)
 	for m := c.maxInFlight.Load(); n > m && !c.maxInFlight.CompareAndSwap(m, n); m = c.maxInFlight.Load() {
@@ -135,14 +136,14 @@ func (c *caller) begin(a *attempt) {
 	a.streak = c.streak.begin(a.call, !a.req.Kind.IsRead())
 }
 
-// end notes that an attempt has its reply.
+// end stores the reply and the return time of an attempt.
 func (c *caller) end(a *attempt, rep history.Reply) {
 	a.rep = rep
 	a.ret = c.clock.Now()
 	c.inFlight.Add(-1)
 }
 
-// complete has the client do an attempt that has begun, and retries as far as the retry policy allows.
+// sendWithRetries sends and records an attempt after [caller.begin], and retries as far as the retry policy allows.
 func (c *caller) complete(ctx context.Context, a *attempt) {
 	c.retry.earn()
 	for retries := 0; ; retries++ {
@@ -167,7 +168,7 @@ func (c *caller) complete(ctx context.Context, a *attempt) {
 	}
 }
 
-// describe sets c.op to an attempt without its reply.
+// buildOp fills c.op with the request and the times of an attempt, but not with its reply, and returns it.
 func (c *caller) describe(a *attempt) *history.Op {
 	if a.row.Op < history.Again {
 		c.raise(a.row.Op)
@@ -190,7 +191,7 @@ func (c *caller) describe(a *attempt) *history.Op {
 	return &c.op
 }
 
-// unsend records an operation that the load ended before.
+// recordUnsent records an operation as failed because the load ended before it was sent.
 func (c *caller) unsend(a *attempt) {
 	a.call = c.clock.Now()
 	a.ret = a.call

@@ -5,7 +5,7 @@
 // a stall shows in every operation that it delayed. The generator is a separate process in the clients' network
 // namespace.
 //
-// It judges nothing and knows no faults.
+// The package does not decide verdicts or inject faults.
 package workload
 
 import (
@@ -20,29 +20,33 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A Client talks to one target system. Only the client knows whether an error
-// means "certainly not" ([history.Fail]) or "perhaps" ([history.Unknown]).
+// A Client sends requests to one target system. Only the client can determine whether a failed request certainly had no
+// effect ([history.Fail]) or may have taken effect ([history.Unknown]).
 //
-// A Client is used by one goroutine at a time. After Unknown it must still be
-// usable (it reconnects by itself). Do returns by ctx's deadline.
+// A Client is used by one goroutine at a time. After Unknown it must still be usable (it reconnects by itself). Do
+// returns by ctx's deadline.
 type Client interface {
 	Do(ctx context.Context, req history.Request) history.Reply
 	Close() error
 }
 
-// A Director is a client whose usual operation is one request and one reply on a socket.
+// A Director is a client that can offer the [Direct] interface, because its typical operation is one request and one
+// reply on a socket.
 type Director interface {
-	// Direct returns nil if the client's protocol or routing rules that out.
+	// Direct returns nil if the client's protocol or routing does not allow direct use of its socket.
 	Direct() Direct
 }
 
-// Direct lets an event loop do a client's usual operations. No method blocks, and none runs during [Client.Do].
+// Direct lets an event loop send a client's requests and read its replies directly on the socket. No method blocks, and
+// none runs during [Client.Do].
 type Direct interface {
-	// Prepare appends a request to b and returns its socket. The request is nil if the operation needs Do.
+	// Prepare appends the encoded request to b and returns it with the socket to send it on. The request is nil if the
+	// operation must go through Do.
 	Prepare(req history.Request, b []byte) (fd int, request []byte)
 	// Parse returns the reply to the prepared request, if received is exactly one reply and a success.
 	Parse(req history.Request, received []byte) (history.Reply, bool)
-	// Resume makes the next Do continue the prepared request. Do does not send its first written bytes again.
+	// Resume makes the next Do continue the prepared request. written is the number of bytes that were already sent,
+	// and received is what has already been read of the reply.
 	Resume(sent time.Time, written int, received []byte)
 }
 
@@ -79,16 +83,20 @@ const ByClient = "client"
 // A Cluster tells a client how to reach the target.
 type Cluster struct {
 	Endpoints []Endpoint
-	Shards    int               // each with a leader of its own; 0 means 1
-	Prefer    string            // "leader", "any", "round_robin", "nearest", [ByClient] or a node's name
-	Options   map[string]string // target-specific client options; see cluster.Speaker
-	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
+	Shards    int // number of shards, each with its own leader; 0 means 1
+	// Prefer selects the nodes to use: "leader", "any", "round_robin", "nearest", [ByClient] or a node's name.
+	Prefer  string
+	Options map[string]string // target-specific client options; see cluster.Speaker
+	// Connect opens connections for clients that run outside the clients' network namespace. It may be nil for clients
+	// inside it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Access has the login and TLS; nil for neither. Clients dial with Access.Dial(Connect).
+	// Access holds the credentials and TLS settings, or is nil if there are none. Clients dial with
+	// Access.Dial(Connect).
 	Access *access.Access
-	// Start starts a client program in the clients' namespace, for a caller outside of it; nil for those in it.
+	// Start starts a client program in the clients' network namespace. It is nil if the caller already runs in that
+	// namespace.
 	Start func(*exec.Cmd) error
-	// LeaderOf asks a node for the leader where the clients' protocol cannot; nil where it can.
+	// LeaderOf asks a node for the leader. It is nil if the clients can ask through their own protocol.
 	LeaderOf LeaderOf
 	// Nodes returns all nodes with their latest known roles; it may be nil.
 	Nodes func() []Node
@@ -96,16 +104,16 @@ type Cluster struct {
 	Final bool
 
 	Workload string            // the workload's kind; "" for kv
-	Settings map[string]string // and its settings
+	Settings map[string]string // the workload's settings
 
-	follows bool // see [Cluster.FollowAddresses]
-	Keys    int  // and its number of keys
+	follows bool // set by [Cluster.FollowAddresses]
+	Keys    int  // the workload's number of keys
 }
 
 // A LeaderOf returns the leader as one node reports it, or "" for none.
 type LeaderOf func(ctx context.Context, node string) (leader string, err error)
 
-// A Dialer makes clients.
+// A Dialer creates clients.
 type Dialer interface {
 	Dial(ctx context.Context, to Cluster) (Client, error)
 }
@@ -113,22 +121,22 @@ type Dialer interface {
 // Dialers returns the dialer of a client protocol, or an error if there is none.
 type Dialers func(protocol string) (Dialer, error)
 
-// A Costly dialer's clients are expensive, such as separate processes.
+// Costly is implemented by a [Dialer] whose clients are expensive, such as separate processes.
 type Costly interface {
-	// MostClients returns the limit on clients beyond those of the load; 0 for none.
+	// MostClients returns the maximum number of extra clients beyond those of the load, or 0 if there is no limit.
 	MostClients() int
 }
 
-// A Warmer is a client that connects before its first operation, so that no latency includes its start.
+// A Warmer is a client that can connect before its first operation, so that no latency includes its start-up.
 type Warmer interface {
 	// Warm returns when the client is ready.
 	Warm(ctx context.Context) error
 }
 
-// warmAtOnce bounds the clients that connect at the same time: a server's accept queue is short.
+// maxConcurrentWarmUps limits how many clients connect at the same time, because a server's accept queue is short.
 const warmAtOnce = 64
 
-// warm waits until all of some clients are ready.
+// warmUp waits until all the given clients are ready.
 func warm(ctx context.Context, clients []Client) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(warmAtOnce)

@@ -54,7 +54,7 @@ func TestAClosedLoopFollowsItsEntries(t *testing.T) {
 				t.Fatalf("%s of %s at %v", op.Kind, op.Key, time.Duration(op.Call))
 			}
 		}
-		// A killed generator may have lost a write that the last reads saw.
+		// The last reads become unknown, because they may have seen a write that a killed generator did not record.
 		if first, last := ops[0].Outcome, ops[len(ops)-1].Outcome; first != history.OK || last != history.Unknown {
 			t.Errorf("recovered outcomes from %s to %s", first, last)
 		}

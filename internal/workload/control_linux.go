@@ -8,10 +8,11 @@ import (
 // fdControl is the load generator's end of the socket pair to its supervisor.
 const fdControl = 3
 
-// A call is one request line from the supervisor. Each gets an answer with the same id, in any order.
+// A controlCall is one JSON line from the supervisor to the load generator. Each call gets a reply with the same id.
+// Replies may arrive in any order.
 type call struct {
 	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // see [service.control] and [service.do]
+	Verb   string        `json:"verb"` // the command; see [service.handleControl] and [service.runJob]
 	Spec   *Spec         `json:"spec,omitempty"`
 	Keys   []string      `json:"keys,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"`
@@ -21,26 +22,26 @@ type call struct {
 	Nodes  []Node        `json:"nodes,omitempty"`
 	Notice Notice        `json:"notice,omitzero"`
 
-	Roles    bool        `json:"roles,omitempty"`    // the supervisor answers questions for the leader
-	Question int64       `json:"question,omitempty"` // of role: the question that Role answers
+	Roles    bool        `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
+	Question int64       `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
 	Role     *roleAnswer `json:"role,omitempty"`
 }
 
-// An answer is one line from the load generator; id 0 is an unsolicited update.
+// A controlReply is one JSON line from the load generator to the supervisor. ID 0 marks an unsolicited update.
 type answer struct {
 	ID      int64   `json:"id"`
 	Error   string  `json:"error,omitempty"`
-	Code    string  `json:"code,omitempty"` // of Error: its key in sentinels, or ""
+	Code    string  `json:"code,omitempty"` // the code of Error in sentinels, or ""
 	MaxPerS float64 `json:"max_per_s,omitempty"`
 	Report  *Report `json:"report,omitempty"`
 	Back    *Back   `json:"back,omitempty"`
 	Health  Health  `json:"health,omitzero"`
 	News
 
-	Refusal *Refusal   `json:"refusal,omitempty"` // of probe
+	Refusal *Refusal   `json:"refusal,omitempty"` // set if a probe never succeeded
 	First   FirstWrite `json:"first,omitzero"`
 
-	RoleOf   string `json:"role_of,omitempty"` // the node that the supervisor shall ask for the leader
+	RoleOf   string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
 	Question int64  `json:"question,omitempty"`
 }
 
@@ -50,7 +51,7 @@ var sentinels = []struct {
 	err  error
 }{{"preload", ErrPreload}, {"none_succeeded", ErrNoneSucceeded}, {"not_running", ErrNotRunning}}
 
-// fail puts an error into the answer.
+// setError stores err and its sentinel code in the reply.
 func (a *answer) fail(err error) {
 	a.Error = err.Error()
 	for _, s := range sentinels {
@@ -61,7 +62,7 @@ func (a *answer) fail(err error) {
 	}
 }
 
-// err returns the error of an answer that has one. It matches the sentinel that the original error matched.
+// err returns the error of a failed reply. It matches the same sentinel as the original error.
 func (a *answer) err() error {
 	e := &remoteError{message: a.Error}
 	for _, s := range sentinels {
@@ -72,7 +73,7 @@ func (a *answer) err() error {
 	return e
 }
 
-// A remoteError is an error of the load generator's process.
+// A remoteError is an error that occurred in the load generator's process.
 type remoteError struct {
 	message  string
 	sentinel error // may be nil

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// A deadline is the context of one operation. It starts a timer only if a client waits for it: most requests end with
-// a reply, under the deadline of their socket.
+// A deadlineContext is the context of one operation. It starts a timer only when a client calls Done or Err, because
+// most requests rely on their socket's deadline and end with a reply.
 type deadline struct {
 	at    time.Time
 	timed atomic.Pointer[timedContext]
 
-	audit *audit   // of a scheduled write or an audit read
-	write *attempt // see [BeforeSend]
+	audit *audit   // set for a scheduled write or an audit read
+	write *attempt // set for a scheduled write; used by [BeforeSend]
 }
 
 type timedContext struct {

@@ -9,19 +9,18 @@ import (
 	"brownout/internal/run"
 )
 
-// queueSize bounds the operations that wait for a free client. It is large
-// because a full queue turns the open loop into a closed one: 64 Ki operations
-// are half a minute of standstill at 2000/s.
+// maxQueueSize limits the operations that wait for a free client. It is large because a full queue turns the open loop
+// into a closed one: 64 Ki operations cover a stall of half a minute at 2000/s.
 const queueSize = 64 << 10
 
-// An item is a planned operation on its way to a client.
+// An item is a planned operation that has not been sent yet.
 type item struct {
 	row    plan.Row
 	due    time.Duration
-	queued time.Duration // lateness when it was queued
-	idle   bool          // a client was free then
-	wire   string        // the padded value; "" if it is not padded yet
-	begun  *attempt      // in place of the other fields: an attempt to continue
+	queued time.Duration // how late the pacer was when it dispatched the item
+	idle   bool          // a client was free when the item was dispatched
+	wire   string        // the value as it is sent; "" if it is not padded yet
+	begun  *attempt      // if set, an attempt to continue; the other fields are unused
 }
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. Each
@@ -30,27 +29,28 @@ type item struct {
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
 // busy mirrors the number of clients that are not in free, for readers without the lock.
 type dispatcher struct {
-	busy    atomic.Int64  // clients
-	starved chan struct{} // signals that one more client would have work
+	busy    atomic.Int64  // number of busy clients
+	starved chan struct{} // signals that an operation was queued for lack of a client
 
 	mu                 sync.Mutex
 	free               []int
-	size               int // clients so far
-	share              int // clients that one shard may occupy
+	size               int // current number of clients
+	share              int // maximum number of clients that one shard may occupy
 	shards             []shardQueue
-	shardOf            []int // by client: the shard of its operation
-	waiting            int   // operations in all queues
+	shardOf            []int // the shard of each client's operation, indexed by slot
+	waiting            int   // number of operations in all queues
 	dropped, maxQueued int64
 	usage              usage
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
 type shardQueue struct {
-	busy  int // clients
+	busy  int // number of clients that work for this shard
 	queue []item
 }
 
-// newDispatcher returns a dispatcher for some clients, to which [dispatcher.add] can add until there are limit.
+// newDispatcher returns a dispatcher with the given number of free clients. [dispatcher.add] can add more, up to a
+// total of limit.
 func newDispatcher(clients, limit, shards int) *dispatcher {
 	d := &dispatcher{
 		starved: make(chan struct{}, 1), size: clients, share: max(limit/shards, 1),
@@ -63,7 +63,8 @@ func newDispatcher(clients, limit, shards int) *dispatcher {
 	return d
 }
 
-// offer returns the client that shall do an operation now. If there is none, the operation is queued or dropped.
+// offer returns the slot of a free client for an operation. If no client is available, it queues or drops the operation
+// and free is false.
 func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -73,7 +74,7 @@ func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, fre
 	case free:
 		slot = d.takeFree(shard)
 	case len(s.queue) < queueSize/len(d.shards):
-		it.wire = "" // a full queue of padded values would be large
+		it.wire = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
 		d.waiting++
 		d.maxQueued = max(d.maxQueued, int64(d.waiting))
@@ -96,7 +97,8 @@ func (d *dispatcher) takeFree(shard int) (slot int) {
 	return slot
 }
 
-// release returns a queued operation for a client that has finished one, or else notes that the client is free.
+// release is called when a client has finished an operation. It returns the client's next operation from the queue, or
+// marks the client as free.
 func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -104,7 +106,7 @@ func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool)
 	return d.employ(slot, now)
 }
 
-// add is [dispatcher.release] for a new client.
+// add registers a new client, and then behaves like [dispatcher.release].
 func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -112,6 +114,7 @@ func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
 	return d.employ(slot, now)
 }
 
+// dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
 func (d *dispatcher) employ(slot int, now time.Duration) (it item, queued bool) {
 	defer d.record(now)
 	shard := d.nextShard()
@@ -159,7 +162,7 @@ func (d *dispatcher) queued() int64 {
 	return int64(d.waiting)
 }
 
-// deny counts a retry that the budget denied.
+// countDeniedRetry counts a retry that the retry budget did not allow.
 func (d *dispatcher) deny(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -173,14 +176,14 @@ const (
 	usageSteps = 4096
 )
 
-// A usage accumulates [run.PoolData].
+// A poolUsage accumulates the time series of [run.PoolData].
 type usage struct {
 	run.PoolData
 	clients          int64
-	at, busy, queued int64 // the latest state
+	at, busy, queued int64 // the time in ns up to which usage is recorded, and the counts at that time
 }
 
-// set records the state that begins now.
+// set records the numbers of busy clients and queued operations from now on.
 func (u *usage) set(now time.Duration, busy, queued int64) {
 	i := u.advance(now)
 	u.busy = busy
@@ -189,7 +192,7 @@ func (u *usage) set(now time.Duration, busy, queued int64) {
 	u.Queued[i] = max(u.Queued[i], queued)
 }
 
-// advance extends the latest state until now, and returns the current step.
+// advance extends the latest counts until now, and returns the index of the current step.
 func (u *usage) advance(now time.Duration) int {
 	for {
 		i := int(u.at / u.Step)
@@ -215,7 +218,7 @@ func (u *usage) advance(now time.Duration) int {
 	}
 }
 
-// coarsen doubles the step.
+// coarsen doubles the step by merging each pair of adjacent entries.
 func (u *usage) coarsen() {
 	const n = usageSteps / 2
 	for i := range n {

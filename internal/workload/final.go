@@ -11,22 +11,25 @@ import (
 	"brownout/internal/history"
 )
 
-// How the keys are read once more after a load.
+// Limits of the final reads, which read the written keys once more after a load.
 const (
 	finalReaders = 64
-	keysEach     = 1000 // for each client beyond those, which read a preloaded store faster
-	// finalEach is added to the time limit of all reads for each key.
+	// keysPerFinalReader sets the number of clients if that gives more than minFinalReaders, so that a preloaded store
+	// is read faster.
+	keysEach = 1000
+	// finalTimePerKey is added to the total time limit of the final reads for each key.
 	finalEach = 5 * time.Millisecond
-	// finalTimeout is the least timeout of a read. Under a short one, the readers could overload the store for good.
+	// minFinalTimeout is the minimum timeout of one read. With a shorter timeout, the readers could keep the store
+	// overloaded indefinitely.
 	finalTimeout = time.Second
-	// convergeWithin is how long the final reads of a store with stale reads may return old values.
+	// convergeTimeout is how long the final reads retry old values on a store whose reads may be stale.
 	convergeWithin = 10 * time.Second
-	// maxRereads bounds the further rounds for the keys of transactions of unknown outcome.
+	// maxRereads limits the extra rounds of reads for the keys of transactions with an unknown outcome.
 	maxRereads = 5
 )
 
-// Written are the keys that a load sent a write of, whatever came of it: a bit for
-// each number of a key.
+// A keyBitmap is a set of keys with one bit for each key number. It holds the keys for which a load has sent a write,
+// whatever the outcome.
 type written []atomic.Uint64
 
 func newWritten(keys int) written { return make(written, (max(keys, 0)+63)/64) }
@@ -73,9 +76,9 @@ func (p *pool) writtenKeys() (keys []string) {
 
 func keyName(n int) string { return "k" + strconv.Itoa(n) }
 
-// finalReads reads keys until each has answered, or none has for the duration within. It records the read that
-// answered, or the last one that did not, as phase final. It returns the keys that did not answer, including those
-// that it never asked for. Then it drains the actors.
+// finalReads reads each key until a read succeeds, and gives up when no read has succeeded for timeout. For each key it
+// records the successful read, or else the last failed one, as phase final. It returns the keys without a successful
+// read, including those that it never tried. Before it returns, it drains the actors.
 func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News),
 ) (missing []string, err error) {
@@ -83,7 +86,7 @@ func (p *pool) finalReads(
 	if p.workload.Final == nil {
 		return nil, nil
 	}
-	var seen sync.Map // by key: the payload of its latest final read
+	var seen sync.Map // maps a key to the payload of its latest final read
 	missing, _, err = p.readKeys(ctx, d, keys, within, news, &seen)
 	// A transaction of unknown outcome may commit between the reads of two of its keys. Reading those keys until none
 	// changes keeps that from looking like half a commit.

@@ -11,15 +11,17 @@ import (
 	"brownout/internal/plan"
 )
 
-// writeWithinRows is the number of planned operations in which a load that writes at all has a write.
+// firstWriteSearchRows is how many planned operations are searched for a write. A load without a write among them is
+// treated as read-only.
 const writeWithinRows = 10_000
 
-// A FirstWrite is the result of the write that precedes the timeline. No check relies on it.
+// A FirstWrite is the result of the test write that is sent before the timeline starts. No check relies on it.
 type FirstWrite struct {
-	// Refusal is the commonest error if no write was acknowledged and read back in time.
+	// Refusal is the most frequent error if no write was acknowledged and read back in time.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// AtReplicas reports that [Spec.Replicas] returned the write as the proxy did. If not, the proxy may rename keys or
-	// use other credentials, and a read from the replicas would look like a loss.
+	// AtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy. If it
+	// is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like a
+	// loss.
 	AtReplicas bool `json:"at_replicas,omitempty"`
 }
 
@@ -30,15 +32,16 @@ type firstWriter struct {
 	errors  map[Refusal]int
 }
 
-// firstWrite has one write acknowledged and read back within a time. It does not judge the value: the checks do.
+// firstWrite sends a write and reads it back, and retries both until timeout. It does not verify the value, which is
+// left to the checks.
 func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
-	// A load that begins idle lets its scenario empty the disks first, which would lose a recorded message.
+	// If a load begins idle, its scenario may erase the disks first, which would lose a recorded message.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries, func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
 	if key == "" && (p.workload.First == nil || beginsIdle) {
 		return out, nil
 	}
-	// A server may accept no further connection, so a client of the load serves if it reaches the leader.
+	// The server may not accept another connection, so reuse a client of the load if it reaches the leader.
 	entry := p.clients[0]
 	if len(p.spec.Endpoints) > 1 && p.spec.Load.Endpoints != "leader" {
 		if entry, err = p.dialer.Dial(ctx, p.spec.leader()); err != nil {
@@ -67,15 +70,16 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 	return out, cmp.Or(context.Cause(ctx), p.rec.Flush())
 }
 
-// writeThroughProxy writes and reads back through a proxy. If the replicas return the same, the audit reads go to them.
+// writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go
+// directly to the replicas.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
 	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leader() })
 	var replica *reader
 	if readers.fill(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
-		readers.idle <- replica // the load has not started, so nothing else takes it
-		if !p.dialsPrograms() { // a program has been started already
-			_ = warm(ctx, []Client{replica.Client}) // its read reports a failure
+		readers.idle <- replica // put it back at once: the load has not started, so nothing else takes it
+		if !p.dialsPrograms() { // a client program was already warmed up when it was dialed
+			_ = warm(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
 	}
 	defer func() {
@@ -83,13 +87,14 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 			readers.close()
 		}
 	}()
-	before, _ := w.repeat(ctx, read) // the requests below report an error
+	before, _ := w.repeat(ctx, read) // if this read fails, the requests below fail too and report the error
 	if _, ok := w.repeat(ctx, write); !ok {
 		return false
 	}
 	var direct history.Reply
 	if replica != nil {
-		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
+		// Read from the replica immediately. If the proxy acknowledges before it writes, this read differs and the
+		// proxy is not bypassed. Otherwise the replicas would appear to lose writes.
 		once, cancel := context.WithTimeout(ctx, w.timeout)
 		defer cancel()
 		direct = replica.Do(once, read)
@@ -137,8 +142,8 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	return ok
 }
 
-// firstRequest returns a write like the load's own, and a key that it writes. The key is "" if the load does not write,
-// or has no read that would show a write.
+// firstRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does not
+// write, or has no read that would show a write.
 func (p *pool) firstRequest() (write history.Request, key string) {
 	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
@@ -155,13 +160,14 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 		}
 		write = p.calibrationRequest(row)
 		if load.Kind == "" { // a client program may parse the number of a key
-			write.Key = keyName(2 * load.Keys) // the first beyond the load's keys and their spares
+			write.Key = keyName(2 * load.Keys) // the first key after the load's keys and their spare keys
 		}
 		key = write.Key
 		if p.workload.Writes != nil {
 			key = p.workload.Writes(write)[0]
 		}
-		if kind != history.CAS && kind != history.Delete { // these change nothing at first, and are the last resort
+		// these two change nothing on an absent key, so look for another kind
+		if kind != history.CAS && kind != history.Delete {
 			break
 		}
 	}
@@ -177,7 +183,8 @@ func (w *firstWriter) repeat(ctx context.Context, req history.Request) (rep hist
 	return rep, ok
 }
 
-// send sends a request once, and counts its error. One that ctx cut short counts only if there is no other.
+// send sends a request once and counts its error. The error of a request that ctx interrupted counts only if it is the
+// first error.
 func (w *firstWriter) send(ctx context.Context, req history.Request) history.Reply {
 	once, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()

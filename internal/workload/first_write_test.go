@@ -15,7 +15,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A proxied is a proxy and the replica behind it, each with the data that its clients see.
+// A proxiedStore is a proxy and the replica behind it, each with the data that its clients see.
 type proxied struct{ proxy, replica *store }
 
 func (p proxied) Dial(ctx context.Context, to Cluster) (Client, error) {
@@ -75,7 +75,7 @@ func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
 	for _, tt := range []struct {
 		kind     string
 		sent     []history.Kind
-		recorded int // messages that a consumer may receive
+		recorded int // number of messages in the history, which a consumer may receive
 	}{
 		{catalog.Stream, []history.Kind{catalog.Publish, catalog.Consume}, 2},
 		{catalog.Queue, []history.Kind{history.Enqueue}, 2},

@@ -29,17 +29,17 @@ type Generator struct {
 	pid      int
 	done     chan struct{} // closed when the process has ended and waitErr is set
 	waitErr  error
-	found    chan Violation // the first
-	programs proc.Family    // of clients
+	found    chan Violation // receives the first violation
+	programs proc.Family    // the clients' own processes
 
 	mu       sync.Mutex
 	next     int64
 	waiting  map[int64]chan answer
 	progress Progress
-	spec     Spec // of the run
-	started  bool // a run: there is a history to write
+	spec     Spec // the spec that was passed to Run
+	started  bool // Run was called, so there is a history to write
 	finished bool
-	running  int64       // the call of the run, 0 if none
+	running  int64       // the id of the pending "run" call, or 0
 	bound    *time.Timer // ends a run that hangs
 	leaderOf LeaderOf
 	onKeys   func(KeyProgress)
@@ -79,14 +79,14 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.Env = []string{undo.RunEnv + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
 	cmd.Env = append(cmd.Env, secret.Environ()...)
-	// A session of its own: Ctrl-C at the terminal is for the supervisor, who knows
-	// what to do about it, and the kernel shares CPU time among sessions; see sched.Favour.
+	// Start a new session for two reasons: Ctrl-C at the terminal must reach only the supervisor, which handles it, and
+	// the kernel shares CPU time among sessions; see sched.Favour.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
 	g := &Generator{conn: ours, logPath: logPath, done: make(chan struct{}), found: make(chan Violation, 1), waiting: map[int64]chan answer{}}
 	begun := make(chan error, 1)
 	go func() {
-		// The death signal comes when the thread that forked ends, so the thread stays until the process has ended.
+		// The kernel sends Pdeathsig when the forking thread exits, so keep that thread until the process has ended.
 		life := func() error {
 			proc.UsualSlack()
 			err := cmd.Start()
@@ -122,7 +122,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	return g, nil
 }
 
-// read takes in answers until the process closes its end.
+// readReplies receives and dispatches replies until the process closes its end of the connection.
 func (g *Generator) read() {
 	in := json.NewDecoder(bufio.NewReader(g.conn))
 	for {
@@ -147,7 +147,7 @@ func (g *Generator) read() {
 		if a.Violation != nil {
 			select {
 			case g.found <- *a.Violation:
-			default: // a later run's
+			default: // an earlier violation has not been received yet
 			}
 		}
 		ch := g.waiting[a.ID]
@@ -166,7 +166,8 @@ func (g *Generator) read() {
 // ErrGone reports that the load generator exited before it answered.
 var ErrGone = errors.New("the load generator exited")
 
-// send writes a call; its answer comes through the channel, which is closed if none comes any more.
+// send writes a call, and returns its id and the channel for its reply. The channel is closed if the connection ends
+// before the reply.
 func (g *Generator) send(c call) (int64, chan answer, error) {
 	ch := make(chan answer, 1)
 	g.mu.Lock()
@@ -182,7 +183,7 @@ func (g *Generator) send(c call) (int64, chan answer, error) {
 		return 0, nil, fmt.Errorf("call load generator: %w", err)
 	}
 	g.waiting[c.ID] = ch
-	_ = g.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) // it reads at once or is stuck
+	_ = g.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) // a working generator reads immediately
 	if _, err := g.conn.Write(append(b, '\n')); err != nil {
 		delete(g.waiting, c.ID)
 		return 0, nil, fmt.Errorf("call load generator: %w", errors.Join(g.gone(), err))
@@ -190,7 +191,7 @@ func (g *Generator) send(c call) (int64, chan answer, error) {
 	return c.ID, ch, nil
 }
 
-// await waits for an answer.
+// await waits for the reply to a call.
 func (g *Generator) await(ctx context.Context, id int64, ch chan answer) (answer, error) {
 	select {
 	case a, ok := <-ch:
@@ -217,15 +218,15 @@ func (g *Generator) ask(ctx context.Context, c call) (answer, error) {
 	return g.await(ctx, id, ch)
 }
 
-// askWithin bounds a call, in case the process hangs.
+// roundTripWithTimeout sends a call and waits at most d for the reply, in case the process hangs.
 func (g *Generator) askWithin(ctx context.Context, d time.Duration, c call) (answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, fmt.Errorf("the load generator did not answer within %v", d))
 	defer cancel()
 	return g.ask(ctx, c)
 }
 
-// gone says how the process ended, with the end of its log. It waits a moment
-// for that end, since the connection breaks before the process is reaped.
+// exitError returns an error that describes how the process ended and quotes the end of its log. It waits up to a
+// second for the exit, since the connection breaks before the process is reaped.
 func (g *Generator) gone() error {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
@@ -274,13 +275,13 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 	return err
 }
 
-// FirstWrite creates the load's clients if necessary, and has one write acknowledged and read back within a time.
+// FirstWrite creates the load's clients if necessary, sends a write and reads it back. It retries until timeout.
 func (g *Generator) FirstWrite(ctx context.Context, s Spec, within time.Duration) (FirstWrite, error) {
 	a, err := g.askWithin(ctx, within+2*dialWithin, call{Verb: "first", Spec: &s, Within: within})
 	return a.First, err
 }
 
-// dialWithin bounds the start of all clients.
+// dialTimeout limits the time that all clients may take to start.
 const dialWithin = time.Minute
 
 // Calibrate runs the load as an unrecorded closed loop on separate keys for d, and returns the sustained operations per
@@ -300,7 +301,7 @@ func (g *Generator) OnKeys(f func(KeyProgress)) {
 
 // Preload writes every key once. The error matches [ErrPreload] if the store stops accepting writes.
 func (g *Generator) Preload(ctx context.Context, s Spec) error {
-	const slowest = 100 * time.Millisecond // for each key
+	const slowest = 100 * time.Millisecond
 	_, err := g.askWithin(ctx, 2*dialWithin+time.Duration(s.Load.Keys)*slowest, call{Verb: "preload", Spec: &s})
 	return err
 }
@@ -311,7 +312,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	if err := s.checkRun(); err != nil {
 		return Report{}, fmt.Errorf("load: %w", err)
 	}
-	// The bound is for a process that hangs: a run ends by itself a little after its plan's end.
+	// The timer only guards against a hung process: a run normally ends by itself shortly after its planned end.
 	bound, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	limit := time.AfterFunc(s.late(),
@@ -339,7 +340,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	return *a.Report, err
 }
 
-// late is after how long a load has surely ended, also if it is only about to begin.
+// runTimeout returns the time after which a load has certainly ended, even if it has not started yet.
 func (s Spec) late() time.Duration { return s.End + 3*s.Load.Timeout + 30*time.Second }
 
 // EndAt changes the end time of the running load.
@@ -349,7 +350,7 @@ func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.bound != nil { // else it has ended meanwhile
+	if g.bound != nil { // the timer is nil if the run has ended meanwhile
 		g.spec.End = end
 		g.bound.Reset(g.spec.late())
 	}
@@ -363,24 +364,25 @@ func (g *Generator) Progress() Progress {
 	return g.progress
 }
 
-// Health returns the evidence of the operations between two times of the run. The first call with a new since starts to
-// collect it.
+// Health reports how the store served the operations between the run times since and now. Tracking starts with the
+// first call that has a new value of since.
 func (g *Generator) Health(ctx context.Context, since, now time.Duration) Health {
 	a, _ := g.ask(ctx, call{Verb: "health", Since: since, End: now}) // Run reports a generator that has exited
 	return a.Health
 }
 
-// Violated delivers the first violation that the online checker finds, without waiting for requests in flight.
+// Violated returns a channel that receives the first violation that the online checker finds. The violation is sent
+// without waiting for requests in flight.
 func (g *Generator) Violated() <-chan Violation { return g.found }
 
 // Stop ends a run early. Requests in flight keep their timeout.
 func (g *Generator) Stop() {
-	_, _, _ = g.send(call{Verb: "stop"}) // an error means that it has exited
+	_, _, _ = g.send(call{Verb: "stop"}) // an error means that the generator has already exited
 }
 
 // Notify passes a notice to the audit, and does not wait for an answer.
 func (g *Generator) Notify(n Notice) {
-	_, _, _ = g.send(call{Verb: "notice", Notice: n}) // an error means that it has exited
+	_, _, _ = g.send(call{Verb: "notice", Notice: n}) // an error means that the generator has already exited
 }
 
 // HangUp closes the clients of the scheduled operations. The load cannot run again.
@@ -389,21 +391,21 @@ func (g *Generator) HangUp(ctx context.Context, s Spec) error {
 	return err
 }
 
-// Release gives the actors the duration within to finish, and closes all clients. Later final reads use one client.
+// Release waits up to timeout for the actors to finish, and closes all clients. Later final reads use one client.
 func (g *Generator) Release(ctx context.Context, s Spec, within time.Duration) error {
 	_, err := g.askWithin(ctx, within+dialWithin, call{Verb: "release", Spec: &s, Within: within})
 	return err
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
-// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for the
-// duration within, or after that duration plus a little for each key.
+// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for timeout, or
+// after timeout plus a few milliseconds for each key.
 func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, within time.Duration) (missing []string, err error) {
 	r, err := g.ReadBack(ctx, s, keys, within)
 	return r.Missing, err
 }
 
-// A Back summarises the final reads.
+// A Back is the result of reading the keys back in the final reads.
 type Back struct {
 	Keys    int           `json:"keys"` // number of keys to read
 	Missing []string      `json:"missing,omitempty"`
@@ -434,7 +436,7 @@ func (g *Generator) Finish(ctx context.Context) error {
 	started := g.started
 	g.mu.Unlock()
 	_, err := g.ask(ctx, call{Verb: "finish"})
-	g.conn.Close() // its end: the process leaves
+	g.conn.Close() // this makes the process exit
 	if werr := g.Wait(ctx); werr != nil && err == nil {
 		err = werr
 	}
@@ -447,12 +449,12 @@ func (g *Generator) Finish(ctx context.Context) error {
 	return err
 }
 
-// Wait waits for the process's end and kills it when ctx ends before.
+// Wait waits for the process to exit, and kills it if ctx ends first.
 func (g *Generator) Wait(ctx context.Context) error {
 	select {
 	case <-g.done:
 	case <-ctx.Done():
-		_ = syscall.Kill(g.pid, syscall.SIGKILL) // not yet reaped: done is not closed
+		_ = syscall.Kill(g.pid, syscall.SIGKILL) // the pid is still valid, since done is not closed
 		<-g.done
 	}
 	if g.waitErr != nil {
@@ -461,7 +463,7 @@ func (g *Generator) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Done is closed when the process has ended.
+// Done returns a channel that is closed when the process has ended.
 func (g *Generator) Done() <-chan struct{} { return g.done }
 
 // Probe sends a probe from the load generator's process. It returns nil if the store served it.

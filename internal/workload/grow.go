@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// startPause is the pause after the start of a client program, as a multiple of the time that the start took.
+// startPauseFactor is the pause after the start of a client program, as a multiple of the time that the start took.
 const startPause = 3
 
-// poolLimit returns the size to which the pool may grow. A hurried load measures no latency, and keeps its size.
+// poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with [Spec.Hurry],
+// where latency is not measured.
 func (s Spec) poolLimit() int {
 	if s.Load.Closed || s.Hurry {
 		return s.Load.Clients
@@ -17,7 +18,7 @@ func (s Spec) poolLimit() int {
 	return s.Load.PoolSize()
 }
 
-// shardOf returns the queue of a key's operations in the dispatcher.
+// shardOf returns the index of the dispatcher's queue for a key's operations.
 func (l *load) shardOf(key string) int {
 	if l.sharder == nil {
 		return 0
@@ -25,9 +26,9 @@ func (l *load) shardOf(key string) int {
 	return l.sharder.ShardOf(key)
 }
 
-// grow adds clients to the pool while operations wait for one, until ctx ends or the pool has its limit. It adds them
-// one at a time. Client programs start before they get work, and with pauses, so that their starts do not starve the
-// nodes of CPU time.
+// grow adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
+// pool has reached limit. A client program gets work only after it has started, and a pause follows each start, so that
+// the starts do not starve the nodes of CPU time.
 func (l *load) grow(ctx context.Context, limit int) {
 	programs := l.dialsPrograms()
 	for l.size < limit && ctx.Err() == nil {
@@ -46,7 +47,7 @@ func (l *load) grow(ctx context.Context, limit int) {
 			return
 		}
 		if programs && warm(ctx, []Client{c}) != nil {
-			_ = c.Close() // the load goes on with the clients that work
+			_ = c.Close() // the load continues with the clients that it has
 			return
 		}
 		slot := l.enlist(c, l.newNumber())
@@ -59,7 +60,7 @@ func (l *load) grow(ctx context.Context, limit int) {
 	}
 }
 
-// enlist gives a client the next slot of the pool.
+// addClient puts a client into the next slot of the pool.
 func (p *pool) enlist(c Client, number int) (slot int) {
 	slot = p.size
 	p.size++

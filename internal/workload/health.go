@@ -6,33 +6,34 @@ import (
 	"time"
 )
 
-// Health is the clients' evidence that a store serves the operations that they sent after some time.
+// Health describes whether a store served the operations that the clients sent after a given time.
 type Health struct {
-	Served bool `json:"served"` // some write succeeded, or the streak is steady
-	Steady bool `json:"steady"` // a whole streak succeeded; see [streak]
+	Served bool `json:"served"` // a write succeeded, or Steady is set
+	Steady bool `json:"steady"` // all requests of a whole streak succeeded; see [streak]
 }
 
-// A streak ends with its last write, or else after its length in time.
+// A streak is complete after streakWrites writes or after streakDuration, whichever comes first.
 const (
 	streakWrites = 8
 	streakLength = 500 * time.Millisecond
 )
 
 // A streak is a series of consecutive requests. It starts again when one of them fails, and is steady when all have
-// succeeded. A count of successes would miss a shard or a node that hangs while the others reply.
+// succeeded. Simply counting successes would miss a shard or a node that hangs while the others reply.
 type streak struct {
-	watching atomic.Bool // spares other loads the lock
+	watching atomic.Bool // if false, begin and end return without taking the lock
 
 	mu      sync.Mutex
 	since   time.Duration
-	number  int           // of the current streak, from 1
-	first   time.Duration // call of its first request; 0 before that
+	number  int           // identifies the current streak; counts from 1
+	first   time.Duration // call time of the streak's first request; 0 until there is one
 	writes  int
 	pending int
 	health  Health
 }
 
-// after returns the evidence from a time on. It starts to collect it when it is first asked about that time.
+// healthSince returns the store's health for the requests sent after since. Tracking starts with the first call that
+// has a new value of since.
 func (s *streak) after(since, now time.Duration) Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +59,8 @@ func (s *streak) full(now time.Duration) bool {
 	return s.writes == streakWrites || s.first != 0 && now-s.first >= streakLength
 }
 
-// begin returns the number of the streak that a request belongs to, or 0.
+// begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
+// to none.
 func (s *streak) begin(call time.Duration, write bool) int {
 	if !s.watching.Load() {
 		return 0
@@ -78,7 +80,7 @@ func (s *streak) begin(call time.Duration, write bool) int {
 	return s.number
 }
 
-// end takes the outcome of a request, with the number that begin returned.
+// end records the outcome of a request. number is the result of begin.
 func (s *streak) end(number int, call time.Duration, write, served bool) {
 	if !s.watching.Load() {
 		return

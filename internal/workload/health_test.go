@@ -8,7 +8,7 @@ import (
 func TestHealth(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
-		requests string // w and r succeed, f fails, h hangs
+		requests string // one letter each: w and r are successful writes and reads, f fails, h hangs
 		every    time.Duration
 		want     Health
 	}{

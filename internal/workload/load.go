@@ -22,11 +22,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// flushEvery is how old the newest operations in a killed run's spool may be.
+// flushInterval is how often the spool is flushed. A killed run loses at most the operations of this last interval.
 const flushEvery = 200 * time.Millisecond
 
-// neverWritten is what a cas expects of a key that no client has seen a value
-// of: no operation has number 0, so it does not swap, and tells what is there.
+// neverWritten is the value that a cas expects if no client has seen a value of the key. No operation has number 0, so
+// the cas does not swap and returns the current value.
 const neverWritten = "v0"
 
 // A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy and the pool
@@ -37,36 +37,36 @@ type pool struct {
 	workload catalog.Workload
 	clock    clock.Clock
 	dialer   Dialer
-	clients  []Client // by slot; nil from index size on
-	size     int      // during a load, only [load.grow] uses it
+	clients  []Client // indexed by slot; entries from size onwards are nil
+	size     int      // number of clients; during a load, only [load.grow] uses it
 	readers  *readerPool
-	numbers  atomic.Int64 // next client number
+	numbers  atomic.Int64 // the next unused client number
 	op       atomic.Int64 // highest operation number so far
-	end      atomic.Int64 // of the load that is offered, a time.Duration; 0: none is
-	over     atomic.Int64 // when it ended
+	end      atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
+	over     atomic.Int64 // the end time that the load reached; 0 until then
 	rec      *history.Recorder
 	logs     []*history.Log
-	names    []int // client numbers, by slot
+	names    []int // each client's number in the history, indexed by slot
 	seen     seen
 	written  written
-	composed sync.Map // the written keys of requests with several; see [catalog.Workload.Writes]
-	inDoubt  sync.Map // those of them that a request of unknown outcome wrote
+	composed sync.Map // multiKeyWrites is the set of keys written by multi-key requests; see [catalog.Workload.Writes].
+	inDoubt  sync.Map // the subset written by a request with an unknown outcome
 	ledger   catalog.Ledger
 	audit    *audit
 	streak   streak
-	sessions []*session // of the actors
+	sessions []*session // one for each actor
 	actors   *actors    // nil until the load starts
 
 	bypassProxy bool // the readers go to the replicas behind a proxy
 	preloaded   bool // every key has a value
-	alone       bool // the final reads use one client
+	alone       bool // the final reads use only one client
 }
 
-// seen is the value of each key that a client saw last. What a cas expects
-// depends on answers, so it is the one part of the stream that is not planned.
+// lastSeenValues holds the value of each key that any client saw last. A cas expects that value, so its expected value
+// is the only part of the stream that depends on replies.
 type seen struct {
 	mu     sync.Mutex
-	values map[string]*string // as on the wire; nil if the load has no cas
+	values map[string]*string // padded as on the wire; the map is nil if the load has no cas
 }
 
 func (s *seen) get(key string) (string, bool) {
@@ -120,7 +120,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	return p, nil
 }
 
-// adopt takes on the times and the rate of a later spec, whose clients are the same.
+// updateSpec switches to the times and the rate of a later spec. The clients stay the same.
 func (p *pool) adopt(spec Spec) {
 	p.spec = spec
 	p.clock = clock.At(spec.Zero)
@@ -131,16 +131,17 @@ func (p *pool) newNumber() int { return int(p.numbers.Add(1) - 1) }
 func (p *pool) close() {
 	p.actors.stop()
 	for _, s := range p.sessions {
-		_ = s.client.Close() // as in hangUp
+		_ = s.client.Close() // the client is discarded even if Close fails
 	}
 	p.sessions = nil
 	p.hangUp()
 }
 
-// hangUp closes the clients of the scheduled operations, whose connections may be all that the store accepts.
+// closeClients closes the clients of the scheduled operations and the audit readers, because they may use up all
+// connections that the store accepts.
 func (p *pool) hangUp() {
 	for _, c := range p.clients[:p.size] {
-		_ = c.Close() // a connection that does not close well is closed all the same
+		_ = c.Close() // the client is discarded even if Close fails
 	}
 	p.size = 0
 	p.readers.close()
@@ -150,30 +151,29 @@ func (p *pool) hangUp() {
 type load struct {
 	*pool
 	stream  *Stream
-	mu      sync.Mutex // of stream in a closed loop
+	mu      sync.Mutex // guards stream in a closed loop
 	queue   *dispatcher
 	sharder Sharder // nil if all keys share one queue
 	retry   *retryPolicy
-	jobs    chan job  // to idle goroutines
-	spawn   func(job) // starts one more
+	jobs    chan job  // passes jobs to idle worker goroutines
+	spawn   func(job) // starts a new worker goroutine with a first job
 	timer   func(ctx context.Context, until time.Time) error
 
-	watcher                         *watcher // nil: nobody looks
+	watcher                         *watcher // nil if there is no online checker
 	meter                           Meter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
-	readingAhead                    atomic.Int64 // audit reads of [readAhead] in flight
+	readingAhead                    atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Account
-	offered                         int64         // the pacer's
-	allGetsUntil                    time.Duration // see omits
+	offered                         int64         // number of operations offered so far
+	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	lateMu                          sync.Mutex
 	late                            stats.Hist
 	still                           []run.Still
 }
 
-// run offers the load until spec.End, ctx's end or a failing recorder. It
-// returns when no operation is in flight any more, at most three times the
-// operations' timeout later.
+// run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
+// flight, at most three operation timeouts later.
 func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
 	l := &load{
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), timer: sleep,
@@ -209,7 +209,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		flusher.Go(func() { l.beats(ctx) })
 	}
 
-	// Beginning ends with ctx, what is in flight goes on: its answers are wanted.
+	// No new operation is sent after sendCtx ends. Operations in flight continue, because their replies are needed.
 	begin, cut := context.WithCancel(ctx)
 	defer cut()
 	var workers sync.WaitGroup
@@ -225,7 +225,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		l.pace(growing, &readAhead{driver: driver, load: l, goRead: workers.Go})
 		stopGrowing()
 		close(l.jobs)
-		// What waits in the queue gets as long as an operation that was sent at the end.
+		// Queued operations get one more timeout to be sent, which is as long as an operation sent at the end may take.
 		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
 		defer grace.Stop()
 	}
@@ -235,10 +235,10 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	stop()
 	flusher.Wait()
 
-	return l.report(), l.rec.Flush() // which repeats what went wrong before
+	return l.report(), l.rec.Flush() // Flush also returns any earlier error of the recorder
 }
 
-// watch flushes the record and reports progress until ended is closed.
+// flushAndReport periodically flushes the spool and reports progress, until ended is closed.
 func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(News)) {
 	flush := time.NewTicker(flushEvery)
 	defer flush.Stop()
@@ -257,7 +257,7 @@ func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(New
 		case <-turn.C:
 			p = l.meter.Turn()
 		case <-ended:
-			more = false // after the totals
+			more = false // report the totals once more, then return
 		}
 		p.InFlight = l.inFlight.Load()
 		p.Queued = l.queue.queued()
@@ -283,7 +283,8 @@ func (s Spec) due(row plan.Row) time.Duration {
 	return s.Start + offeredAt(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
 }
 
-// offers reports whether the load goes on at a time. Once it does not, it is over.
+// runsAt reports whether the load is still running at the given time. Once it has returned false, the load is over and
+// its end cannot be moved.
 func (p *pool) offers(at time.Duration) bool {
 	for end := p.end.Load(); end != 0; end = p.end.Load() {
 		if int64(at) < end {
@@ -299,7 +300,7 @@ func (p *pool) offers(at time.Duration) bool {
 // ErrNotRunning reports that the load has not started or is over.
 var ErrNotRunning = errors.New("no load is running")
 
-// endAt moves the end of a load that is offered.
+// endAt changes the end time of the running load.
 func (p *pool) endAt(end time.Duration) error {
 	for old := p.end.Load(); old != 0; old = p.end.Load() {
 		if p.end.CompareAndSwap(old, int64(end)) {
@@ -309,15 +310,15 @@ func (p *pool) endAt(end time.Duration) error {
 	return ErrNotRunning
 }
 
-// A driver gets the operations of an open loop to the clients.
+// A driver passes the operations of an open loop to the clients.
 type driver interface {
-	next() item // the next planned operation
+	next() item // returns the next planned operation
 	sleep(ctx context.Context, until time.Duration) error
-	start(slot int, it item) // an operation of a free client
+	start(slot int, it item) // sends an operation with the free client in slot
 	stop()
 }
 
-// goroutines is the [driver] that gives every operation to a goroutine.
+// goroutineDriver is the [driver] that runs every operation on a worker goroutine.
 type goroutines struct{ *load }
 
 func (g goroutines) next() item {
@@ -332,12 +333,12 @@ func (g goroutines) sleep(ctx context.Context, until time.Duration) error {
 func (g goroutines) start(slot int, it item) { g.assign(slot, it) }
 func (goroutines) stop()                     {}
 
-// pace offers every operation when it is due, late ones at once, until the end.
+// pace dispatches each operation when it is due, or immediately if it is late, until the load ends.
 func (l *load) pace(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
 	for it := d.next(); l.offers(it.due); {
-		// A generator that is seldom due something must still notice when it is stopped.
+		// Wake up at least once per interval, so that the generator detects its own stalls even at a low rate.
 		wake := min(it.due, now+beat)
 		if d.sleep(ctx, wake) != nil {
 			return
@@ -360,10 +361,11 @@ func (l *load) pace(ctx context.Context, d *readAhead) {
 	}
 }
 
-// omits reports whether a hurried load leaves out an operation. It builds no backlog in an outage. While the store
-// keeps up, it sends every fourth get: the audit reads each key after a crash anyway.
+// shouldSkip reports whether a load with [Spec.Hurry] leaves out an operation. It skips all operations while some are
+// queued, so an outage builds no backlog. While the store keeps up, it sends only every fourth get, since the audit
+// reads each key after a crash anyway.
 func (l *load) omits(row plan.Row, now time.Duration) bool {
-	const afterBacklog = 500 * time.Millisecond // in which gets see the effects of late and repeated writes
+	const afterBacklog = 500 * time.Millisecond // all gets are sent for this long, to observe late and repeated writes
 	switch {
 	case !l.spec.Hurry:
 		return false
@@ -374,14 +376,14 @@ func (l *load) omits(row plan.Row, now time.Duration) bool {
 	return now > l.allGetsUntil && row.Kind == string(history.Get) && row.Op%4 != 0
 }
 
-// beats notes when a closed loop stands still, in which nothing is ever due.
+// detectStalls records the generator's own stalls during a closed loop, which has no due times that would reveal them.
 func (l *load) beats(ctx context.Context) {
 	for wake := l.clock.Now() + beat; sleepUntil(ctx, l.clock.Time(wake)) == nil; wake = l.clock.Now() + beat {
 		l.stood(wake, l.clock.Now())
 	}
 }
 
-// stillLeast is how long the generator must stand still for a note.
+// minStall returns the length of the shortest generator stall that is recorded.
 func (l *load) stillLeast() time.Duration {
 	if l.spec.Load.Closed {
 		return stillClosed
@@ -389,27 +391,29 @@ func (l *load) stillLeast() time.Duration {
 	return stillLeast
 }
 
-// stood notes that what was due at from was done at to only, for no fault of the target's.
+// noteStall records a stall of the generator: work that was due at from was delayed until to, and the target was not
+// the cause.
 func (l *load) stood(from, to time.Duration) {
 	if to-from < l.stillLeast() {
 		return
 	}
 	l.lateMu.Lock()
 	defer l.lateMu.Unlock()
-	// They come in the order of their ends, nearly: those of clients overlap.
+	// Stalls arrive roughly in the order of their ends, and those seen by different clients overlap. Merge the
+	// overlapping ones.
 	for n := len(l.still); n > 0 && int64(from) <= l.still[n-1].End; n-- {
 		last := l.still[n-1]
 		from, to = min(from, time.Duration(last.Start)), max(to, time.Duration(last.End))
 		l.still = l.still[:n-1]
 	}
 	if n := len(l.still); n == stillMost {
-		l.still[n-1].End = int64(to) // it counts as one with what lies between
+		l.still[n-1].End = int64(to) // the list is full: extend the last stall over the gap
 		return
 	}
 	l.still = append(l.still, run.Still{Start: int64(from), End: int64(to)})
 }
 
-// take returns the next operation of a closed loop.
+// nextClosedLoopOp returns the next operation of a closed loop. ok is false if the load has ended.
 func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
 	if ctx.Err() != nil || !l.offers(l.clock.Now()) {
 		return row, false
@@ -420,6 +424,7 @@ func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
 	return l.stream.nextAt(l.clock.Now() - l.spec.Start), true
 }
 
+// recordLateness records how late the generator sent an operation. Time spent waiting for a free client does not count.
 func (l *load) lateBy(it item, call time.Duration) {
 	late := it.queued
 	if it.idle {
@@ -431,14 +436,15 @@ func (l *load) lateBy(it item, call time.Duration) {
 	l.lateMu.Unlock()
 }
 
-// raise keeps the highest operation number, for the final reads to go on from.
+// raiseMaxOpID tracks the highest operation number, from which the final reads continue counting.
 func (p *pool) raise(op int64) {
 	for have := p.op.Load(); op > have && !p.op.CompareAndSwap(have, op); have = p.op.Load() {
 	}
 }
 
-// sample calls f for the nth operation, and times every 61st on behalf of the others. It uses the wall clock, because
-// the CPU clock costs more than f. The limit keeps out the time in which the thread was preempted.
+// sampleCPU calls f for operation number n. It times every 61st call and adds 61 times that duration to the account. It
+// uses the wall clock, because reading the CPU clock costs more than f. Each measurement is capped, to exclude time in
+// which the thread was preempted.
 func sample(to *cputime.Account, n int64, f func()) {
 	const every, limit = 61, 100 * time.Microsecond
 	if n%every != 0 {
@@ -450,14 +456,14 @@ func sample(to *cputime.Account, n int64, f func()) {
 	to.Add(every * min(time.Since(began), limit))
 }
 
-// ask gives an operation the scenario's timeout from its call.
+// doWithTimeout sends a request with the scenario's timeout, counted from the time call.
 func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Reply {
 	ctx := &deadline{at: p.clock.Time(call + p.spec.Load.Timeout)}
 	defer ctx.stop()
 	return c.Do(ctx, req)
 }
 
-// fill copies a reply into an operation, and strips the padding from the values in its payload.
+// applyReply copies a reply into an operation, and strips the padding from the values in its payload.
 func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, result *string) {
 	op.Outcome = rep.Outcome
 	op.Node = rep.Node
@@ -471,7 +477,7 @@ func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, res
 		op.Swapped = rep.Swapped
 		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
-	default: // a client that does not say what it knows knows nothing
+	default: // the client set no valid outcome
 		op.Outcome = history.Unknown
 	}
 	if op.Outcome != history.OK {
@@ -489,7 +495,7 @@ func warn(err error) {
 	}
 }
 
-// reason is an error in one line of bounded length: a run may fail a million times.
+// errorText formats an error as one line of bounded length, because a run may record a million errors.
 func reason(err error) string {
 	const most = 200
 	s := strings.ToValidUTF8(strings.Join(strings.Fields(secret.Mask(err.Error())), " "), "?")
@@ -502,6 +508,7 @@ func reason(err error) string {
 	return s
 }
 
+// rememberValue updates the last seen value of a key after a successful operation.
 func (l *load) remember(op *history.Op, req history.Request, rep history.Reply) {
 	if l.seen.values == nil {
 		return
@@ -539,7 +546,7 @@ func (l *load) report() Report {
 		},
 	}
 	d := l.clock.Now() - l.spec.Start
-	if end := l.over.Load(); end != 0 { // else it was stopped
+	if end := l.over.Load(); end != 0 { // end is 0 if the load was stopped early
 		d = min(d, time.Duration(end)-l.spec.Start)
 	}
 	if turns := l.spec.Load.Turns; turns != nil {

@@ -25,7 +25,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A store is a target in memory. before may hold an operation up or decide it.
+// A memStore is an in-memory target. If before is set, it runs first for each request and may delay the request or
+// supply its reply.
 type store struct {
 	mu     sync.Mutex
 	values map[string]string
@@ -87,7 +88,7 @@ func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply
 	return rep
 }
 
-// offer runs a load against a store and returns its history.
+// runLoad runs a load and the final reads against a store, and returns the report and the history.
 func offer(t *testing.T, s *store, l plan.Load, length time.Duration) (Report, []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
@@ -130,8 +131,8 @@ func quantile(ops []history.Op, q float64, f func(history.Op) int64) time.Durati
 func responseTime(op history.Op) int64 { return op.Return - op.Due }
 func serviceTime(op history.Op) int64  { return op.Return - op.Call }
 
-// A stall of 300 ms in 3 s concerns a tenth of all arrivals: response times must
-// show it at p99 and service times hide it, as a closed loop would.
+// A stall of 300 ms in 3 s affects a tenth of all arrivals. The p99 of the response times must show it, whereas the
+// service times hide it, as a closed loop would.
 func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := someLoad
@@ -208,7 +209,7 @@ func TestClientGoesOnUnderANewNumberAfterUnknown(t *testing.T) {
 		if rep.Unknown < 10 || rep.Fail < 5 {
 			t.Errorf("report = %+v, want some unknown and failed", rep)
 		}
-		ended := map[int]int64{} // client → return of its last operation
+		ended := map[int]int64{} // return time of each client's last operation
 		dead := map[int]bool{}
 		for _, op := range ops {
 			if dead[op.Client] {
@@ -342,8 +343,7 @@ func TestFullDiskEndsTheLoad(t *testing.T) {
 	})
 }
 
-// The history of real operations replayed: what a key holds is what reads and
-// cas saw, in short form.
+// The test replays the history. Each read and cas must have returned the key's current value, without its padding.
 func TestHistoryHoldsShortValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := someLoad
@@ -419,7 +419,7 @@ func TestFinalReadsGoOnUntilAnsweredAndNameWhatDidNot(t *testing.T) {
 	})
 }
 
-// A load of a million keys that wrote a few reads back only those.
+// A load that has a million keys but wrote only a few must read back only those.
 func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
 	l := someLoad
 	l.Keys, l.Dist, l.Clients = 1_000_000, "uniform", 4
@@ -481,8 +481,8 @@ func TestCalibrateFindsWhatTheTargetSustains(t *testing.T) {
 	})
 }
 
-// What a killed generator leaves is completed from the plan: every write that
-// may have been sent is there, and what was recorded is untouched.
+// The spool of a killed generator is completed from the plan. The history must contain every write that may have been
+// sent, and the recorded operations must be unchanged.
 func TestRecoverAddsWhatMayHaveBeenSent(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -584,7 +584,7 @@ func TestReasonIsOneBoundedLine(t *testing.T) {
 	}
 }
 
-// TestALoadSaysWhenItStoodStillItself has the pacer sleep for too long once.
+// The test makes the pacer oversleep once.
 func TestALoadSaysWhenItStoodStillItself(t *testing.T) {
 	const at, long = 300 * time.Millisecond, 400 * time.Millisecond
 	light, s := someLoad, &store{}
@@ -619,7 +619,7 @@ func TestALoadSaysWhenItStoodStillItself(t *testing.T) {
 	}
 }
 
-// A try that does not succeed is repeated as an operation of its own, due when the first was.
+// A failed attempt is retried as a separate operation that has the due time of the first attempt.
 func TestClientsTryAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := someLoad
@@ -659,7 +659,6 @@ func TestClientsTryAgain(t *testing.T) {
 	})
 }
 
-// TestALoadCanGoOnForLonger than was planned.
 func TestALoadCanGoOnForLonger(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,52 +13,55 @@ import (
 
 // Tuning of the event loop.
 const (
-	batch      = 32                     // operations that are planned, or recorded, at a time
-	batchNeeds = 150 * time.Microsecond // an idle time in which a batch delays nothing
-	// yieldEvery is how long the loop keeps the processor from other goroutines: the spool, the supervisor's calls.
+	batch      = 32                     // number of operations that are planned or recorded at a time
+	batchNeeds = 150 * time.Microsecond // idle time that a batch needs in order to delay no operation
+	// yieldInterval is how long the loop may keep the processor from other goroutines, such as those that flush the
+	// spool and handle the supervisor's calls.
 	yieldEvery = 5 * time.Millisecond
-	// After a reply that the loop could not handle, goroutines do this many of the client's operations.
+	// fallbackOps is how many of a client's operations go to worker goroutines after a reply that the loop could not
+	// handle.
 	cooldown = 4
-	// planBytes bounds the values that are padded in advance.
+	// maxPrepaddedSize is the size in bytes of the largest value that is padded in advance.
 	planBytes = 4 << 10
 )
 
 // An eventLoop drives an open loop of [Direct] clients from the pacer's goroutine.
 //
-// Between two operations the nodes evict the generator from the CPU's caches, so an operation costs in proportion to
-// the code that runs at its two wake-ups. The loop only writes a request at the first and parses a reply at the second.
-// It plans and records operations in batches. Everything else, such as a redirect, a timeout or a reply in pieces,
-// goes to a goroutine, which continues the attempt.
+// Between two operations the nodes evict the generator from the CPU's caches, so the cost of an operation is
+// proportional to the code that runs at its two wake-ups. The loop therefore only writes a request at the first wake-up
+// and parses a reply at the second. It plans and records operations in batches. Any other case, such as a redirect, a
+// timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
 	poller  *epoll.Poller
-	lanes   []lane // by client
-	planned []item // from index taken
+	lanes   []lane // indexed by client slot
+	planned []item // planned operations; the next one is at index taken
 	taken   int
-	flying  []flight  // in the order of their calls; some have ended
-	active  int       // attempts in flight
-	ended   []attempt // not yet recorded
+	flying  []flight  // sent attempts in call order; some may have ended
+	active  int       // number of attempts in flight
+	ended   []attempt // attempts that have ended but are not recorded yet
 	out, in []byte
 
-	yielded, polled time.Duration // when last
+	yielded, polled time.Duration // when the loop last yielded and last polled
 	blind           bool          // events may have arrived since the last poll
 }
 
-// A lane is a client as the loop sees it.
+// A loopClient is the event loop's state for one client.
 type lane struct {
-	direct  Direct // nil until its first operation
-	watched []int  // its sockets in the poller; none while a goroutine has the client
-	skip    int    // operations that go to a goroutine
-	fd      int    // of the attempt in flight, or -1
+	direct  Direct // nil until the client's first operation
+	watched []int  // the client's sockets in the poller; empty while a goroutine has the client
+	skip    int    // how many more operations go to a goroutine
+	fd      int    // the socket of the attempt in flight, or -1
 	attempt attempt
 }
 
+// A sentAttempt identifies an attempt that the event loop has sent, so that the loop can enforce its timeout.
 type flight struct {
 	slot int
 	call time.Duration
 }
 
-// newDriver returns an event loop if the load's clients allow one.
+// newDriver returns an event loop if the load's clients support one, and a [goroutineDriver] otherwise.
 func newDriver(l *load) driver {
 	e := &eventLoop{caller: caller{load: l}, lanes: make([]lane, len(l.clients)), in: make([]byte, 64<<10)}
 	if d, ok := l.clients[0].(Director); !ok || d.Direct() == nil {
@@ -83,7 +86,7 @@ func (e *eventLoop) next() item {
 	return e.planned[e.taken-1]
 }
 
-// plan fills the batch of planned operations.
+// planBatch refills the batch of planned operations.
 func (e *eventLoop) plan() {
 	e.planned = slices.Delete(e.planned, 0, e.taken)
 	e.taken = 0
@@ -97,7 +100,7 @@ func (e *eventLoop) plan() {
 	}
 }
 
-// start sends an operation, or has a goroutine do it.
+// start sends an operation, or hands it over to a goroutine.
 func (e *eventLoop) start(slot int, it item) {
 	if e.blind {
 		e.handle(e.poller.Poll()) // a node may have closed the connection
@@ -110,7 +113,7 @@ func (e *eventLoop) start(slot int, it item) {
 		return
 	}
 	if ln.direct == nil {
-		ln.direct = e.clients[slot].(Director).Direct() // all clients of a pool are alike
+		ln.direct = e.clients[slot].(Director).Direct() // all clients of a pool have the same type
 	}
 	a := &ln.attempt
 	e.prepare(a, it)
@@ -157,7 +160,8 @@ func (e *eventLoop) handOver(slot int, it item) {
 	e.assign(slot, it)
 }
 
-// resume has a goroutine continue the attempt in flight. written is a number of bytes, or all.
+// resumeOnGoroutine hands the attempt in flight over to a goroutine, which continues it. written is the number of bytes
+// already sent, or wholeRequest.
 func (e *eventLoop) resume(slot, written int, received []byte) {
 	ln := &e.lanes[slot]
 	if written > 0 {
@@ -170,18 +174,18 @@ func (e *eventLoop) resume(slot, written int, received []byte) {
 	e.handOver(slot, item{begun: new(ln.attempt)})
 }
 
-// all stands for the length of a request.
+// wholeRequest is a byte count that means that all of a request was sent.
 const all = math.MaxInt
 
 // handle reads the replies that have arrived.
 func (e *eventLoop) handle(events []epoll.Event) {
 	e.blind = false
-	// No request is sent until all events are handled, so each belongs to the attempt that is in flight.
+	// No request is sent until all events are handled, so each event belongs to the attempt that is in flight.
 	var freed []int
 	for _, ev := range events {
 		ln := &e.lanes[ev.ID]
 		switch {
-		case !slices.Contains(ln.watched, ev.FD): // an earlier event has ended the watch
+		case !slices.Contains(ln.watched, ev.FD): // an earlier event has removed the socket from the poller
 		case ln.fd < 0:
 			e.unwatch(ln) // the next operation inspects the socket
 		case ev.FD != ln.fd || ev.Closed:
@@ -197,7 +201,7 @@ func (e *eventLoop) handle(events []epoll.Event) {
 	}
 }
 
-// receive reports whether a client's attempt has succeeded.
+// receive reads a client's reply and reports whether the attempt succeeded. If not, a goroutine continues the attempt.
 func (e *eventLoop) receive(slot int) bool {
 	ln := &e.lanes[slot]
 	received := e.in[:epoll.Receive(ln.fd, e.in)]
@@ -209,7 +213,8 @@ func (e *eventLoop) receive(slot int) bool {
 	e.end(&ln.attempt, rep)
 	ln.fd = -1
 	e.active--
-	// A cas expects the latest value that any client has seen.
+	// If the load has cas operations, record the attempt at once: a cas expects the latest value that any client has
+	// seen.
 	e.ended = append(e.ended, ln.attempt)
 	if len(e.ended) == batch || e.seen.values != nil {
 		e.settle()
@@ -217,7 +222,7 @@ func (e *eventLoop) receive(slot int) bool {
 	return true
 }
 
-// settle records the attempts that have ended.
+// recordEnded records the attempts that have ended.
 func (e *eventLoop) settle() {
 	for i := range e.ended {
 		a := &e.ended[i]
@@ -230,7 +235,7 @@ func (e *eventLoop) settle() {
 	e.ended = e.ended[:0]
 }
 
-// expire hands over the attempts whose timeout has passed, and returns the next timeout.
+// expire hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
 func (e *eventLoop) expire(now time.Duration) time.Duration {
 	for ; len(e.flying) > 0; e.flying = e.flying[1:] {
 		f := e.flying[0]
@@ -245,7 +250,8 @@ func (e *eventLoop) expire(now time.Duration) time.Duration {
 	return math.MaxInt64
 }
 
-// sleep handles replies until a time. It keeps the processor while no goroutine has an operation.
+// sleep handles replies until the given time. While no goroutine has an operation, it yields to the Go scheduler only
+// every yieldInterval.
 func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 	for {
 		now := e.clock.Now()

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// passNewsEvery is how often a pass reports its progress.
+// passProgressInterval is how often a [keyPass] reports its progress.
 const passNewsEvery = 2 * time.Second
 
 // A KeyProgress is the progress of the preload or of the final reads.
@@ -27,9 +27,9 @@ type KeyProgress struct {
 type keyPass struct {
 	name          string // the phase in the history
 	keys, clients int
-	patience      time.Duration // the pass ends if no key succeeds for so long
-	news          func(News)    // may be nil
-	atReplicas    bool          // it bypasses a proxy; see [Spec.Replicas]
+	patience      time.Duration // the pass ends if no key succeeds for this long
+	news          func(News)    // receives progress updates; may be nil
+	atReplicas    bool          // the pass bypasses a proxy; see [Spec.Replicas]
 }
 
 // A passClient is a client of a [keyPass].
@@ -66,12 +66,12 @@ func (k keyPass) run(
 		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
 		workers.Go(func() {
 			defer c.Close()
-			_ = warm(ctx, []Client{client}) // the operations report a client that is not ready
+			_ = warm(ctx, []Client{client}) // if the client is not ready, its operations fail with the reason
 			for n := int(next.Add(1)) - 1; n < k.keys; n = int(next.Add(1)) - 1 {
 				if ctx.Err() != nil || !do(ctx, c, n) {
 					failed[i] = append(failed[i], n)
 				} else if done.Add(1) == int64(k.keys) {
-					cancel() // other clients may still wait for a connection
+					cancel() // all keys are done, but other clients may still be connecting
 				}
 			}
 		})
@@ -84,7 +84,8 @@ func (k keyPass) run(
 	return slices.Concat(failed...), p.rec.Flush()
 }
 
-// watch flushes the spool and reports progress. It returns when ctx ends, the spool fails or the pass stalls.
+// flushAndReport periodically flushes the spool and reports progress. It returns when ctx ends, the spool fails or the
+// pass stalls.
 func (k keyPass) watch(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
 	began := time.Now()
 	advanced := began
@@ -120,7 +121,7 @@ func (c *passClient) record(op *history.Op) {
 	}
 }
 
-// untilDone repeats try with a backoff until it succeeds or ctx ends, and reports whether it succeeded.
+// retryUntilOK repeats try with a backoff until it succeeds or ctx ends, and reports whether it succeeded.
 func untilDone(ctx context.Context, try func() bool) bool {
 	for pause := 5 * time.Millisecond; !try(); pause = min(2*pause, 200*time.Millisecond) {
 		if sleepUntil(ctx, time.Now().Add(pause)) != nil {

@@ -10,12 +10,12 @@ import (
 	"brownout/internal/history"
 )
 
-// How the keys are written before a load.
+// Limits of the preload, which writes every key before a load.
 const (
-	preloaders     = 256      // many, so that a store commits in large batches
-	preloadBytes   = 16 << 20 // of values in flight
+	preloaders     = 256      // high, so that a store commits in large batches
+	preloadBytes   = 16 << 20 // total size of the values in flight
 	preloadTimeout = 10 * time.Second
-	// preloadWithin is how long a store may acknowledge no write.
+	// preloadIdleTimeout ends the preload if the store acknowledges no write for this long.
 	preloadWithin = 2 * preloadTimeout
 )
 
@@ -27,11 +27,11 @@ type preloadError struct{}
 func (preloadError) Error() string { return "the store stopped accepting writes" }
 func (preloadError) Unwrap() error { return ErrNoneSucceeded }
 
-// preload writes every key once and records the writes as phase preload. The run's zero is not known yet, so their
-// times are a counter in the second before it, which keeps their order.
+// preload writes every key once and records the writes as phase preload. The run's time zero is not known yet, so the
+// recorded times come from a counter that starts at -1 s, which preserves their order.
 //
-// An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The
-// next attempt has a value of its own.
+// An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The next
+// attempt writes a different value.
 func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 	l := p.spec.Load
 	kind := p.workload.Write("").Kind
@@ -82,7 +82,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 	return err
 }
 
-// request returns the workload's operation id, and its request as it is sent.
+// newOp returns the workload's operation with the given id, and its request with the value padded for sending.
 func (p *pool) request(id int64, kind history.Kind, key string) (history.Op, history.Request) {
 	req := p.workload.Stream(id, kind, key)
 	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}

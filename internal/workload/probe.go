@@ -14,13 +14,14 @@ type Probe struct {
 	Within  time.Duration   `json:"within_ns"`
 }
 
-// A Refusal is the last answer to a [Probe] that never succeeded.
+// A Refusal is the node and the error of a request that never succeeded. For a [Probe] it is the last reply.
 type Refusal struct {
 	Node  string `json:"node,omitempty"`
 	Error string `json:"error"`
 }
 
-// send returns nil if the request succeeded in time. Each attempt gets a third of that time, or the load's timeout.
+// send repeats the probe's request, and returns nil if it succeeded within p.Within. Each attempt gets a third of that
+// time, or the load's timeout if that is longer.
 func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 	c, err := d.Dial(ctx, s.leader())
 	if err != nil {

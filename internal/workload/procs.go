@@ -9,24 +9,27 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// A scaler keeps GOMAXPROCS as low as the load allows. With more than one processor, each wake-up starts a second
+// A procScaler keeps GOMAXPROCS as low as the load allows. With more than one processor, each wake-up starts a second
 // thread that spins in search of work.
 type scaler struct {
-	looped, assigned atomic.Int64 // recent operations of an open loop, by the event loop and by goroutines
-	many             atomic.Bool  // there are several processors; goroutines then do all operations
+	// loopOps and goroutineOps count the open-loop operations since the last step that the event loop and the worker
+	// goroutines performed.
+	looped, assigned atomic.Int64
+	many             atomic.Bool // GOMAXPROCS is above 1; goroutines then perform all operations
 
 	cpus, procs int
 	slack       int // consecutive intervals in which fewer processors would have sufficed
 }
 
-// processors is global, as GOMAXPROCS is.
+// globalScaler is a package variable because GOMAXPROCS applies to the whole process.
 var processors scaler
 
 const (
 	scaleEvery = 50 * time.Millisecond
-	scaleDown  = 20 // intervals
+	scaleDown  = 20 // underused intervals in a row after which GOMAXPROCS is halved
 
-	// An open loop that uses less than lightCPU is checked less often: the checks would be a tenth of its cost.
+	// An open loop that uses less than lightLoadCPUs is checked only every lightLoadInterval. Otherwise the checks
+	// would be a tenth of its cost.
 	lightEvery = 250 * time.Millisecond
 	lightCPU   = 0.05
 )
@@ -56,14 +59,14 @@ func (s *scaler) run(ctx context.Context) {
 	}
 }
 
-// step takes the CPUs that the process used in the last interval.
+// step updates s.procs from the number of CPUs that the process used in the last interval.
 func (s *scaler) step(used float64) {
 	most := s.cpus
 	limit := 0.9
 	switch looped, assigned := s.looped.Swap(0), s.assigned.Swap(0); {
 	case looped+assigned == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
 		most = max(s.cpus/2, s.procs)
-	case assigned > looped: // the pacer waits behind every runnable goroutine
+	case assigned > looped: // scale up earlier, because the pacer waits behind every runnable goroutine
 		limit = 0.6
 	}
 	s.slack++

@@ -10,28 +10,29 @@ import (
 
 // Limits of the clients for audit reads.
 const (
-	minReaders        = 8 // with the default pool, fewer connections than ZooKeeper accepts from one address
+	minReaders        = 8 // keeps the default pool below ZooKeeper's connection limit per address
 	maxReaders        = 32
 	clientsPerReader  = 8
-	maxProgramReaders = 4 // each is a process
+	maxProgramReaders = 4 // lower, because each client program is a process
 )
 
-// A reader is a client that sends audit reads, with its part of the history. One goroutine uses it at a time.
+// A reader is a client that sends audit reads, with its own log in the history. One goroutine uses it at a time.
 type reader struct {
 	Client
 	log    *history.Log // nil until it records a read
 	number int
 }
 
-// A readerPool holds brownout's own clients for audit reads, so that these occupy no client of the load. It creates
-// them when they are first needed, one at a time.
+// A readerPool holds separate clients for audit reads, so that these reads do not occupy the load's clients. It creates
+// the clients on demand, one at a time.
 type readerPool struct {
 	dial func(context.Context) (Client, error)
 	idle chan *reader
 
-	mu      sync.Mutex
-	size    int
-	dialing bool // stays set after a failure, which would only repeat
+	mu   sync.Mutex
+	size int
+	// dialing is set while a reader connects. It stays set after a failure, because another attempt would fail too.
+	dialing bool
 }
 
 // newReaderPool returns an empty pool whose clients connect to a cluster.
@@ -45,7 +46,8 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 		if err != nil {
 			return nil, fmt.Errorf("create a client for audit reads: %w", err)
 		}
-		if !p.dialsPrograms() { // it connects with its first read, so that a slow link does not delay the next reader
+		// A built-in client connects with its first read, so that a slow link does not delay the next reader.
+		if !p.dialsPrograms() {
 			return c, nil
 		}
 		if err := warm(ctx, []Client{c}); err != nil {
@@ -63,7 +65,8 @@ func (p *pool) dialsPrograms() bool {
 	return ok && costly.MostClients() > 0
 }
 
-// tryAcquire returns an idle reader. If there is none, it has start connect one more in the background.
+// tryAcquire returns an idle reader. If there is none, it returns false and uses start to connect one more reader in
+// the background.
 func (r *readerPool) tryAcquire(ctx context.Context, start func(func())) (*reader, bool) {
 	select {
 	case idle := <-r.idle:

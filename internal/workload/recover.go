@@ -14,7 +14,7 @@ import (
 	"brownout/internal/history"
 )
 
-// lostReason explains an operation that only the plan knows of.
+// lostReason is the error text of an operation that is in the plan but missing from the spool.
 const lostReason = "lost: the load generator ended before it recorded this operation"
 
 // Recover writes the history of a load whose generator was killed or ran out of disk. The spool lacks the operations in
@@ -25,24 +25,25 @@ func Recover(s Spec) error {
 	return convert(s, s.lost)
 }
 
-// unplanned reports whether the operations depend on the times of their calls, so that lost ones cannot be derived.
-// [Recover] then makes the outcome of each operation unknown that a lost one may have affected.
+// isTimingDependent reports whether the operations depend on the times of their calls, so that lost operations cannot
+// be derived from the plan. [Recover] then sets the outcome to unknown for each operation that a lost one may have
+// affected.
 func (s Spec) unplanned() bool { return s.Load.Closed && s.Load.Entries != nil }
 
-// lost yields the planned operations that may have been sent and are not known,
-// in order of their due times.
+// lostOps yields the planned writes that may have been sent but are not in the spool, in order of their due times.
 func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[history.Op] {
 	return func(yield func(history.Op) bool) {
 		if !s.Load.Source().Keyed || s.unplanned() {
 			return
 		}
 		stream := NewStream(s.Load, s.Seed)
-		client := 1 << 30 // above all real ones
+		client := 1 << 30 // above the numbers of all real clients
 		for {
 			row := stream.Next()
 			var due time.Duration
 			if s.Load.Closed {
-				// Operations begin in their order: what the last flush missed follows the last known ones.
+				// Operations begin in plan order, so those that missed the last flush directly follow the last recorded
+				// ones.
 				missed := int64(float64(last) * 2 * float64(flushEvery) / float64(max(until-s.Start, flushEvery)))
 				if row.Op > last+missed+int64(s.Load.PoolSize()) {
 					return
@@ -81,11 +82,11 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 	}
 }
 
-// finish turns the spool into history.jsonl, sorted by call, and makes it durable.
+// writeHistory converts the spool into history.jsonl, sorted by call time, and syncs it.
 func finish(s Spec) error { return convert(s, nil) }
 
-// convert writes s.History from s.Spool through a file beside it, so that a
-// history is whole or not there.
+// convertSpool writes s.History from s.Spool, and adds the operations from missing if that is not nil. It writes a
+// temporary file and renames it, so the history is either complete or absent.
 func convert(s Spec, missing func(known spooled, last int64, until time.Duration) iter.Seq[history.Op]) (err error) {
 	in, err := os.Open(s.Spool)
 	if err != nil {
@@ -151,13 +152,14 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 	return nil
 }
 
-// Spooled are the operations that a spool has.
+// A spoolIndex records which operations a spool contains.
 type spooled struct {
-	first  []uint64      // a bit for each that was tried
-	failed map[int64]int // the latest try of those without success
+	first  []uint64      // bitmap of the operations with a recorded attempt
+	failed map[int64]int // index of the latest attempt of each operation that did not succeed
 }
 
-// next returns the first try of an operation that may have been made and is not known.
+// firstUnrecordedAttempt returns the index of an operation's first attempt that may have been sent but is not in the
+// spool. It returns math.MaxInt if the operation succeeded.
 func (k spooled) next(op int64) int {
 	if op/64 >= int64(len(k.first)) || k.first[op/64]&(1<<(op%64)) == 0 {
 		return 0
@@ -168,8 +170,8 @@ func (k spooled) next(op int64) int {
 	return math.MaxInt
 }
 
-// survey says which operations a spool knows, the highest, and when the last
-// answer in it came: no later operation can have been seen by anybody in it.
+// indexSpool returns the operations in a spool, the highest operation number, and the time of the last reply. No
+// recorded operation can have observed an operation that was sent after that time.
 func survey(r io.ReaderAt, size int64) (k spooled, last int64, until time.Duration, err error) {
 	k.failed = map[int64]int{}
 	for op, err := range history.ReadSpool(r, size) {

@@ -11,21 +11,21 @@ import (
 // A Report holds a load's operation counts and the generator's own scheduling delay.
 type Report = run.LoadData
 
-// Bounds of what a report keeps of the times in which the generator stood still.
+// Limits on recording the generator's own stalls.
 const (
-	stillLeast  = 10 * time.Millisecond  // shorter ones are what timers and garbage collections take
-	stillClosed = 100 * time.Millisecond // the same in a closed loop, which shares the CPUs with the nodes on equal terms
-	stillMost   = 5000                   // are kept apart; the last one then grows
-	beat        = 10 * time.Millisecond  // how often the generator looks whether it still runs
+	stillLeast  = 10 * time.Millisecond  // shorter delays are normal for timers and garbage collection
+	stillClosed = 100 * time.Millisecond // higher, because a closed loop has no priority over the nodes
+	stillMost   = 5000                   // beyond this number, the last recorded stall is extended
+	beat        = 10 * time.Millisecond  // how often the generator checks for a stall
 )
 
 // A Progress holds the load's metrics of the last second, for live views.
 type Progress struct {
 	OKPerS   float64       `json:"ok_per_s"`
-	P50      time.Duration `json:"p50_ns"` // latency
+	P50      time.Duration `json:"p50_ns"` // median latency
 	P99      time.Duration `json:"p99_ns"`
 	InFlight int64         `json:"in_flight"`
-	Queued   int64         `json:"queued"` // waiting for a free client
+	Queued   int64         `json:"queued"` // operations waiting for a free client
 
 	// Totals since the start of the load.
 
@@ -69,7 +69,7 @@ func (m *Meter) Add(ok bool, response int64) {
 	m.now.hist.Record(response)
 }
 
-// Turn ends a half second and returns the numbers of the last two.
+// Turn ends the current half-second window and returns the metrics of the last two windows.
 func (m *Meter) Turn() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()

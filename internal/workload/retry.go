@@ -10,7 +10,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// The retry budget counts millionths of a token, so that ten deposits of 10 % are exactly one.
+// The retry budget counts millionths of a token, so that ten deposits of 10 % add up to exactly one token.
 const (
 	retryToken = 1_000_000
 	bucketSize = 100 * retryToken
@@ -22,7 +22,7 @@ type retryPolicy struct {
 	backoff time.Duration
 	jitter  float64
 	seed    uint64
-	deposit int64 // for each operation; 0 for no budget
+	deposit int64 // added to tokens for each operation; 0 if retries are not limited by a budget
 
 	mu     sync.Mutex
 	tokens int64
@@ -60,9 +60,10 @@ func (r *retryPolicy) spend() bool {
 	return true
 }
 
-// pause returns the backoff after attempt id, which had retries before it. The jitter depends only on the seed and id.
+// pause returns the backoff after attempt id. retries is the number of retries so far. The jitter depends only on the
+// seed and id.
 func (r *retryPolicy) pause(id int64, retries int) time.Duration {
-	const longest = float64(24 * time.Hour) // doubling must not overflow
+	const longest = float64(24 * time.Hour) // keeps the doubled backoff from overflowing
 	var source rand.PCG
 	source.Seed(r.seed, uint64(id))
 	factor := 1 + r.jitter*(float64(source.Uint64()>>11)*0x1p-52-1)

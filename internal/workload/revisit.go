@@ -9,12 +9,13 @@ import (
 	"brownout/internal/plan"
 )
 
-// revisitKeys is the number of keys that each node is asked for after the load.
+// keysReadPerNode is the number of keys that are read from each node after the load.
 const revisitKeys = 20
 
-// revisit reads some written keys from every node of a load that may use them all. Its clients may have missed a node
-// since the last fault, and a node that is wrong after a restart shows that only to its own readers. The reads are
-// ordinary ones for the check of linearizability, and no evidence of a loss.
+// readFromEachNode reads some written keys from every node, if the load spreads its requests over all nodes. The load's
+// clients may not have used a node since the last fault, and wrong data on a restarted node is visible only to that
+// node's readers. The linearizability check treats these reads as ordinary reads. They do not count as evidence of a
+// lost write.
 func (p *pool) revisit(ctx context.Context, d Dialer, keys []string) error {
 	spread := p.spec.Load.Endpoints == plan.RouteAny || p.spec.Load.Endpoints == plan.RouteRoundRobin
 	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.Converge ||
@@ -26,7 +27,7 @@ func (p *pool) revisit(ctx context.Context, d Dialer, keys []string) error {
 		if err != nil {
 			return fmt.Errorf("create client: %w", err)
 		}
-		_ = warm(ctx, []Client{client}) // the first read reports a client that is not ready
+		_ = warm(ctx, []Client{client}) // if the client is not ready, its first read fails
 		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
 		for _, key := range keys[:min(len(keys), revisitKeys)] {
 			req := p.workload.Final(key)

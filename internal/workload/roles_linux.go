@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// roleWithin bounds the supervisor's question to a node.
+// leaderQueryTimeout limits how long the supervisor waits for a node to report the leader.
 const roleWithin = 3 * time.Second
 
-// A roleAnswer is the supervisor's answer to the load generator's question which node leads.
+// A leaderReply is the supervisor's reply to the load generator's query for the leader.
 type roleAnswer struct {
 	Leader string `json:"leader,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
 
-// AnswerRoles has the supervisor ask nodes for the leader on behalf of the clients; see
-// [Cluster.LeaderOf]. It is called before the clients are made. nil leaves it to the clients.
+// AnswerRoles makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It must
+// be called before the clients are created. If leaderOf is nil, the clients find the leader themselves.
 func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -26,10 +26,10 @@ func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
 
 // SetNodes updates [Cluster.Nodes].
 func (g *Generator) SetNodes(nodes []Node) {
-	_, _, _ = g.send(call{Verb: "nodes", Nodes: nodes}) // an error means that it has exited
+	_, _, _ = g.send(call{Verb: "nodes", Nodes: nodes}) // an error means that the generator has already exited
 }
 
-// answerRole answers one question of the load generator.
+// answerLeaderQuery asks a node for the leader and sends the result to the load generator.
 func (g *Generator) answerRole(leaderOf LeaderOf, node string, question int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), roleWithin)
 	defer cancel()
@@ -38,10 +38,11 @@ func (g *Generator) answerRole(leaderOf LeaderOf, node string, question int64) {
 	if a.Leader, err = leaderOf(ctx, node); err != nil {
 		a.Error = err.Error()
 	}
-	_, _, _ = g.send(call{Verb: "role", Question: question, Role: &a}) // a generator that has ended needs no answer
+	// an error means that the generator has already exited
+	_, _, _ = g.send(call{Verb: "role", Question: question, Role: &a})
 }
 
-// roleQuestions are the load generator's questions that the supervisor has not answered yet.
+// leaderQueries holds the load generator's queries for the leader that the supervisor has not answered yet.
 type roleQuestions struct {
 	mu   sync.Mutex
 	last int64
@@ -73,7 +74,7 @@ func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
 	}
 }
 
-// answer closes a question.
+// resolve delivers the reply to a pending query and removes the query.
 func (q *roleQuestions) answer(id int64, a roleAnswer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

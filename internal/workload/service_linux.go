@@ -20,17 +20,18 @@ import (
 	"brownout/internal/sys/timerfd"
 )
 
-// How the load generator is scheduled; see keepTime.
+// Scheduling parameters of the load generator; see raisePriority.
 const (
-	priority  = 10 // real-time, less than the wire's
+	priority  = 10 // lower than that of the link emulator
 	busyLimit = 500 * time.Millisecond
 	niceness  = -10
 )
 
-// Serve is the load generator's process, "brownout _load". It ends when its
+// Serve is the main function of the load generator's process, "brownout _load". It returns the exit code when the
 // supervisor closes the connection.
 func Serve(dialers Dialers) int {
-	// A garbage collection adds lateness. The ballast makes it rare while the heap is small, and is never resident.
+	// A garbage collection delays operations. The ballast makes collections rare while the heap is small, and is never
+	// resident.
 	ballast := make([]byte, 12<<20)
 	defer runtime.KeepAlive(&ballast[0])
 	warn(sched.Favour(niceness))
@@ -52,18 +53,18 @@ func Serve(dialers Dialers) int {
 	return 0
 }
 
-// keepTime gives this process a real-time priority until the end of an open loop:
-// its clients stand for machines of their own, which nodes and their neighbours do
-// not slow down, and what is sent late is no open loop. Where that is not allowed, or
-// a thread takes a whole CPU, it stays favoured among the ordinary. A closed loop has
-// nothing to be late for, and would interrupt nodes for each answer.
+// raisePriority gives this process a real-time priority until end is called. It is used for an open loop, which must
+// send on time: its clients represent separate machines, which the nodes and their noisy neighbours would not slow
+// down. If real-time scheduling is not permitted, or a thread runs for busyLimit without blocking, the process falls
+// back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has no schedule to
+// keep and would preempt the nodes for each reply.
 func keepTime() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(busy, syscall.SIGXCPU)
 	if err := sched.RealTime(priority, busyLimit, false); err != nil {
 		signal.Stop(busy)
-		warn(errors.Join(err, sched.Favour(niceness))) // some threads may have it
+		warn(errors.Join(err, sched.Favour(niceness))) // some threads may already have the real-time priority
 		return func() {}
 	}
 	var watch sync.WaitGroup
@@ -91,7 +92,7 @@ type service struct {
 	roles   roleQuestions
 	nodes   atomic.Pointer[[]Node]
 
-	mu    sync.Mutex         // of what follows; the supervisor asks for one job at a time
+	mu    sync.Mutex         // guards the fields below; the supervisor requests one job at a time
 	stop  context.CancelFunc // cancels the running job; nil if there is none
 	pool  *pool
 	spool *os.File
@@ -104,7 +105,7 @@ func (s *service) send(a answer) {
 	}
 	s.outMu.Lock()
 	defer s.outMu.Unlock()
-	_, _ = s.conn.Write(append(b, '\n')) // a supervisor that has gone ends us through the reader
+	_, _ = s.conn.Write(append(b, '\n')) // if the supervisor is gone, serve fails to read and returns
 }
 
 // serve answers calls until the supervisor hangs up.
@@ -160,7 +161,7 @@ func (s *service) serve() error {
 	}
 }
 
-// control answers the calls that are allowed while a job runs.
+// handleControl handles the calls that are allowed while a job runs. ok is false for any other call.
 func (s *service) control(c call) (a answer, ok bool) {
 	a.ID = c.ID
 	switch {
@@ -210,6 +211,7 @@ func (s *service) endAt(end time.Duration) error {
 	return p.endAt(end)
 }
 
+// runJob performs a call that may take long, and stores its result in a.
 func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	if c.Verb == "finish" {
 		return s.finish()
@@ -226,7 +228,7 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	}
 	news := func(n News) { s.send(answer{News: n}) }
 	switch c.Verb {
-	case "dial": // open has done it
+	case "dial": // open has already created the clients
 	case "first":
 		a.First, err = s.pool.firstWrite(ctx, c.Within)
 	case "preload":
@@ -279,7 +281,7 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	return err
 }
 
-// open makes the clients and the spool once; later specs change the times and the rate.
+// open creates the clients and the spool on the first call. Later calls only update the times and the rate.
 func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 	if s.pool != nil {
 		s.pool.adopt(spec)
@@ -303,7 +305,7 @@ func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 	return nil
 }
 
-// finish makes the spool and the history whole and durable.
+// finish completes and syncs the spool, and writes the history from it.
 func (s *service) finish() error {
 	if s.pool == nil {
 		return nil
@@ -321,6 +323,6 @@ func (s *service) finish() error {
 func (s *service) close() {
 	if s.pool != nil {
 		s.pool.close()
-		_ = s.spool.Close() // synced by finish, or given up
+		_ = s.spool.Close() // finish has synced the spool, or the run was abandoned
 	}
 }

@@ -25,7 +25,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// set is a complete workload: clients add unique elements to sets, and the final read must find each acknowledged one.
+// setWorkload is an example of a complete workload: clients add unique elements to sets, and the final read must find
+// each acknowledged element.
 var set = catalog.Workload{
 	Name: "set",
 	Ops:  []string{"add", "members"},
@@ -39,7 +40,8 @@ var set = catalog.Workload{
 	Final: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
 }
 
-// A setChecker keeps what it needs of each operation, which will do for a short test.
+// A setChecker checks the set workload. It keeps a copy of every operation in memory, which is acceptable in a short
+// test.
 type setChecker struct{ ops []history.Op }
 
 func (s *setChecker) Add(op *history.Op) {
@@ -80,12 +82,12 @@ func (s *setChecker) Findings(context.Context, checker.Options) ([]checker.Findi
 	return []checker.Finding{c}, nil
 }
 
-// A setStore is an in-memory store for the set workload, and its own client.
+// A setStore is an in-memory store for the set workload. It also acts as its own dialer and client.
 type setStore struct {
 	mu     sync.Mutex
 	sets   map[string][]history.Data
 	adds   int
-	lose   int // the add that is acknowledged and dropped
+	lose   int // the number of the add that is acknowledged but dropped
 	lost   history.Data
 	refuse history.Kind
 }

@@ -20,7 +20,7 @@ type Spec struct {
 	Rate      float64           `json:"rate_per_s"` // resolved from a fraction of the calibrated maximum
 	Start     time.Duration     `json:"start_ns"`
 	End       time.Duration     `json:"end_ns"`
-	Target    string            `json:"target"`            // protocol, see [Dialers]
+	Target    string            `json:"target"`            // the client protocol; see [Dialers]
 	Options   map[string]string `json:"options,omitempty"` // client options
 	Endpoints []Endpoint        `json:"endpoints"`
 	Nodes     []Node            `json:"nodes,omitempty"`
@@ -28,7 +28,8 @@ type Spec struct {
 	Spool     string            `json:"spool"`   // path of history.bin
 	History   string            `json:"history"` // path of history.jsonl
 	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
-	// Hurry saves CPU time where latencies do not matter; see [load.omits].
+	// Hurry makes the load skip some operations to save CPU time, for runs that do not measure latency; see
+	// [load.shouldSkip].
 	Hurry  bool           `json:"hurry,omitempty"`
 	Audit  AuditSpec      `json:"audit,omitzero"`
 	Access *access.Access `json:"access,omitempty"`
@@ -40,17 +41,17 @@ type Spec struct {
 	NewAddresses bool `json:"new_addresses,omitempty"` // nodes may return with another address
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
-	nodes    func() []Node // see [Cluster.Nodes]; likewise
+	nodes    func() []Node // see [Cluster.Nodes]; set in the load generator's process
 }
 
-// A Route leads to other nodes than the endpoints of a load.
+// A Route describes how to reach nodes other than the endpoints of a load.
 type Route struct {
 	Endpoints []Endpoint        `json:"endpoints"`
 	Options   map[string]string `json:"options,omitempty"`
 	Access    *access.Access    `json:"access,omitempty"`
 }
 
-// atReplicas returns the spec of the reads that check durability.
+// atReplicas returns the spec for the reads that check durability. If s.Replicas is set, they bypass the proxies.
 func (s Spec) atReplicas() Spec {
 	if r := s.Replicas; r != nil {
 		s.Endpoints = r.Endpoints
@@ -62,24 +63,25 @@ func (s Spec) atReplicas() Spec {
 	return s
 }
 
-// leader returns what the clients outside the measured load are told. They use the leader, whatever the load prefers.
+// leaderCluster returns the [Cluster] for clients outside the measured load. They use the leader, whatever the load
+// prefers.
 func (s Spec) leader() Cluster {
 	to := s.cluster("leader")
 	to.Final = true
 	return to
 }
 
-// cluster is what clients are told that prefer some nodes.
+// cluster returns the [Cluster] for clients with the given routing preference.
 func (s Spec) cluster(prefer string) Cluster {
 	if s.Load.Endpoints == ByClient {
-		prefer = ByClient // for the final reads, too
+		prefer = ByClient // this also applies to the final reads
 	}
 	c := Cluster{
 		Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf,
 		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Keys: s.Load.Keys, Access: s.Access,
 	}
 	if s.Replicas != nil {
-		c.LeaderOf = nil // it knows only the replicas
+		c.LeaderOf = nil // LeaderOf can query only the replicas, not the proxies
 	}
 	if every := s.Load.Keepalive; every != 0 {
 		keepalive := net.KeepAliveConfig{Enable: every > 0, Idle: every, Interval: every}
@@ -91,15 +93,15 @@ func (s Spec) cluster(prefer string) Cluster {
 	return c
 }
 
-// padding is how the load's values are sent.
+// padding returns how the load's values are padded for sending.
 func (s Spec) padding() history.Padding {
 	return history.Padding{Size: s.Load.ValueSize, Compression: s.Load.Compression}
 }
 
-// maxClients bounds the connections of a load: each is a file, and a goroutine while it is busy.
+// maxClients limits the connections of a load. Each needs a file descriptor, and a goroutine while it is busy.
 const maxClients = 10_000
 
-// check says what is wrong with s.
+// validate returns an error that lists all invalid fields of s.
 func (s Spec) check() error {
 	errs := []error{Check(s.Load)}
 	if s.Load.Clients < 1 || s.Load.Clients > maxClients {
@@ -117,7 +119,7 @@ func (s Spec) check() error {
 	return errors.Join(errs...)
 }
 
-// checkRun says what is wrong with s for a run of the load.
+// validateForRun is like validate, but also requires the rate that an open loop needs.
 func (s Spec) checkRun() error {
 	err := s.check()
 	if !s.Load.Closed && s.Load.Rate <= 0 && !(s.Rate > 0) {

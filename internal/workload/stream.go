@@ -24,7 +24,7 @@ const (
 	HashedOps     = 100_000
 )
 
-// describedSteps bounds the work of [Describe] on a load with entries. It covers a day of slots.
+// maxDescribeSteps bounds the work of [Describe] on a load with entries. It is enough for a day of schedule slots.
 const describedSteps = 6_000_000
 
 // MaxKeys bounds the table of the zipf distribution (8 bytes a key).
@@ -86,7 +86,7 @@ type Stream struct {
 	load     plan.Load
 	workload catalog.Workload
 	op       int64
-	gaps     int64 // since the start, in units of 1e-9 mean gaps; enough for 9e9 operations
+	gaps     int64 // time of the latest arrival, in units of 1e-9 mean gaps; enough for 9e9 operations
 	space    keySpace
 	zipf     map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
 	shaper   *shaper               // nil without load entries
@@ -96,7 +96,7 @@ type Stream struct {
 	compose  func(catalog.Draw) history.Request // nil if each request has one key
 }
 
-// A keySpace is a distribution over the first keys.
+// A keySpace is a distribution over the first count keys.
 type keySpace struct {
 	count     int
 	dist      string
@@ -130,7 +130,7 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 	return s
 }
 
-// weigh computes the table of a zipf distribution, unless the exponent is 0.
+// buildZipfTable computes the cumulative weights of a zipf distribution, unless the exponent is 0.
 func (s *Stream) weigh(exponent float64) {
 	if exponent == 0 || s.zipf[exponent] != nil {
 		return
@@ -166,7 +166,7 @@ func (s *Stream) Next() plan.Row {
 	return row
 }
 
-// draw returns the current operation, without its due time.
+// drawRow chooses the kind and the keys of the current operation, and returns it without a due time.
 func (s *Stream) draw(mix []plan.Share, in keySpace) plan.Row {
 	kind := s.kind(mix)
 	first := s.key(in)
@@ -190,7 +190,8 @@ func (s *Stream) row(id int64, kind, key string) plan.Row {
 	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
 }
 
-// gap draws an exponential gap and returns the time of the arrival, in 1e-9 mean gaps.
+// nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 mean
+// gaps.
 func (s *Stream) gap() int64 {
 	s.gaps += int64(math.Round(float64(-1e9 * log(unit(s.arrivals)))))
 	return s.gaps
@@ -229,9 +230,9 @@ func (s *Stream) key(in keySpace) int {
 	return min(first+int((1-unit(s.keys))*float64(in.count-first)), in.count-1)
 }
 
-// Describe returns the beginning of the stream of l and seed, and a digest of
-// its first [HashedOps] operations. It lists none if they depend on the calibration or on the target's speed. It
-// covers fewer if a load with entries is so sparse or so layered that they take more than [describedSteps].
+// Describe returns the beginning of the stream of l and seed, and a digest of its first [HashedOps] operations. It
+// lists none if they depend on the calibration or on the target's speed. It covers fewer if a load has so low a rate or
+// so many overlapping entries that they take more than [maxDescribeSteps].
 func Describe(l plan.Load, seedOf uint64) plan.Ops { return DescribeFirst(l, seedOf, HashedOps) }
 
 // DescribeFirst is [Describe] for at most n operations.
@@ -261,9 +262,9 @@ func DescribeFirst(l plan.Load, seedOf uint64, n int) plan.Ops {
 	return ops
 }
 
-// appendRow encodes as encoding/json does, several times as fast. None of a
-// row's words needs escaping, and Due is below 1e21 and 0 or above 1e-6 by far
-// more than the luck of any seed: a gap is a multiple of 1e-9 of its mean.
+// appendRow appends the same JSON for r as encoding/json would, but several times as fast. No string in a row needs
+// escaping. Due needs no exponent, because it is below 1e21 and in practice either 0 or above 1e-6 for any seed: a gap
+// is a multiple of 1e-9 of the mean gap.
 func appendRow(b []byte, r plan.Row) []byte {
 	b = strconv.AppendInt(append(b, `{"op":`...), r.Op, 10)
 	b = strconv.AppendFloat(append(b, `,"due":`...), r.Due, 'f', -1, 64)
@@ -279,7 +280,7 @@ func appendRow(b []byte, r plan.Row) []byte {
 	return append(b, '}')
 }
 
-// unit draws from (0, 1], a multiple of 2^-53.
+// randUnit returns a random multiple of 2^-53 in (0, 1].
 func unit(r *rand.Rand) float64 { return float64(r.Uint64()>>11+1) * 0x1p-53 }
 
 // ln2 in two parts: ln2Hi has trailing zeros, so that k*ln2Hi is exact.

@@ -16,14 +16,14 @@ import (
 type shaper struct {
 	schedule *plan.Schedule
 	slot     plan.Slot
-	owed     float64         // fraction of an operation that earlier slots left over
-	dues     []time.Duration // of the slot, sorted
+	owed     float64         // fraction of an operation that is carried over from earlier slots
+	dues     []time.Duration // sorted due times of the slot's operations
 	taken    int
 	layers   *rand.Rand
 	steps    int64 // slots and layers visited so far
 }
 
-// fill advances to a slot that has an operation left. It reports false if that takes the steps beyond a limit.
+// advance moves on to a slot that has an operation left. It returns false if s.steps exceeds limit first.
 func (s *shaper) fill(arrivals *rand.Rand, limit int64) bool {
 	for s.taken == len(s.dues) && s.steps <= limit {
 		s.slot = s.schedule.Next()
@@ -93,7 +93,7 @@ func (s *Stream) nextShaped() plan.Row {
 	return row
 }
 
-// retry returns the operation that repeats row, with a value of its own and of the same size.
+// retry returns the operation that repeats row. Its value is different but has the same size.
 func (s *Stream) retry(row plan.Row, id int64) plan.Row {
 	if s.compose != nil {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}

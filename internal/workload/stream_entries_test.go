@@ -17,7 +17,7 @@ func TestLoadEntriesShapeTheStream(t *testing.T) {
 	flap.Profile = &plan.Profile{Flap: 2 * s, Duty: 0.5}
 	for name, c := range map[string]struct {
 		load plan.Load
-		want [4]float64 // in each second
+		want [4]float64 // number of operations in each second
 	}{
 		"burst":   {plan.Load{Entries: []plan.LoadEntry{burst}}, [4]float64{300, 3000, 3000, 300}},
 		"ramp":    {plan.Load{Entries: []plan.LoadEntry{ramp}}, [4]float64{400, 600, 700, 700}},

@@ -19,8 +19,7 @@ var someLoad = plan.Load{
 	Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.35}, {Kind: "cas", P: 0.05}, {Kind: "append", P: 0.05}, {Kind: "delete", P: 0.05}},
 }
 
-// The bytes of a plan must not change: not with the Go release, not with the
-// processor, not with an innocent change of the stream.
+// The bytes of a plan must not change with the Go release, the processor or a refactoring of the stream.
 func TestStreamIsGolden(t *testing.T) {
 	l := someLoad
 	l.Zipf = 1.2
@@ -123,7 +122,8 @@ func TestStreamHasThePromisedDistribution(t *testing.T) {
 			if mean := last / n; math.Abs(mean*l.Rate/1e9-1) > 4.5/math.Sqrt(n) {
 				t.Errorf("mean gap = %v ns, want %v", mean, 1e9/l.Rate)
 			}
-			if m2 := square / n; math.Abs(m2-2) > 4.5*math.Sqrt(20.0/n) { // E g² = 2, Var g² = 20
+			// for an exponential gap g with mean 1, g² has mean 2 and variance 20
+			if m2 := square / n; math.Abs(m2-2) > 4.5*math.Sqrt(20.0/n) {
 				t.Errorf("second moment of the gaps = %v, want 2", m2)
 			}
 		})

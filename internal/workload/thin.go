@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// offeredAt returns when an operation of an open loop is due that would be due at due if
-// the load was offered whole and all the time.
+// adjustedDue adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is the
+// time at which the operation would be due at the full rate and without pauses.
 func offeredAt(due time.Duration, l plan.Load) time.Duration {
 	if l.Turns == nil {
 		return thinned(due, l.Thin)
@@ -22,8 +22,8 @@ func offeredAt(due time.Duration, l plan.Load) time.Duration {
 	return l.Turns.When(thinned(due, by))
 }
 
-// thinned returns when an operation of an open loop is due that would be due at due if
-// no fix thinned the load out: the stream stays the same and goes by more slowly.
+// thinnedDue adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The stream keeps
+// its operations, and only their due times are stretched.
 func thinned(due time.Duration, by []plan.Thin) time.Duration {
 	at := time.Duration(0)
 	share := 1.0
@@ -39,7 +39,7 @@ func thinned(due time.Duration, by []plan.Thin) time.Duration {
 	return at + time.Duration(math.Round(float64(due)/share))
 }
 
-// shareAt is which share of a load is offered at a time, and until when.
+// shareAt returns the share of the load that is offered at the time now, and the time until which that share applies.
 func shareAt(now time.Duration, by []plan.Thin, end time.Duration) (share float64, until time.Duration) {
 	share = 1
 	for _, t := range by {
@@ -51,8 +51,8 @@ func shareAt(now time.Duration, by []plan.Thin, end time.Duration) (share float6
 	return share, end
 }
 
-// rest has a client of a closed loop wait while fewer clients are wanted, or none
-// because it is another load's turn.
+// waitUntilActive blocks a client of a closed loop while load shedding has deactivated it, or while the time slice
+// belongs to another load.
 func (l *load) rest(ctx context.Context, slot int) {
 	for {
 		now := l.clock.Now()

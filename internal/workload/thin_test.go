@@ -12,7 +12,7 @@ func TestAThinnedLoadIsTheSameStreamAndSlower(t *testing.T) {
 	thin := full
 	thin.Thin = []plan.Thin{{At: 2 * time.Second, To: 0.5}, {At: 4 * time.Second, To: 0.1}}
 	a, b := NewStream(full, 1), NewStream(thin, 1)
-	counts := map[int]int{} // by second
+	counts := map[int]int{} // number of operations in each second
 	last := 0.0
 	for range 3500 {
 		x, y := a.Next(), b.Next()
@@ -30,7 +30,7 @@ func TestAThinnedLoadIsTheSameStreamAndSlower(t *testing.T) {
 			t.Errorf("second %d has %d operations, want about %d", second, got, want)
 		}
 	}
-	// A load that is a share of the maximum is thinned when its rate is known.
+	// If the rate is a share of the calibrated maximum, load shedding applies once the absolute rate is known.
 	spec := Spec{Load: plan.Load{OfMax: 0.5, Thin: thin.Thin}, Rate: 100}
 	if got := spec.due(plan.Row{Due: 250}); got != 3*time.Second {
 		t.Errorf("the 250th of 100/s is due at %v, want 3s", got)

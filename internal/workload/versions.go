@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	rereadEvery  = 200 * time.Millisecond // a key that is behind
-	mostVersions = 1024                   // of a key; forgetting one can only make a read look old
+	rereadEvery  = 200 * time.Millisecond // minimum time between audit reads of a stale key
+	mostVersions = 1024                   // per key; dropping a version can only make a read look stale
 )
 
-// versions tracks which writes of each key can be its latest, for a store whose reads may be stale.
+// A versionTracker tracks which writes of each key can be its latest, for a store whose reads may be stale.
 //
-// There, an audit read of an old value proves nothing, and the key is behind until a read returns a latest one. Its
-// writes go to a spare key meanwhile, so they neither wait nor hide a loss. If the write is lost, the key stays behind
-// and the final read proves it.
+// On such a store, an audit read of an old value does not prove a loss. The key counts as stale until a read returns a
+// value that can be the latest. Its writes go to a spare key meanwhile, so they neither wait nor hide a loss. If the
+// write is lost, the key stays stale and the final read proves the loss.
 //
-// A nil pointer takes every read for current.
+// A nil pointer treats every read as current.
 type versions struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
@@ -29,17 +29,17 @@ type versions struct {
 
 type keyVersions struct {
 	latest []version // every write that did not fail and that no acknowledged write has certainly replaced
-	acked  int64     // when the last acknowledgement arrived
+	acked  int64     // time of the last acknowledgement
 	behind bool
-	read   time.Duration // when last, while behind
+	read   time.Duration // time of the last read; used while the key is stale
 }
 
 type version struct {
 	value string // "" for the absent key
-	by    int64  // it had taken effect by then
+	by    int64  // a time by which the write had taken effect; MaxInt64 if unknown
 }
 
-// key requires v.mu.
+// key returns the state of a key, and creates it if necessary. The caller must hold v.mu.
 func (v *versions) key(name string) *keyVersions {
 	k := v.keys[name]
 	if k == nil {
@@ -49,7 +49,8 @@ func (v *versions) key(name string) *keyVersions {
 	return k
 }
 
-// find returns the index of the write that made a value, or -1. That of "v1+a2" is the append of "+a2".
+// find returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append of
+// "+a2".
 func (k *keyVersions) find(value *string) int {
 	var last string
 	if value != nil {
@@ -58,7 +59,7 @@ func (k *keyVersions) find(value *string) int {
 	return slices.IndexFunc(k.latest, func(x version) bool { return x.value == last })
 }
 
-// begin notes a write that is about to be sent.
+// begin registers a write that is about to be sent.
 func (v *versions) begin(key, value string) {
 	if v == nil || value == "" {
 		return
@@ -69,7 +70,7 @@ func (v *versions) begin(key, value string) {
 	k.latest = append(k.latest[max(0, len(k.latest)-mostVersions):], version{value, math.MaxInt64})
 }
 
-// ended takes the outcome of an operation.
+// noteOutcome updates the versions of a key with the outcome of an operation.
 func (v *versions) ended(op *history.Op) {
 	if v == nil || op.Outcome == history.Unknown {
 		return
@@ -92,7 +93,7 @@ func (v *versions) ended(op *history.Op) {
 	}
 }
 
-// saw notes that a value existed by a time, and reports whether it can be the latest.
+// observe records that a value existed at or before the time by, and reports whether the value can be the latest.
 func (k *keyVersions) saw(value *string, by int64) bool {
 	i := k.find(value)
 	if i >= 0 {
@@ -101,7 +102,8 @@ func (k *keyVersions) saw(value *string, by int64) bool {
 	return i >= 0
 }
 
-// current reports whether a completed read returned a latest value, and updates whether the key is behind.
+// isCurrent reports whether a completed read returned a value that can be the latest, and updates whether the key is
+// stale.
 func (v *versions) current(read *history.Op) bool {
 	if v == nil {
 		return true
@@ -110,7 +112,8 @@ func (v *versions) current(read *history.Op) bool {
 	defer v.mu.Unlock()
 	k := v.key(read.Key)
 	current := k.saw(read.Result, read.Return)
-	k.behind = !current && k.acked < read.Call // else the value may have been replaced during the read
+	// A write that was acknowledged during the read may have replaced the value, so the key is not stale in that case.
+	k.behind = !current && k.acked < read.Call
 	k.read = time.Duration(read.Return)
 	return current
 }
@@ -124,7 +127,7 @@ func (v *versions) behind(key string) bool {
 	return v.key(key).behind
 }
 
-// rereadDue is false for a key that is behind and was read recently.
+// rereadDue reports whether a key may be read now. It is false for a stale key that was read recently.
 func (v *versions) rereadDue(key string, now time.Duration) bool {
 	if v == nil {
 		return true

@@ -18,16 +18,15 @@ type Violation struct {
 	Found    time.Duration `json:"found_ns"`
 }
 
-// A watcher looks at every operation as it returns, and tells of the first that
-// contradicts the others.
+// A violationWatcher passes each completed operation to the online checker, and reports the first violation.
 type watcher struct {
 	mu     sync.Mutex
 	online catalog.OnlineChecker
 	tell   func(Violation)
 	told   bool
-	looked atomic.Int64 // operations
+	looked atomic.Int64 // number of operations checked
 
-	preloaded bool // no key can be absent, since deletes write tombstones
+	preloaded bool // all keys were preloaded and deletes write tombstones, so no key can be absent
 }
 
 func (w *watcher) look(op *history.Op, now func() time.Duration) {

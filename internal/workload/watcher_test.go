@@ -11,7 +11,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A suspect checker objects to every operation from the nth on.
+// A failingChecker reports a violation for every operation from the nth on.
 type suspect struct{ n int }
 
 func (s *suspect) Add(*history.Op) (string, bool) {
@@ -19,7 +19,7 @@ func (s *suspect) Add(*history.Op) (string, bool) {
 	return "because", s.n <= 0
 }
 
-// TestAViolationEndsTheLoad at once: it is told of while an operation is still in flight.
+// The violation must be reported immediately, while another operation is still in flight.
 func TestAViolationEndsTheLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stuck = 700 * time.Millisecond
