@@ -17,7 +17,7 @@ import (
 // actors tracks the running [catalog.Actor]s of a load. Its methods do nothing on a nil pointer.
 type actors struct {
 	stage   atomic.Int64
-	ops     atomic.Int64
+	opCount atomic.Int64
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -34,9 +34,9 @@ func (p *pool) dialActors(ctx context.Context, d Dialer) error {
 			return err
 		}
 		clients = append(clients, c)
-		p.sessions = append(p.sessions, &session{actor: actor, client: c, log: p.rec.Log(), number: p.newNumber()})
+		p.sessions = append(p.sessions, &session{actor: actor, client: c, log: p.rec.Log(), clientNumber: p.newClientNumber()})
 	}
-	return warm(ctx, clients)
+	return warmUp(ctx, clients)
 }
 
 // startActors runs the actors from the start of the load until they are drained or stopped.
@@ -48,10 +48,10 @@ func (p *pool) startActors() {
 	p.actors = &actors{cancel: cancel}
 	for _, s := range p.sessions {
 		// Each session gets a pool with a copy of the spec, because later calls from the supervisor replace p.spec.
-		s.all = p.actors
+		s.actors = p.actors
 		s.ledger = &p.ledger
 		s.pool = &pool{spec: p.spec, clock: p.clock, dialer: p.dialer}
-		s.newNumber = p.newNumber
+		s.newClientNumber = p.newClientNumber
 		p.actors.running.Go(func() {
 			if sleepUntil(ctx, s.pool.clock.Time(s.pool.spec.Start)) == nil {
 				s.actor(ctx, s)
@@ -60,7 +60,7 @@ func (p *pool) startActors() {
 	}
 }
 
-func (a *actors) enter(stage catalog.Stage) {
+func (a *actors) setStage(stage catalog.Stage) {
 	if a != nil {
 		a.stage.Store(int64(stage))
 	}
@@ -70,47 +70,47 @@ func (a *actors) enter(stage catalog.Stage) {
 const (
 	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove a stall. An actor that
 	// makes no more progress ends earlier by itself.
-	longDrain = 3 * payload.StallAfter
+	longDrainTimeout = 3 * payload.StallAfter
 	// shortDrainTimeout applies if a longer wait could not prove a stall, because the store has not recovered or does
 	// not accept the marker write.
-	shortDrain   = 5 * time.Second
-	markerWithin = 10 * time.Second
-	markerPause  = 100 * time.Millisecond
+	shortDrainTimeout = 5 * time.Second
+	markerTimeout     = 10 * time.Second
+	markerRetryPause  = 100 * time.Millisecond
 )
 
 // extraDrainTime returns how much longer than the timeout of the final reads a drain may take.
-func drainExtra(l plan.Load) time.Duration {
+func extraDrainTime(l plan.Load) time.Duration {
 	if w, _ := catalog.Named(l.Kind); w.Actors == nil {
 		return 0
 	}
-	return markerWithin + longDrain
+	return markerTimeout + longDrainTimeout
 }
 
 // drain writes the workload's marker and waits for the actors to finish. timeout is the timeout of the final reads,
 // which is at most shortDrainTimeout for a store that has not recovered.
-func (p *pool) drain(ctx context.Context, d Dialer, within time.Duration) {
+func (p *pool) drain(ctx context.Context, d Dialer, timeout time.Duration) {
 	switch {
 	case p.actors == nil || len(p.sessions) == 0:
 		return
-	case p.workload.Marker != nil && !p.mark(ctx, d, min(within, markerWithin)):
-		within = min(within, shortDrain)
-	case within > shortDrain:
-		within = longDrain
+	case p.workload.Marker != nil && !p.writeMarker(ctx, d, min(timeout, markerTimeout)):
+		timeout = min(timeout, shortDrainTimeout)
+	case timeout > shortDrainTimeout:
+		timeout = longDrainTimeout
 	}
-	p.actors.drain(ctx, within)
+	p.actors.drain(ctx, timeout)
 }
 
 // writeMarker sends the marker write that the actors wait for, and reports whether the store acknowledged it. It uses a
 // new client, since the actors' clients are pinned to nodes.
-func (p *pool) mark(ctx context.Context, d Dialer, within time.Duration) bool {
-	pass := keyPass{name: history.Final, keys: 1, clients: 1, patience: within}
+func (p *pool) writeMarker(ctx context.Context, d Dialer, timeout time.Duration) bool {
+	pass := keyPass{phase: history.Final, keys: 1, clients: 1, idleTimeout: timeout}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, _ int) bool {
 		for try := 0; ; try++ {
-			s := &session{client: c.Client, number: c.number, pool: p, all: p.actors}
-			op, _ := s.Send(ctx, p.workload.Marker(p.spec.Load, try), max(2*finalTimeout, p.spec.Load.Timeout))
+			s := &session{client: c.Client, clientNumber: c.number, pool: p, actors: p.actors}
+			op, _ := s.Send(ctx, p.workload.Marker(p.spec.Load, try), max(2*minFinalTimeout, p.spec.Load.Timeout))
 			op.Phase = history.Final
 			c.record(&op)
-			if op.Outcome == history.OK || !s.Sleep(ctx, markerPause) {
+			if op.Outcome == history.OK || !s.Sleep(ctx, markerRetryPause) {
 				return op.Outcome == history.OK
 			}
 		}
@@ -119,14 +119,14 @@ func (p *pool) mark(ctx context.Context, d Dialer, within time.Duration) bool {
 }
 
 // drain waits for the actors to finish, and cancels those that are still running after timeout.
-func (a *actors) drain(ctx context.Context, within time.Duration) {
+func (a *actors) drain(ctx context.Context, timeout time.Duration) {
 	if a == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, a.cancel)()
-	a.enter(catalog.Draining)
+	a.setStage(catalog.Draining)
 	a.running.Wait()
 }
 
@@ -139,15 +139,15 @@ func (a *actors) stop() {
 
 // A session implements [catalog.Session].
 type session struct {
-	actor  catalog.Actor
-	client Client
-	log    *history.Log
-	number int // unlike in the load's pool, it does not change after an unknown outcome
-	pool   *pool
-	all    *actors
-	ledger *catalog.Ledger
+	actor        catalog.Actor
+	client       Client
+	log          *history.Log
+	clientNumber int // unlike in the load's pool, it does not change after an unknown outcome
+	pool         *pool
+	actors       *actors
+	ledger       *catalog.Ledger
 
-	newNumber func() int
+	newClientNumber func() int
 }
 
 func (s *session) Do(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
@@ -158,7 +158,7 @@ func (s *session) Do(ctx context.Context, req history.Request, timeout time.Dura
 
 func (s *session) Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
 	op := history.Op{
-		ID: history.BackgroundIDs + s.all.ops.Add(1), Client: s.number, Key: req.Key, Kind: req.Kind,
+		ID: history.BackgroundIDs + s.actors.opCount.Add(1), Client: s.clientNumber, Key: req.Key, Kind: req.Kind,
 		Phase: history.Background, Data: history.Payload(req.Kind, req.Data, ""),
 	}
 	padding := s.pool.spec.padding()
@@ -171,7 +171,7 @@ func (s *session) Send(ctx context.Context, req history.Request, timeout time.Du
 	rep := s.client.Do(ctx, req)
 	op.Due = op.Call
 	op.Return = int64(s.Now())
-	s.pool.fill(&op, req, &rep, new(string))
+	s.pool.applyReply(&op, req, &rep, new(string))
 	rep.Outcome = op.Outcome
 	rep.Found = op.Result
 	if rep.Outcome != history.OK && rep.Err == nil {
@@ -197,8 +197,8 @@ func (s *session) Reconnect(ctx context.Context) error {
 	}
 	_ = s.client.Close() // the old client is discarded even if Close fails
 	s.client = c
-	s.number = s.newNumber()
-	_ = warm(ctx, []Client{c}) // if the client is not ready, its operations fail with the reason
+	s.clientNumber = s.newClientNumber()
+	_ = warmUp(ctx, []Client{c}) // if the client is not ready, its operations fail with the reason
 	return nil
 }
 
@@ -215,7 +215,7 @@ func (s *session) Nodes() (names []string) {
 	return names
 }
 
-func (s *session) Stage() catalog.Stage { return catalog.Stage(s.all.stage.Load()) }
+func (s *session) Stage() catalog.Stage { return catalog.Stage(s.actors.stage.Load()) }
 func (s *session) Now() time.Duration   { return s.pool.clock.Now() }
 
 func (s *session) Sleep(ctx context.Context, d time.Duration) bool {

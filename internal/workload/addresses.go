@@ -7,7 +7,7 @@ import (
 )
 
 // addressPollInterval is how often a connection checks whether its node's address has changed.
-const addressEvery = 50 * time.Millisecond
+const addressPollInterval = 50 * time.Millisecond
 
 // FollowAddresses returns a cluster whose Connect reaches each endpoint's node at the address that Nodes reports. The
 // endpoints keep their addresses as identifiers, so clients keep their state and their other connections.
@@ -16,7 +16,7 @@ func (c Cluster) FollowAddresses() Cluster {
 	if connect == nil {
 		connect = new(net.Dialer).DialContext
 	}
-	c.follows = c.Nodes != nil
+	c.followsAddresses = c.Nodes != nil
 	c.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		to := c.CurrentAddr(addr)
 		moved := func() bool { return c.CurrentAddr(addr) != to }
@@ -24,10 +24,10 @@ func (c Cluster) FollowAddresses() Cluster {
 		// itself.
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		go onMove(moved, func() bool { return ctx.Err() == nil }, cancel)
+		go onAddressChange(moved, func() bool { return ctx.Err() == nil }, cancel)
 		conn, err := connect(ctx, network, to)
 		if tcp, ok := conn.(*net.TCPConn); ok {
-			go onMove(moved, func() bool { return isOpen(tcp) }, func() {
+			go onAddressChange(moved, func() bool { return isOpen(tcp) }, func() {
 				_ = tcp.CloseRead() // only a shutdown: the client that owns the connection closes it
 				_ = tcp.CloseWrite()
 			})
@@ -38,8 +38,8 @@ func (c Cluster) FollowAddresses() Cluster {
 }
 
 // onAddressChange polls moved for as long as active returns true, and calls end once if moved returns true.
-func onMove(moved, active func() bool, end func()) {
-	for tick := time.Tick(addressEvery); active(); <-tick {
+func onAddressChange(moved, active func() bool, end func()) {
+	for tick := time.Tick(addressPollInterval); active(); <-tick {
 		if moved() {
 			end()
 			return
@@ -54,7 +54,7 @@ func isOpen(conn *net.TCPConn) bool {
 
 // CurrentAddr replaces an endpoint's host in addr with the current host of the endpoint's node.
 func (c Cluster) CurrentAddr(addr string) string {
-	if !c.follows {
+	if !c.followsAddresses {
 		return addr
 	}
 	host, port, _ := net.SplitHostPort(addr) // an invalid address matches nothing
@@ -74,17 +74,17 @@ func (c Cluster) CurrentAddr(addr string) string {
 // EndpointAt maps a host:port that a store reports to the address of the matching endpoint. The host may be the node's
 // current IP address or its name. It returns "" for an address that the endpoint's node has lost, and any other address
 // unchanged.
-func (c Cluster) EndpointAt(named string) string {
+func (c Cluster) EndpointAt(reported string) string {
 	for _, e := range c.Endpoints {
 		_, port, _ := net.SplitHostPort(e.Addr)
-		switch named {
+		switch reported {
 		case c.CurrentAddr(e.Addr), net.JoinHostPort(e.Node, port):
 			return e.Addr
 		case e.Addr:
 			return ""
 		}
 	}
-	return named
+	return reported
 }
 
 func hostOf(addr string) string {

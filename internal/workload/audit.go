@@ -35,10 +35,10 @@ type Notice struct {
 // Timing of the audit.
 const (
 	// failoverWindow is how long after the last fault a store may still be failing over.
-	unsettledFor = 5 * time.Second
+	failoverWindow = 5 * time.Second
 	// errorEpochInterval is the minimum age of an epoch before a failed write starts the next one, so that audit reads
 	// do not add to an overload.
-	errorsEvery = time.Second
+	errorEpochInterval = time.Second
 )
 
 // An audit tracks which keys must be read before their next write. A new epoch starts whenever the store may have lost
@@ -48,19 +48,19 @@ const (
 // or was given up, or the key had no value before this epoch. The entry is 0 for a key without a value.
 type audit struct {
 	AuditSpec
-	toLeader bool      // each client sends all writes to one leader
-	versions *versions // nil unless Lagging is set
-	epoch    atomic.Uint32
-	stamps   []atomic.Uint32 // indexed by key number; empty if the workload has no audits
-	ids      atomic.Int64
-	failing  atomic.Bool // the latest operation did not succeed
-	slots    []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
+	writesToLeader bool            // each client sends all writes to one leader
+	versions       *versionTracker // nil unless Lagging is set
+	epoch          atomic.Uint32
+	auditedEpochs  []atomic.Uint32 // indexed by key number; empty if the workload has no audits
+	readCount      atomic.Int64
+	lastOpFailed   atomic.Bool // the latest operation did not succeed
+	slots          []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
 
-	mu       sync.Mutex
-	acked    map[string]bool // the nodes that acknowledged a write in this epoch
-	began    time.Time       // when the current epoch began
-	faulty   bool
-	notified time.Time
+	mu         sync.Mutex
+	ackedNodes map[string]bool // the nodes that acknowledged a write in this epoch
+	epochStart time.Time       // when the current epoch began
+	faulty     bool
+	lastNotice time.Time
 }
 
 // An auditSlot is the audit's state for one client of the load.
@@ -71,24 +71,24 @@ type auditSlot struct {
 
 	// writeNode is the node that acknowledged the client's last write. It is "" after the client has stopped writing to
 	// that node.
-	wrote string
-	epoch uint32 // the epoch in which that write was acknowledged
-	moved bool   // a node other than writeNode sent the client's latest reply
+	writeNode   string
+	writeEpoch  uint32 // the epoch in which that write was acknowledged
+	nodeChanged bool   // a node other than writeNode sent the client's latest reply
 }
 
 const firstEpoch = 1
 
 func newAudit(s Spec, final func(string) history.Request) *audit {
 	a := &audit{
-		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), acked: map[string]bool{},
-		toLeader: len(s.Endpoints) > 1 && s.Shards <= 1 && (s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
+		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), ackedNodes: map[string]bool{},
+		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 && (s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
 	a.epoch.Store(firstEpoch)
 	if final != nil && final("").Kind == history.Get {
-		a.stamps = make([]atomic.Uint32, max(s.Load.Keys, 0))
+		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
 	}
 	if a.Lagging {
-		a.versions = &versions{keys: map[string]*keyVersions{}}
+		a.versions = &versionTracker{keys: map[string]*keyVersions{}}
 	}
 	return a
 }
@@ -103,18 +103,18 @@ func keyNumber(key string) int {
 }
 
 // auditedEpoch returns the key's entry in auditedEpochs, or nil for a key that is not audited.
-func (a *audit) stamp(key string) *atomic.Uint32 {
-	if n := keyNumber(key); n >= 0 && n < len(a.stamps) {
-		return &a.stamps[n]
+func (a *audit) auditedEpoch(key string) *atomic.Uint32 {
+	if n := keyNumber(key); n >= 0 && n < len(a.auditedEpochs) {
+		return &a.auditedEpochs[n]
 	}
 	return nil
 }
 
-func (a *audit) notice(n Notice) {
+func (a *audit) handleNotice(n Notice) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.faulty = n.Faulty
-	a.notified = time.Now()
+	a.lastNotice = time.Now()
 	if n.Loss {
 		a.nextEpoch()
 	}
@@ -123,37 +123,37 @@ func (a *audit) notice(n Notice) {
 // nextEpoch starts a new epoch. The caller must hold a.mu.
 func (a *audit) nextEpoch() {
 	a.epoch.Add(1)
-	a.began = time.Now()
-	clear(a.acked)
+	a.epochStart = time.Now()
+	clear(a.ackedNodes)
 }
 
 // recentlyFaulty reports whether a fault is active or recent enough to explain a failed operation.
-func (a *audit) unsettled() bool {
+func (a *audit) recentlyFaulty() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.faulty || time.Since(a.notified) < unsettledFor
+	return a.faulty || time.Since(a.lastNotice) < failoverWindow
 }
 
 // needsRead reports whether an operation must wait for an audit read of its key.
-func (a *audit) needs(kind history.Kind, key string) bool {
+func (a *audit) needsRead(kind history.Kind, key string) bool {
 	epoch := a.epoch.Load()
 	if epoch == firstEpoch || kind.IsRead() {
 		return false
 	}
-	s := a.stamp(key)
+	s := a.auditedEpoch(key)
 	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.EveryWrite)
 }
 
 // mayNeedRead reports whether an operation needs an audit read, or the check in [BeforeSend] because its client has
 // changed nodes.
-func (a *audit) suspects(slot int, row plan.Row) bool {
+func (a *audit) mayNeedRead(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
-	return a.slots[slot].moved && !kind.IsRead() || a.needs(kind, row.Key)
+	return a.slots[slot].nodeChanged && !kind.IsRead() || a.needsRead(kind, row.Key)
 }
 
 // noteWrite records that a write of key was sent in the given epoch and may have taken effect.
-func (a *audit) wrote(key string, epoch uint32) {
-	if s := a.stamp(key); s != nil && (s.Load() == 0 || s.Load() > epoch) {
+func (a *audit) noteWrite(key string, epoch uint32) {
+	if s := a.auditedEpoch(key); s != nil && (s.Load() == 0 || s.Load() > epoch) {
 		s.Store(epoch)
 	}
 }
@@ -161,30 +161,30 @@ func (a *audit) wrote(key string, epoch uint32) {
 // leaveNode records that a client has stopped writing to its node. Clients see a failover before the supervisor does,
 // and a deposed leader may acknowledge writes long after the failover. So a new epoch starts if that node has
 // acknowledged a write in the current epoch. leaveNode does nothing if the current epoch is younger than minEpochAge.
-func (a *audit) leave(s *auditSlot, age time.Duration) {
+func (a *audit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Since(a.began) < age {
+	if time.Since(a.epochStart) < minEpochAge {
 		return
 	}
-	if a.acked[s.wrote] && !a.notified.IsZero() {
+	if a.ackedNodes[s.writeNode] && !a.lastNotice.IsZero() {
 		a.nextEpoch()
 	}
-	s.wrote = ""
+	s.writeNode = ""
 }
 
 // noteOutcome updates the audit with the outcome of a scheduled operation.
-func (a *audit) ended(at *attempt, op *history.Op) {
+func (a *audit) noteOutcome(at *attempt, op *history.Op) {
 	ok := op.Outcome == history.OK
-	a.failing.Store(!ok)
-	a.versions.ended(op)
+	a.lastOpFailed.Store(!ok)
+	a.versions.noteOutcome(op)
 	s := &a.slots[at.slot]
-	s.moved = a.toLeader && s.wrote != "" && s.wrote != op.Node
+	s.nodeChanged = a.writesToLeader && s.writeNode != "" && s.writeNode != op.Node
 	if op.Kind.IsRead() {
 		return
 	}
 	if op.Outcome != history.Fail {
-		a.wrote(op.Key, at.epoch)
+		a.noteWrite(op.Key, at.epoch)
 	}
 	if !a.Replicated {
 		return
@@ -192,15 +192,15 @@ func (a *audit) ended(at *attempt, op *history.Op) {
 	// A client program may leave the node empty in its reply.
 	switch node := cmp.Or(op.Node, "?"); {
 	case !ok:
-		if !a.toLeader && s.wrote != "" && a.epoch.Load() > firstEpoch && a.unsettled() {
-			a.leave(s, errorsEvery)
+		if !a.writesToLeader && s.writeNode != "" && a.epoch.Load() > firstEpoch && a.recentlyFaulty() {
+			a.leaveNode(s, errorEpochInterval)
 		}
-	case s.wrote != node || s.epoch != a.epoch.Load():
+	case s.writeNode != node || s.writeEpoch != a.epoch.Load():
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.acked[node] = true
-		s.wrote = node
-		s.epoch = a.epoch.Load()
+		a.ackedNodes[node] = true
+		s.writeNode = node
+		s.writeEpoch = a.epoch.Load()
 	}
 }
 
@@ -211,16 +211,16 @@ var errAuditFirst = errors.New("not sent: the key must be read first")
 // BeforeSend must be called by a client that waits or retries within [Client.Do], each time it is about to send to a
 // node. If BeforeSend returns an error, the client must send nothing and return [history.Fail] with that error.
 func BeforeSend(ctx context.Context, node string) error {
-	d, ok := ctx.(*deadline)
+	d, ok := ctx.(*deadlineContext)
 	if !ok || d.write == nil {
 		return nil
 	}
 	a := d.audit
 	w := d.write
-	if s := &a.slots[w.slot]; a.toLeader && s.wrote != "" && s.wrote != node {
-		a.leave(s, 0)
+	if s := &a.slots[w.slot]; a.writesToLeader && s.writeNode != "" && s.writeNode != node {
+		a.leaveNode(s, 0)
 	}
-	if w.epoch != a.epoch.Load() && a.needs(w.req.Kind, w.req.Key) {
+	if w.epoch != a.epoch.Load() && a.needsRead(w.req.Kind, w.req.Key) {
 		return errAuditFirst
 	}
 	return nil
@@ -228,6 +228,6 @@ func BeforeSend(ctx context.Context, node string) error {
 
 // IsAudit reports whether ctx belongs to an audit read. A client routes it like a write.
 func IsAudit(ctx context.Context) bool {
-	d, ok := ctx.(*deadline)
+	d, ok := ctx.(*deadlineContext)
 	return ok && d.audit != nil && d.write == nil
 }

@@ -18,23 +18,23 @@ import (
 
 // A crashingStore is an in-memory store that can go down, fail over, and serve reads from an old copy. Its clients wait
 // while it is down.
-type crasher struct {
-	mu           sync.Mutex
-	values, copy map[string]*string
-	undo         func() // reverts the last write
-	down         bool
-	leader       string
-	slowBy       time.Duration // extra latency of each request
+type crashingStore struct {
+	mu                sync.Mutex
+	values, staleCopy map[string]*string
+	undoLastWrite     func() // reverts the last write
+	down              bool
+	leader            string
+	extraLatency      time.Duration // extra latency of each request
 }
 
-const crasherTakes = time.Millisecond
+const crashingStoreLatency = time.Millisecond
 
-func (s *crasher) Dial(context.Context, Cluster) (Client, error) { return s, nil }
-func (s *crasher) Close() error                                  { return nil }
+func (s *crashingStore) Dial(context.Context, Cluster) (Client, error) { return s, nil }
+func (s *crashingStore) Close() error                                  { return nil }
 
-func (s *crasher) Do(ctx context.Context, req history.Request) history.Reply {
+func (s *crashingStore) Do(ctx context.Context, req history.Request) history.Reply {
 	for ctx.Err() == nil {
-		time.Sleep(crasherTakes + s.slowBy)
+		time.Sleep(crashingStoreLatency + s.extraLatency)
 		if ctx.Err() != nil {
 			break
 		}
@@ -45,7 +45,7 @@ func (s *crasher) Do(ctx context.Context, req history.Request) history.Reply {
 	return history.Reply{Outcome: history.Fail, Err: errors.New("down")}
 }
 
-func (s *crasher) try(ctx context.Context, req history.Request) (history.Reply, bool) {
+func (s *crashingStore) try(ctx context.Context, req history.Request) (history.Reply, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := BeforeSend(ctx, s.leader); err != nil {
@@ -56,15 +56,15 @@ func (s *crasher) try(ctx context.Context, req history.Request) (history.Reply, 
 	case s.down:
 	case req.Kind != history.Get:
 		s.values[req.Key] = &req.Value
-		s.undo = func() { s.values[req.Key] = old }
-	case s.copy != nil:
-		old = s.copy[req.Key]
+		s.undoLastWrite = func() { s.values[req.Key] = old }
+	case s.staleCopy != nil:
+		old = s.staleCopy[req.Key]
 	}
 	return history.Reply{Outcome: history.OK, Node: s.leader, Found: old}, !s.down
 }
 
 // runAfter calls f with the store's lock held once d has passed.
-func (s *crasher) at(d time.Duration, f func()) {
+func (s *crashingStore) runAfter(d time.Duration, f func()) {
 	time.AfterFunc(d, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -73,10 +73,10 @@ func (s *crasher) at(d time.Duration, f func()) {
 }
 
 // runAuditedLoad runs the load l for 4 s, with the events that script schedules, and returns the history.
-func audited(t *testing.T, l plan.Load, a AuditSpec, script func(*crasher, *audit)) (ops []history.Op) {
+func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashingStore, *audit)) (ops []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
-	s := &crasher{values: map[string]*string{}, leader: "n1"}
+	s := &crashingStore{values: map[string]*string{}, leader: "n1"}
 	spec := Spec{
 		Zero: clock.Raw() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate, End: 4 * time.Second, Audit: a,
 		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}},
@@ -107,54 +107,54 @@ func audited(t *testing.T, l plan.Load, a AuditSpec, script func(*crasher, *audi
 	return ops
 }
 
-var writesOnly = plan.Load{
+var writeOnlyLoad = plan.Load{
 	Keys: 10, Dist: "sequential", Rate: 100, Clients: 4, Timeout: time.Second,
 	Mix: []plan.Share{{Kind: "put", P: 0.5}, {Kind: "delete", P: 0.5}},
 }
 
-func TestOneLostWriteIsFoundAlthoughItsKeyIsWrittenAgain(t *testing.T) {
+func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 	const crash = time.Second + time.Microsecond
-	restart := func(after time.Duration) func(*crasher, *audit) {
-		return func(s *crasher, a *audit) {
-			s.at(crash, func() { s.down = true })
+	restart := func(after time.Duration) func(*crashingStore, *audit) {
+		return func(s *crashingStore, a *audit) {
+			s.runAfter(crash, func() { s.down = true })
 			// writes are already waiting by then
-			s.at(crash+100*time.Millisecond, func() { a.notice(Notice{Loss: true, Faulty: true}) })
-			s.at(crash+after, func() { s.down = false })
+			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(Notice{Loss: true, Faulty: true}) })
+			s.runAfter(crash+after, func() { s.down = false })
 		}
 	}
 	for _, tt := range []struct {
 		name   string
 		closed bool
 		spec   AuditSpec
-		script func(*crasher, *audit)
+		script func(*crashingStore, *audit)
 	}{
 		{name: "restart", script: restart(300 * time.Millisecond)},
 		{name: "closed loop", closed: true, script: restart(300 * time.Millisecond)},
 		{name: "restart after the timeout", script: restart(2 * time.Second)},
-		{name: "failover that only clients see", spec: AuditSpec{Replicated: true}, script: func(s *crasher, a *audit) {
-			a.notice(Notice{Faulty: true})
-			s.at(crash, func() { s.leader = "n2" })
+		{name: "failover that only clients see", spec: AuditSpec{Replicated: true}, script: func(s *crashingStore, a *audit) {
+			a.handleNotice(Notice{Faulty: true})
+			s.runAfter(crash, func() { s.leader = "n2" })
 		}},
-		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crasher, a *audit) {
-			a.notice(Notice{Loss: true})
+		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *audit) {
+			a.handleNotice(Notice{Loss: true})
 		}},
-		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crasher, a *audit) {
+		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *audit) {
 			restart(300*time.Millisecond)(s, a)
 			// reads are stale during the restart and during the final reads
 			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
-				s.at(from, func() { s.copy = maps.Clone(s.values) })
-				s.at(from+1500*time.Millisecond, func() { s.copy = nil })
+				s.runAfter(from, func() { s.staleCopy = maps.Clone(s.values) })
+				s.runAfter(from+1500*time.Millisecond, func() { s.staleCopy = nil })
 			}
 		}},
 	} {
 		for lost := range 2 {
 			synctest.Test(t, func(t *testing.T) {
-				l := writesOnly
+				l := writeOnlyLoad
 				l.Closed = tt.closed
-				d := checker.Durability(audited(t, l, tt.spec, func(s *crasher, a *audit) {
+				d := checker.Durability(runAuditedLoad(t, l, tt.spec, func(s *crashingStore, a *audit) {
 					tt.script(s, a)
 					if lost > 0 {
-						s.at(crash, func() { s.undo() })
+						s.runAfter(crash, func() { s.undoLastWrite() })
 					}
 				}))
 				if len(d.Lost) != lost || d.Verdict == checker.Unknown || d.Kept <= l.Keys {
@@ -165,20 +165,20 @@ func TestOneLostWriteIsFoundAlthoughItsKeyIsWrittenAgain(t *testing.T) {
 	}
 }
 
-func TestAuditReadsHardlyShowInLatency(t *testing.T) {
+func TestAuditReadsDelayFewWrites(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := writesOnly
+			l := writeOnlyLoad
 			l.Keys = 200
 			l.Clients = 8
 			l.Closed = closed
 			var reads, delayed int
-			for _, op := range audited(t, l, AuditSpec{}, func(s *crasher, a *audit) {
-				s.at(2*time.Second, func() { a.notice(Notice{Loss: true}) })
+			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *audit) {
+				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: true}) })
 			}) {
 				if op.Phase == history.Audit {
 					reads++
-				} else if responseTime(op) > int64(crasherTakes) {
+				} else if responseTime(op) > int64(crashingStoreLatency) {
 					delayed++
 				}
 			}
@@ -189,16 +189,16 @@ func TestAuditReadsHardlyShowInLatency(t *testing.T) {
 	}
 }
 
-func TestAuditReadsOccupyNoClientOfTheLoad(t *testing.T) {
-	l := writesOnly
+func TestAuditReadsDoNotOccupyLoadClients(t *testing.T) {
+	l := writeOnlyLoad
 	l.Keys = 200
 	l.Clients = 1
 	l.Rate = 400
 	// waited returns the total time that the writes waited for the only client, and the number of audit reads.
 	waited := func(loss bool) (sum time.Duration, reads int) {
 		synctest.Test(t, func(t *testing.T) {
-			for _, op := range audited(t, l, AuditSpec{}, func(s *crasher, a *audit) {
-				s.at(2*time.Second, func() { a.notice(Notice{Loss: loss}) })
+			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *audit) {
+				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: loss}) })
 			}) {
 				sum += time.Duration(op.Call - op.Due)
 				if op.Phase == history.Audit {
@@ -210,18 +210,18 @@ func TestAuditReadsOccupyNoClientOfTheLoad(t *testing.T) {
 	}
 	without, _ := waited(false)
 	with, reads := waited(true)
-	if reads < l.Keys || with-without > 20*crasherTakes {
+	if reads < l.Keys || with-without > 20*crashingStoreLatency {
 		t.Errorf("with %d audit reads the writes waited %v, and %v without", reads, with, without)
 	}
 }
 
 func TestAnAuditReadDoesNotUseUpTheTimeoutOfItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := writesOnly
+		l := writeOnlyLoad
 		l.Closed = true
-		for _, op := range audited(t, l, AuditSpec{EveryWrite: true}, func(s *crasher, a *audit) {
-			s.slowBy = l.Timeout * 2 / 3
-			a.notice(Notice{Loss: true})
+		for _, op := range runAuditedLoad(t, l, AuditSpec{EveryWrite: true}, func(s *crashingStore, a *audit) {
+			s.extraLatency = l.Timeout * 2 / 3
+			a.handleNotice(Notice{Loss: true})
 		}) {
 			if op.Outcome != history.OK {
 				t.Errorf("%s %s: %s", op.Kind, op.Key, op.Error)

@@ -25,18 +25,18 @@ func BenchmarkPacer(b *testing.B) {
 			var last Report
 			var cpu time.Duration
 			for b.Loop() {
-				l := someLoad
+				l := testLoad
 				l.Rate, l.Clients = rate, 64
 				spec := Spec{Zero: clock.Raw(), Load: l, Seed: 1, End: 2 * time.Second, Endpoints: []Endpoint{{}}}
 				p, err := newPool(b.Context(), spec, &store{}, history.NewRecorder(io.Discard))
 				if err != nil {
 					b.Fatal(err)
 				}
-				before := used()
+				before := processCPUTime()
 				if last, err = p.run(b.Context(), timer.Sleep, nil); err != nil {
 					b.Fatal(err)
 				}
-				cpu = used() - before
+				cpu = processCPUTime() - before
 			}
 			b.ReportMetric(float64(last.Lateness.P50)/1e3, "late-p50-µs")
 			b.ReportMetric(float64(last.Lateness.P99)/1e3, "late-p99-µs")
@@ -48,7 +48,7 @@ func BenchmarkPacer(b *testing.B) {
 }
 
 // processCPUTime returns the CPU time that this process has used.
-func used() time.Duration {
+func processCPUTime() time.Duration {
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
 		return 0

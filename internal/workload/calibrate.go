@@ -40,7 +40,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 				mu.Lock()
 				row := s.Next()
 				mu.Unlock()
-				rep := p.ask(c, call, p.calibrationRequest(row))
+				rep := p.doWithTimeout(c, call, p.calibrationRequest(row))
 				if part := int64(parts * (p.clock.Now() - start) / d); rep.Outcome == history.OK && part < parts {
 					done[part].Add(1)
 				} else if rep.Err != nil {
@@ -70,22 +70,22 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 }
 
 // calibrationBaseID is added to the operation ids in the calibration of an HTTP load. The sum fits a 32-bit column.
-const calibrationIDs = 1_000_000_000
+const calibrationBaseID = 1_000_000_000
 
 // payloadKeyPattern matches the start of each key in a JSON payload.
-var loadKeys = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"k(\d)`) })
+var payloadKeyPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"k(\d)`) })
 
 // calibrationRequest returns the request for a row of the calibration, which is not recorded in the history. The
 // request avoids the keys whose values are checked.
 func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	kind := history.Kind(row.Kind)
 	if !p.spec.Load.Source().Keyed {
-		req := p.workload.Stream(calibrationIDs+row.Op, kind, row.Key)
+		req := p.workload.Stream(calibrationBaseID+row.Op, kind, row.Key)
 		req.Value = p.spec.padding().Pad(req.Value)
 		return req
 	}
 	req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
-	req.Data = history.Data(loadKeys().ReplaceAllString(row.Data, `"cal$1`))
+	req.Data = history.Data(payloadKeyPattern().ReplaceAllString(row.Data, `"cal$1`))
 	if row.Value != "" {
 		// Use a value that the load never writes, or a store that deduplicates would already have the load's values.
 		req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)

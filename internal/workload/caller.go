@@ -11,13 +11,13 @@ import (
 // An attempt is one request of an operation.
 type attempt struct {
 	item
-	slot      int // the index of its client in the pool
-	req       history.Request
-	call, ret time.Duration
-	rep       history.Reply
-	epoch     uint32 // the audit's epoch when the request was sent
-	streak    int    // the streak that the request belongs to; see [streak.begin]
-	onWire    bool   // the event loop has already sent some or all of the request
+	slot        int // the index of its client in the pool
+	req         history.Request
+	call, ret   time.Duration
+	rep         history.Reply
+	epoch       uint32 // the audit's epoch when the request was sent
+	streak      int    // the streak that the request belongs to; see [streak.begin]
+	alreadySent bool   // the event loop has already sent some or all of the request
 }
 
 // A caller turns planned operations into requests, and records their replies in the history.
@@ -36,7 +36,7 @@ type job struct {
 // assign passes a job to an idle goroutine, or starts a new goroutine for it. There are only as many goroutines as
 // clients were ever busy at once, so a large pool costs little until it is needed.
 func (l *load) assign(slot int, it item) {
-	processors.assigned.Add(1)
+	globalScaler.goroutineOps.Add(1)
 	select {
 	case l.jobs <- job{slot, it}:
 	default:
@@ -46,7 +46,7 @@ func (l *load) assign(slot int, it item) {
 
 // runJobs is the loop of a worker goroutine. After each job it performs queued operations with that job's client. It
 // sends no new operation after ctx has ended.
-func (l *load) work(ctx context.Context, first job) {
+func (l *load) runJobs(ctx context.Context, first job) {
 	c := &caller{load: l}
 	a := new(attempt)
 	for j, more := first, true; more; j, more = <-l.jobs {
@@ -58,18 +58,18 @@ func (l *load) work(ctx context.Context, first job) {
 }
 
 func (c *caller) do(ctx context.Context, a *attempt, it item) {
-	if it.begun != nil {
-		*a = *it.begun
+	if it.resumed != nil {
+		*a = *it.resumed
 	} else {
 		c.prepare(a, it)
 		if ctx.Err() != nil {
-			c.unsend(a)
+			c.recordUnsent(a)
 			return
 		}
 		c.begin(a)
 	}
-	c.lateBy(a.item, a.call)
-	c.complete(ctx, a)
+	c.recordLateness(a.item, a.call)
+	c.sendWithRetries(ctx, a)
 }
 
 // closedLoop runs one client of a closed loop until the load ends.
@@ -80,15 +80,15 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 		return
 	}
 	for {
-		c.rest(ctx, a.slot)
-		row, more := c.take(ctx)
+		c.waitUntilActive(ctx, a.slot)
+		row, more := c.nextClosedLoopOp(ctx)
 		if !more {
 			return
 		}
 		c.prepare(a, item{row: row})
 		c.begin(a)
 		a.due = a.call
-		c.complete(ctx, a)
+		c.sendWithRetries(ctx, a)
 	}
 }
 
@@ -99,16 +99,16 @@ const mismatchInterval = 16
 // prepare builds the request of a planned operation in a.
 func (c *caller) prepare(a *attempt, it item) {
 	kind := history.Kind(it.row.Kind)
-	if it.wire == "" && it.row.Value != "" {
-		it.wire = c.spec.padding().OnWire(kind, it.row.Value)
+	if it.paddedValue == "" && it.row.Value != "" {
+		it.paddedValue = c.spec.padding().OnWire(kind, it.row.Value)
 	}
 	a.item = it
-	a.req = history.Request{Kind: kind, Key: it.row.Key, Value: it.wire, Data: history.Data(it.row.Data)}
+	a.req = history.Request{Kind: kind, Key: it.row.Key, Value: it.paddedValue, Data: history.Data(it.row.Data)}
 	if kind == history.CAS {
-		var there bool
-		a.req.Expect, there = c.seen.get(it.row.Key)
-		if !there {
-			a.req.Expect = c.spec.padding().Pad(c.initial(it.row.Key))
+		var found bool
+		a.req.Expect, found = c.lastSeen.get(it.row.Key)
+		if !found {
+			a.req.Expect = c.spec.padding().Pad(c.initialValue(it.row.Key))
 		}
 		if it.row.Op%mismatchInterval == 0 {
 			a.req.Expect = c.spec.padding().Pad(neverWritten)
@@ -117,7 +117,7 @@ func (c *caller) prepare(a *attempt, it item) {
 }
 
 // initialValue returns the value that a cas expects if no client has seen a value of the key yet.
-func (c *caller) initial(key string) string {
+func (c *caller) initialValue(key string) string {
 	n, err := strconv.ParseInt(key[1:], 10, 64)
 	if !c.preloaded || err != nil {
 		return neverWritten
@@ -130,7 +130,7 @@ func (c *caller) begin(a *attempt) {
 	n := c.inFlight.Add(1)
 	for m := c.maxInFlight.Load(); n > m && !c.maxInFlight.CompareAndSwap(m, n); m = c.maxInFlight.Load() {
 	}
-	a.onWire = false
+	a.alreadySent = false
 	c.audit.versions.begin(a.req.Key, a.row.Value)
 	a.call = c.clock.Now()
 	a.streak = c.streak.begin(a.call, !a.req.Kind.IsRead())
@@ -144,22 +144,22 @@ func (c *caller) end(a *attempt, rep history.Reply) {
 }
 
 // sendWithRetries sends and records an attempt after [caller.begin], and retries as far as the retry policy allows.
-func (c *caller) complete(ctx context.Context, a *attempt) {
-	c.retry.earn()
+func (c *caller) sendWithRetries(ctx context.Context, a *attempt) {
+	c.retry.depositForOp()
 	for retries := 0; ; retries++ {
 		c.send(a)
 		c.record(a)
 		if c.op.Outcome == history.OK || retries == c.spec.Load.Retries {
 			return
 		}
-		if !c.retry.spend() {
-			c.queue.deny(a.ret)
+		if !c.retry.takeToken() {
+			c.queue.countDeniedRetry(a.ret)
 			return
 		}
 		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.pause(a.row.Op, retries))) != nil {
 			return
 		}
-		if c.spec.Load.Closed && !c.offers(c.clock.Now()) {
+		if c.spec.Load.Closed && !c.runsAt(c.clock.Now()) {
 			return
 		}
 		c.retries.Add(1)
@@ -169,12 +169,12 @@ func (c *caller) complete(ctx context.Context, a *attempt) {
 }
 
 // buildOp fills c.op with the request and the times of an attempt, but not with its reply, and returns it.
-func (c *caller) describe(a *attempt) *history.Op {
+func (c *caller) buildOp(a *attempt) *history.Op {
 	if a.row.Op < history.Again {
-		c.raise(a.row.Op)
+		c.raiseMaxOpID(a.row.Op)
 	}
 	c.op = history.Op{
-		ID: a.row.Op, Client: c.names[a.slot], Key: a.req.Key, Kind: a.req.Kind,
+		ID: a.row.Op, Client: c.clientNumbers[a.slot], Key: a.req.Key, Kind: a.req.Kind,
 		Data: history.Payload(a.req.Kind, a.req.Data, ""), Due: int64(a.due), Call: int64(a.call), Return: int64(a.ret),
 	}
 	c.value = a.row.Value
@@ -192,10 +192,10 @@ func (c *caller) describe(a *attempt) *history.Op {
 }
 
 // recordUnsent records an operation as failed because the load ended before it was sent.
-func (c *caller) unsend(a *attempt) {
+func (c *caller) recordUnsent(a *attempt) {
 	a.call = c.clock.Now()
 	a.ret = a.call
-	op := c.describe(a)
+	op := c.buildOp(a)
 	op.Outcome = history.Fail
 	op.Error = "not sent: the load ended before a client was free"
 	c.unsent.Add(1)
@@ -204,35 +204,35 @@ func (c *caller) unsend(a *attempt) {
 
 // record adds an attempt that has ended to the history and the counters.
 func (c *caller) record(a *attempt) {
-	op := c.describe(a)
+	op := c.buildOp(a)
 	sent := c.sent.Add(1)
-	c.fill(op, a.req, &a.rep, &c.result)
+	c.applyReply(op, a.req, &a.rep, &c.result)
 	if rep := &a.rep; rep.Refusal != nil {
 		at := int64(rep.RefusedAt.Sub(c.clock.Time(0)))
 		op.Resent = &history.Resent{
-			Sends: rep.Sends, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: reason(rep.Refusal),
+			Sends: rep.Sends, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: errorText(rep.Refusal),
 		}
 	}
 	if !op.Kind.IsRead() {
 		c.noteWrite(a.req, op.Outcome)
 	}
-	c.audit.ended(a, op)
+	c.audit.noteOutcome(a, op)
 	c.streak.end(a.streak, a.call, !a.req.Kind.IsRead(), op.Served())
 	switch {
 	case op.Aborted():
 	case op.Outcome == history.OK:
 		c.ok.Add(1)
 		c.ledger.Confirm(op)
-		c.remember(op, a.req, a.rep)
+		c.rememberValue(op, a.req, a.rep)
 	case op.Outcome == history.Fail:
 		c.fail.Add(1)
 	default:
 		c.unknown.Add(1)
-		c.names[a.slot] = c.newNumber()
+		c.clientNumbers[a.slot] = c.newClientNumber()
 	}
-	sample(&c.historyCPU, sent, func() { c.logs[a.slot].Add(op) })
+	sampleCPU(&c.historyCPU, sent, func() { c.logs[a.slot].Add(op) })
 	if c.watcher != nil {
-		sample(&c.checkerCPU, sent, func() { c.watcher.look(op, c.clock.Now) })
+		sampleCPU(&c.checkerCPU, sent, func() { c.watcher.check(op, c.clock.Now) })
 	}
 	c.meter.Add(op.Served(), op.Return-op.Due)
 }

@@ -106,8 +106,8 @@ type Cluster struct {
 	Workload string            // the workload's kind; "" for kv
 	Settings map[string]string // the workload's settings
 
-	follows bool // set by [Cluster.FollowAddresses]
-	Keys    int  // the workload's number of keys
+	followsAddresses bool // set by [Cluster.FollowAddresses]
+	Keys             int  // the workload's number of keys
 }
 
 // A LeaderOf returns the leader as one node reports it, or "" for none.
@@ -134,12 +134,12 @@ type Warmer interface {
 }
 
 // maxConcurrentWarmUps limits how many clients connect at the same time, because a server's accept queue is short.
-const warmAtOnce = 64
+const maxConcurrentWarmUps = 64
 
 // warmUp waits until all the given clients are ready.
-func warm(ctx context.Context, clients []Client) error {
+func warmUp(ctx context.Context, clients []Client) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(warmAtOnce)
+	g.SetLimit(maxConcurrentWarmUps)
 	for _, c := range clients {
 		if w, ok := c.(Warmer); ok {
 			g.Go(func() error { return w.Warm(ctx) })

@@ -13,9 +13,9 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestAClosedLoopFollowsItsEntries(t *testing.T) {
+func TestClosedLoopAppliesLoadEntriesByCallTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Closed = true
 		l.Rate = 0
 		l.Timeout = 100 * time.Millisecond

@@ -10,7 +10,7 @@ const fdControl = 3
 
 // A controlCall is one JSON line from the supervisor to the load generator. Each call gets a reply with the same id.
 // Replies may arrive in any order.
-type call struct {
+type controlCall struct {
 	ID     int64         `json:"id"`
 	Verb   string        `json:"verb"` // the command; see [service.handleControl] and [service.runJob]
 	Spec   *Spec         `json:"spec,omitempty"`
@@ -22,13 +22,13 @@ type call struct {
 	Nodes  []Node        `json:"nodes,omitempty"`
 	Notice Notice        `json:"notice,omitzero"`
 
-	Roles    bool        `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
-	Question int64       `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
-	Role     *roleAnswer `json:"role,omitempty"`
+	Roles    bool         `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
+	Question int64        `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
+	Role     *leaderReply `json:"role,omitempty"`
 }
 
 // A controlReply is one JSON line from the load generator to the supervisor. ID 0 marks an unsolicited update.
-type answer struct {
+type controlReply struct {
 	ID      int64   `json:"id"`
 	Error   string  `json:"error,omitempty"`
 	Code    string  `json:"code,omitempty"` // the code of Error in sentinels, or ""
@@ -52,7 +52,7 @@ var sentinels = []struct {
 }{{"preload", ErrPreload}, {"none_succeeded", ErrNoneSucceeded}, {"not_running", ErrNotRunning}}
 
 // setError stores err and its sentinel code in the reply.
-func (a *answer) fail(err error) {
+func (a *controlReply) setError(err error) {
 	a.Error = err.Error()
 	for _, s := range sentinels {
 		if errors.Is(err, s.err) {
@@ -63,7 +63,7 @@ func (a *answer) fail(err error) {
 }
 
 // err returns the error of a failed reply. It matches the same sentinel as the original error.
-func (a *answer) err() error {
+func (a *controlReply) err() error {
 	e := &remoteError{message: a.Error}
 	for _, s := range sentinels {
 		if s.code == a.Code {

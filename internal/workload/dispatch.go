@@ -11,16 +11,16 @@ import (
 
 // maxQueueSize limits the operations that wait for a free client. It is large because a full queue turns the open loop
 // into a closed one: 64 Ki operations cover a stall of half a minute at 2000/s.
-const queueSize = 64 << 10
+const maxQueueSize = 64 << 10
 
 // An item is a planned operation that has not been sent yet.
 type item struct {
-	row    plan.Row
-	due    time.Duration
-	queued time.Duration // how late the pacer was when it dispatched the item
-	idle   bool          // a client was free when the item was dispatched
-	wire   string        // the value as it is sent; "" if it is not padded yet
-	begun  *attempt      // if set, an attempt to continue; the other fields are unused
+	row           plan.Row
+	due           time.Duration
+	dispatchDelay time.Duration // how late the pacer was when it dispatched the item
+	clientWasFree bool          // a client was free when the item was dispatched
+	paddedValue   string        // the value as it is sent; "" if it is not padded yet
+	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. Each
@@ -29,18 +29,18 @@ type item struct {
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
 // busy mirrors the number of clients that are not in free, for readers without the lock.
 type dispatcher struct {
-	busy    atomic.Int64  // number of busy clients
-	starved chan struct{} // signals that an operation was queued for lack of a client
+	busy         atomic.Int64  // number of busy clients
+	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
 
 	mu                 sync.Mutex
 	free               []int
 	size               int // current number of clients
-	share              int // maximum number of clients that one shard may occupy
+	maxPerShard        int // maximum number of clients that one shard may occupy
 	shards             []shardQueue
 	shardOf            []int // the shard of each client's operation, indexed by slot
 	waiting            int   // number of operations in all queues
 	dropped, maxQueued int64
-	usage              usage
+	usage              poolUsage
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
@@ -53,9 +53,9 @@ type shardQueue struct {
 // total of limit.
 func newDispatcher(clients, limit, shards int) *dispatcher {
 	d := &dispatcher{
-		starved: make(chan struct{}, 1), size: clients, share: max(limit/shards, 1),
+		clientNeeded: make(chan struct{}, 1), size: clients, maxPerShard: max(limit/shards, 1),
 		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
-		usage: usage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
+		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
 	}
 	for slot := range clients {
 		d.free = append(d.free, slot)
@@ -69,23 +69,23 @@ func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, fre
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.shards[shard]
-	free = len(d.free) > 0 && s.busy < d.share
+	free = len(d.free) > 0 && s.busy < d.maxPerShard
 	switch {
 	case free:
 		slot = d.takeFree(shard)
-	case len(s.queue) < queueSize/len(d.shards):
-		it.wire = "" // saves memory: a full queue of padded values would be large
+	case len(s.queue) < maxQueueSize/len(d.shards):
+		it.paddedValue = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
 		d.waiting++
 		d.maxQueued = max(d.maxQueued, int64(d.waiting))
 		select {
-		case d.starved <- struct{}{}:
+		case d.clientNeeded <- struct{}{}:
 		default:
 		}
 	default:
 		d.dropped++
 	}
-	d.record(now)
+	d.recordUsage(now)
 	return slot, free
 }
 
@@ -103,7 +103,7 @@ func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shards[d.shardOf[slot]].busy--
-	return d.employ(slot, now)
+	return d.dequeueFor(slot, now)
 }
 
 // add registers a new client, and then behaves like [dispatcher.release].
@@ -111,12 +111,12 @@ func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.size++
-	return d.employ(slot, now)
+	return d.dequeueFor(slot, now)
 }
 
 // dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
-func (d *dispatcher) employ(slot int, now time.Duration) (it item, queued bool) {
-	defer d.record(now)
+func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it item, queued bool) {
+	defer d.recordUsage(now)
 	shard := d.nextShard()
 	if shard < 0 {
 		d.free = append(d.free, slot)
@@ -136,7 +136,7 @@ func (d *dispatcher) nextShard() int {
 	next := -1
 	for i := 0; i < len(d.shards) && d.waiting > 0; i++ {
 		s := &d.shards[i]
-		if len(s.queue) > 0 && s.busy < d.share && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+		if len(s.queue) > 0 && s.busy < d.maxPerShard && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
 			next = i
 		}
 	}
@@ -150,20 +150,20 @@ func (d *dispatcher) needsClient() bool {
 	return d.nextShard() >= 0
 }
 
-func (d *dispatcher) record(now time.Duration) {
+func (d *dispatcher) recordUsage(now time.Duration) {
 	busy := int64(d.size - len(d.free))
 	d.busy.Store(busy)
 	d.usage.set(now, busy, int64(d.waiting))
 }
 
-func (d *dispatcher) queued() int64 {
+func (d *dispatcher) queueLength() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return int64(d.waiting)
 }
 
 // countDeniedRetry counts a retry that the retry budget did not allow.
-func (d *dispatcher) deny(now time.Duration) {
+func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.usage.Denied++
@@ -172,19 +172,19 @@ func (d *dispatcher) deny(now time.Duration) {
 
 // Resolution of [run.PoolData]. The step doubles when the series are full, so their size is bounded.
 const (
-	usageStep  = 100 * time.Millisecond
-	usageSteps = 4096
+	usageStep     = 100 * time.Millisecond
+	maxUsageSteps = 4096
 )
 
 // A poolUsage accumulates the time series of [run.PoolData].
-type usage struct {
+type poolUsage struct {
 	run.PoolData
 	clients          int64
 	at, busy, queued int64 // the time in ns up to which usage is recorded, and the counts at that time
 }
 
 // set records the numbers of busy clients and queued operations from now on.
-func (u *usage) set(now time.Duration, busy, queued int64) {
+func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 	i := u.advance(now)
 	u.busy = busy
 	u.queued = queued
@@ -193,10 +193,10 @@ func (u *usage) set(now time.Duration, busy, queued int64) {
 }
 
 // advance extends the latest counts until now, and returns the index of the current step.
-func (u *usage) advance(now time.Duration) int {
+func (u *poolUsage) advance(now time.Duration) int {
 	for {
 		i := int(u.at / u.Step)
-		if i == usageSteps {
+		if i == maxUsageSteps {
 			u.coarsen()
 			continue
 		}
@@ -219,8 +219,8 @@ func (u *usage) advance(now time.Duration) int {
 }
 
 // coarsen doubles the step by merging each pair of adjacent entries.
-func (u *usage) coarsen() {
-	const n = usageSteps / 2
+func (u *poolUsage) coarsen() {
+	const n = maxUsageSteps / 2
 	for i := range n {
 		a, b := 2*i, 2*i+1
 		u.Busy[i] = max(u.Busy[a], u.Busy[b])

@@ -13,34 +13,34 @@ import (
 
 // Limits of the final reads, which read the written keys once more after a load.
 const (
-	finalReaders = 64
+	minFinalReaders = 64
 	// keysPerFinalReader sets the number of clients if that gives more than minFinalReaders, so that a preloaded store
 	// is read faster.
-	keysEach = 1000
+	keysPerFinalReader = 1000
 	// finalTimePerKey is added to the total time limit of the final reads for each key.
-	finalEach = 5 * time.Millisecond
+	finalTimePerKey = 5 * time.Millisecond
 	// minFinalTimeout is the minimum timeout of one read. With a shorter timeout, the readers could keep the store
 	// overloaded indefinitely.
-	finalTimeout = time.Second
+	minFinalTimeout = time.Second
 	// convergeTimeout is how long the final reads retry old values on a store whose reads may be stale.
-	convergeWithin = 10 * time.Second
+	convergeTimeout = 10 * time.Second
 	// maxRereads limits the extra rounds of reads for the keys of transactions with an unknown outcome.
 	maxRereads = 5
 )
 
 // A keyBitmap is a set of keys with one bit for each key number. It holds the keys for which a load has sent a write,
 // whatever the outcome.
-type written []atomic.Uint64
+type keyBitmap []atomic.Uint64
 
-func newWritten(keys int) written { return make(written, (max(keys, 0)+63)/64) }
+func newKeyBitmap(keys int) keyBitmap { return make(keyBitmap, (max(keys, 0)+63)/64) }
 
-func (w written) add(key string) {
+func (w keyBitmap) add(key string) {
 	if i := keyNumber(key); i >= 0 && i/64 < len(w) {
 		w[i/64].Or(1 << (i % 64))
 	}
 }
 
-func (w written) keys() (keys []string) {
+func (w keyBitmap) keys() (keys []string) {
 	for i := range w {
 		for word, bit := w[i].Load(), 0; bit < 64; bit++ {
 			if word&(1<<bit) != 0 {
@@ -58,16 +58,16 @@ func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
 		return
 	}
 	for _, key := range p.workload.Writes(req) {
-		p.composed.Store(key, nil)
+		p.multiKeyWrites.Store(key, nil)
 		if outcome == history.Unknown {
-			p.inDoubt.Store(key, nil)
+			p.inDoubtKeys.Store(key, nil)
 		}
 	}
 }
 
 // writtenKeys returns the keys of the final reads.
 func (p *pool) writtenKeys() (keys []string) {
-	for key := range p.composed.Range {
+	for key := range p.multiKeyWrites.Range {
 		keys = append(keys, key.(string))
 	}
 	slices.Sort(keys)
@@ -80,64 +80,64 @@ func keyName(n int) string { return "k" + strconv.Itoa(n) }
 // records the successful read, or else the last failed one, as phase final. It returns the keys without a successful
 // read, including those that it never tried. Before it returns, it drains the actors.
 func (p *pool) finalReads(
-	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News),
+	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(News),
 ) (missing []string, err error) {
-	defer p.drain(ctx, d, within)
+	defer p.drain(ctx, d, timeout)
 	if p.workload.Final == nil {
 		return nil, nil
 	}
 	var seen sync.Map // maps a key to the payload of its latest final read
-	missing, _, err = p.readKeys(ctx, d, keys, within, news, &seen)
+	missing, _, err = p.readKeys(ctx, d, keys, timeout, notify, &seen)
 	// A transaction of unknown outcome may commit between the reads of two of its keys. Reading those keys until none
 	// changes keeps that from looking like half a commit.
 	inDoubt := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-		_, doubted := p.inDoubt.Load(key)
+		_, doubted := p.inDoubtKeys.Load(key)
 		return !doubted
 	})
 	changed := len(inDoubt) > 0
 	for round := 0; changed && round < maxRereads && len(missing) == 0 && err == nil; round++ {
-		missing, changed, err = p.readKeys(ctx, d, inDoubt, within, nil, &seen)
+		missing, changed, err = p.readKeys(ctx, d, inDoubt, timeout, nil, &seen)
 	}
 	return missing, err
 }
 
 // readKeys is one round of the final reads. changed reports whether a key's payload differs from that in seen.
 func (p *pool) readKeys(
-	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News), seen *sync.Map,
+	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(News), seen *sync.Map,
 ) (missing []string, changed bool, err error) {
 	var differs atomic.Bool
-	ctx, cancel := context.WithTimeout(ctx, within+time.Duration(len(keys))*finalEach)
+	ctx, cancel := context.WithTimeout(ctx, timeout+time.Duration(len(keys))*finalTimePerKey)
 	defer cancel()
 	pass := keyPass{
-		name: "final", keys: len(keys), clients: min(max(finalReaders, len(keys)/keysEach), preloaders),
-		patience: within, news: news, atReplicas: true,
+		phase: "final", keys: len(keys), clients: min(max(minFinalReaders, len(keys)/keysPerFinalReader), maxPassClients),
+		idleTimeout: timeout, notify: notify, atReplicas: true,
 	}
-	if p.alone {
+	if p.singleFinalReader {
 		pass.clients = 1
 	}
-	converged := p.clock.Now() + min(convergeWithin, within/2)
+	convergeDeadline := p.clock.Now() + min(convergeTimeout, timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		req := p.workload.Final(keys[n])
-		op := history.Op{ID: p.op.Add(1), Client: c.number, Key: keys[n], Kind: req.Kind, Phase: pass.name}
+		op := history.Op{ID: p.maxOpID.Add(1), Client: c.number, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
 		op.Data = history.Payload(req.Kind, req.Data, "")
 		defer c.record(&op)
-		return untilDone(ctx, func() bool {
+		return retryUntilOK(ctx, func() bool {
 			op.Call = int64(p.clock.Now())
 			op.Error = ""
 			op.Result = nil
-			rep := c.within(ctx, max(finalTimeout, p.spec.Load.Timeout), req)
+			rep := c.doWithTimeout(ctx, max(minFinalTimeout, p.spec.Load.Timeout), req)
 			op.Due = op.Call
 			op.Return = int64(p.clock.Now())
-			p.fill(&op, req, &rep, new(string))
+			p.applyReply(&op, req, &rep, new(string))
 			if op.Outcome != history.OK {
 				return false
 			}
-			if _, doubted := p.inDoubt.Load(op.Key); doubted {
+			if _, inDoubt := p.inDoubtKeys.Load(op.Key); inDoubt {
 				if before, _ := seen.Swap(op.Key, op.Data); before != op.Data {
 					differs.Store(true)
 				}
 			}
-			return !p.audit.Converge || op.Call >= int64(converged) || p.audit.versions.current(&op)
+			return !p.audit.Converge || op.Call >= int64(convergeDeadline) || p.audit.versions.isCurrent(&op)
 		})
 	})
 	for _, n := range missed {

@@ -13,7 +13,7 @@ import (
 
 // firstWriteSearchRows is how many planned operations are searched for a write. A load without a write among them is
 // treated as read-only.
-const writeWithinRows = 10_000
+const firstWriteSearchRows = 10_000
 
 // A FirstWrite is the result of the test write that is sent before the timeline starts. No check relies on it.
 type FirstWrite struct {
@@ -27,14 +27,14 @@ type FirstWrite struct {
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
 type firstWriter struct {
-	client  Client
-	timeout time.Duration
-	errors  map[Refusal]int
+	client      Client
+	timeout     time.Duration
+	errorCounts map[Refusal]int
 }
 
 // firstWrite sends a write and reads it back, and retries both until timeout. It does not verify the value, which is
 // left to the checks.
-func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstWrite, err error) {
+func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
 	// If a load begins idle, its scenario may erase the disks first, which would lose a recorded message.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries, func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
@@ -42,15 +42,15 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 		return out, nil
 	}
 	// The server may not accept another connection, so reuse a client of the load if it reaches the leader.
-	entry := p.clients[0]
+	client := p.clients[0]
 	if len(p.spec.Endpoints) > 1 && p.spec.Load.Endpoints != "leader" {
-		if entry, err = p.dialer.Dial(ctx, p.spec.leader()); err != nil {
+		if client, err = p.dialer.Dial(ctx, p.spec.leaderCluster()); err != nil {
 			return out, fmt.Errorf("create client: %w", err)
 		}
-		defer entry.Close()
+		defer client.Close()
 	}
-	w := &firstWriter{client: entry, timeout: max(finalTimeout, p.spec.Load.Timeout), errors: map[Refusal]int{}}
-	limited, cancel := context.WithTimeout(ctx, within)
+	w := &firstWriter{client: client, timeout: max(minFinalTimeout, p.spec.Load.Timeout), errorCounts: map[Refusal]int{}}
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var ok bool
 	switch {
@@ -60,12 +60,12 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
 		out.AtReplicas = p.bypassProxy
 	default:
-		if _, ok = w.repeat(limited, write); ok {
-			_, ok = w.repeat(limited, p.workload.Final(key))
+		if _, ok = w.sendUntilOK(limited, write); ok {
+			_, ok = w.sendUntilOK(limited, p.workload.Final(key))
 		}
 	}
 	if !ok {
-		out.Refusal = w.commonest()
+		out.Refusal = w.mostFrequentError()
 	}
 	return out, cmp.Or(context.Cause(ctx), p.rec.Flush())
 }
@@ -73,13 +73,13 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 // writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go
 // directly to the replicas.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
-	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leader() })
+	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leaderCluster() })
 	var replica *reader
-	if readers.fill(ctx) == nil { // the replicas may not speak the clients' protocol
+	if readers.connectAll(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
 		readers.idle <- replica // put it back at once: the load has not started, so nothing else takes it
 		if !p.dialsPrograms() { // a client program was already warmed up when it was dialed
-			_ = warm(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
+			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
 	}
 	defer func() {
@@ -87,8 +87,8 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 			readers.close()
 		}
 	}()
-	before, _ := w.repeat(ctx, read) // if this read fails, the requests below fail too and report the error
-	if _, ok := w.repeat(ctx, write); !ok {
+	before, _ := w.sendUntilOK(ctx, read) // if this read fails, the requests below fail too and report the error
+	if _, ok := w.sendUntilOK(ctx, write); !ok {
 		return false
 	}
 	var direct history.Reply
@@ -99,7 +99,7 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		defer cancel()
 		direct = replica.Do(once, read)
 	}
-	after, ok := w.repeat(ctx, read)
+	after, ok := w.sendUntilOK(ctx, read)
 	p.bypassProxy = sameReply(direct, after) && !sameReply(before, after)
 	if p.bypassProxy {
 		p.readers = readers
@@ -115,7 +115,7 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	id := int64(history.Preloaded)
 	var req history.Request
 	var rep history.Reply
-	acknowledged := untilDone(ctx, func() bool {
+	acknowledged := retryUntilOK(ctx, func() bool {
 		id--
 		tick += 2
 		req = p.workload.First(p.spec.Load, id)
@@ -124,12 +124,12 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 			return rep.Outcome == history.OK
 		}
 		op := history.Op{
-			ID: id, Client: p.newNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
+			ID: id, Client: p.newClientNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
 			Data: history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
 		}
 		req.Value = p.spec.padding().OnWire(req.Kind, req.Value)
 		rep = w.send(ctx, req)
-		p.fill(&op, req, &rep, new(string))
+		p.applyReply(&op, req, &rep, new(string))
 		if op.Outcome != history.Fail {
 			log.Add(&op)
 		}
@@ -138,7 +138,7 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	if !acknowledged || p.workload.ReadFirst == nil {
 		return acknowledged
 	}
-	_, ok := w.repeat(ctx, p.workload.ReadFirst(req, rep))
+	_, ok := w.sendUntilOK(ctx, p.workload.ReadFirst(req, rep))
 	return ok
 }
 
@@ -152,7 +152,7 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 	load.Closed = true
 	load.Entries = nil
 	stream := NewStream(load, p.spec.Seed+2)
-	for range writeWithinRows {
+	for range firstWriteSearchRows {
 		row := stream.Next()
 		kind := history.Kind(row.Kind)
 		if kind.IsRead() {
@@ -174,9 +174,9 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 	return write, key
 }
 
-// repeat sends a request until it succeeds or ctx ends.
-func (w *firstWriter) repeat(ctx context.Context, req history.Request) (rep history.Reply, ok bool) {
-	ok = untilDone(ctx, func() bool {
+// sendUntilOK sends a request until it succeeds or ctx ends.
+func (w *firstWriter) sendUntilOK(ctx context.Context, req history.Request) (rep history.Reply, ok bool) {
+	ok = retryUntilOK(ctx, func() bool {
 		rep = w.send(ctx, req)
 		return rep.Outcome == history.OK
 	})
@@ -189,16 +189,16 @@ func (w *firstWriter) send(ctx context.Context, req history.Request) history.Rep
 	once, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	rep := w.client.Do(once, req)
-	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errors) == 0) {
-		w.errors[Refusal{rep.Node, reason(rep.Err)}]++
+	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errorCounts) == 0) {
+		w.errorCounts[Refusal{rep.Node, errorText(rep.Err)}]++
 	}
 	return rep
 }
 
-func (w *firstWriter) commonest() *Refusal {
+func (w *firstWriter) mostFrequentError() *Refusal {
 	best := Refusal{Error: "no reason given"}
-	for r, n := range w.errors {
-		if n > w.errors[best] || (n == w.errors[best] && r.Error < best.Error) {
+	for r, n := range w.errorCounts {
+		if n > w.errorCounts[best] || (n == w.errorCounts[best] && r.Error < best.Error) {
 			best = r
 		}
 	}

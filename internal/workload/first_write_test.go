@@ -16,9 +16,9 @@ import (
 )
 
 // A proxiedStore is a proxy and the replica behind it, each with the data that its clients see.
-type proxied struct{ proxy, replica *store }
+type proxiedStore struct{ proxy, replica *store }
 
-func (p proxied) Dial(ctx context.Context, to Cluster) (Client, error) {
+func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {
 	if to.Endpoints[0].Node == "replica" {
 		return p.replica.Dial(ctx, to)
 	}
@@ -38,14 +38,14 @@ func TestFirstWrite(t *testing.T) {
 	shared := &store{}
 	for _, tt := range []struct {
 		name       string
-		stores     proxied
+		stores     proxiedStore
 		refusal    string
 		atReplicas bool
 	}{
-		{"the replica has what the proxy wrote", proxied{shared, shared}, "", true},
-		{"the proxy keeps its data elsewhere", proxied{&store{}, &store{}}, "", false},
-		{"writes are refused at first", proxied{refusing(5), &store{}}, "", false},
-		{"writes are refused for good", proxied{refusing(1 << 30), &store{}}, "read-only", false},
+		{"the replica has what the proxy wrote", proxiedStore{shared, shared}, "", true},
+		{"the proxy keeps its data elsewhere", proxiedStore{&store{}, &store{}}, "", false},
+		{"writes are refused at first", proxiedStore{refusing(5), &store{}}, "", false},
+		{"writes are refused for good", proxiedStore{refusing(1 << 30), &store{}}, "read-only", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			spec := Spec{

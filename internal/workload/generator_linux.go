@@ -24,25 +24,25 @@ import (
 
 // A Generator is the supervisor's handle on the load generator process.
 type Generator struct {
-	conn     *os.File
-	logPath  string
-	pid      int
-	done     chan struct{} // closed when the process has ended and waitErr is set
-	waitErr  error
-	found    chan Violation // receives the first violation
-	programs proc.Family    // the clients' own processes
+	conn       *os.File
+	logPath    string
+	pid        int
+	done       chan struct{} // closed when the process has ended and waitErr is set
+	waitErr    error
+	violations chan Violation // receives the first violation
+	programs   proc.Family    // the clients' own processes
 
-	mu       sync.Mutex
-	next     int64
-	waiting  map[int64]chan answer
-	progress Progress
-	spec     Spec // the spec that was passed to Run
-	started  bool // Run was called, so there is a history to write
-	finished bool
-	running  int64       // the id of the pending "run" call, or 0
-	bound    *time.Timer // ends a run that hangs
-	leaderOf LeaderOf
-	onKeys   func(KeyProgress)
+	mu           sync.Mutex
+	lastCallID   int64
+	pendingCalls map[int64]chan controlReply
+	progress     Progress
+	spec         Spec // the spec that was passed to Run
+	started      bool // Run was called, so there is a history to write
+	finished     bool
+	runCallID    int64       // the id of the pending "run" call, or 0
+	hangTimer    *time.Timer // ends a run that hangs
+	leaderOf     LeaderOf
+	onKeys       func(KeyProgress)
 }
 
 // Start starts the load generator in a network namespace (nil: our own). The process dies with its parent. run is the
@@ -70,30 +70,30 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: socket pair: %w", err)
 	}
-	ours := os.NewFile(uintptr(fds[0]), "load generator")
-	theirs := os.NewFile(uintptr(fds[1]), "supervisor")
-	defer theirs.Close()
+	parentEnd := os.NewFile(uintptr(fds[0]), "load generator")
+	childEnd := os.NewFile(uintptr(fds[1]), "supervisor")
+	defer childEnd.Close()
 	cmd := exec.Command(exe, "_load")
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.ExtraFiles = []*os.File{theirs}
+	cmd.ExtraFiles = []*os.File{childEnd}
 	cmd.Env = []string{undo.RunEnv + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
 	cmd.Env = append(cmd.Env, secret.Environ()...)
 	// Start a new session for two reasons: Ctrl-C at the terminal must reach only the supervisor, which handles it, and
 	// the kernel shares CPU time among sessions; see sched.Favour.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
-	g := &Generator{conn: ours, logPath: logPath, done: make(chan struct{}), found: make(chan Violation, 1), waiting: map[int64]chan answer{}}
-	begun := make(chan error, 1)
+	g := &Generator{conn: parentEnd, logPath: logPath, done: make(chan struct{}), violations: make(chan Violation, 1), pendingCalls: map[int64]chan controlReply{}}
+	started := make(chan error, 1)
 	go func() {
 		// The kernel sends Pdeathsig when the forking thread exits, so keep that thread until the process has ended.
-		life := func() error {
+		startAndWait := func() error {
 			proc.UsualSlack()
 			err := cmd.Start()
 			if err == nil {
 				g.pid = cmd.Process.Pid
 			}
-			begun <- err
+			started <- err
 			if err != nil {
 				return nil
 			}
@@ -102,38 +102,38 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 		var err error
 		if ns == nil {
 			runtime.LockOSThread()
-			err = life()
+			err = startAndWait()
 		} else {
-			err = netns.Do(ns, life)
+			err = netns.Do(ns, startAndWait)
 		}
 		select {
-		case begun <- err: // the namespace could not be entered
+		case started <- err: // the namespace could not be entered
 		default:
 		}
 		g.waitErr = err
 		close(g.done)
 	}()
-	if err := <-begun; err != nil {
+	if err := <-started; err != nil {
 		<-g.done
-		ours.Close()
+		parentEnd.Close()
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
-	go g.read()
+	go g.readReplies()
 	return g, nil
 }
 
 // readReplies receives and dispatches replies until the process closes its end of the connection.
-func (g *Generator) read() {
+func (g *Generator) readReplies() {
 	in := json.NewDecoder(bufio.NewReader(g.conn))
 	for {
-		var a answer
+		var a controlReply
 		if err := in.Decode(&a); err != nil {
 			g.mu.Lock()
-			for id, ch := range g.waiting {
-				delete(g.waiting, id)
+			for id, ch := range g.pendingCalls {
+				delete(g.pendingCalls, id)
 				close(ch)
 			}
-			g.waiting = nil
+			g.pendingCalls = nil
 			g.mu.Unlock()
 			return
 		}
@@ -142,16 +142,16 @@ func (g *Generator) read() {
 			g.progress = *a.Progress
 		}
 		if a.RoleOf != "" {
-			go g.answerRole(g.leaderOf, a.RoleOf, a.Question)
+			go g.answerLeaderQuery(g.leaderOf, a.RoleOf, a.Question)
 		}
 		if a.Violation != nil {
 			select {
-			case g.found <- *a.Violation:
+			case g.violations <- *a.Violation:
 			default: // an earlier violation has not been received yet
 			}
 		}
-		ch := g.waiting[a.ID]
-		delete(g.waiting, a.ID)
+		ch := g.pendingCalls[a.ID]
+		delete(g.pendingCalls, a.ID)
 		onKeys := g.onKeys
 		g.mu.Unlock()
 		if a.Keys != nil && onKeys != nil {
@@ -168,66 +168,66 @@ var ErrGone = errors.New("the load generator exited")
 
 // send writes a call, and returns its id and the channel for its reply. The channel is closed if the connection ends
 // before the reply.
-func (g *Generator) send(c call) (int64, chan answer, error) {
-	ch := make(chan answer, 1)
+func (g *Generator) send(c controlCall) (int64, chan controlReply, error) {
+	ch := make(chan controlReply, 1)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.waiting == nil {
-		return 0, nil, g.gone()
+	if g.pendingCalls == nil {
+		return 0, nil, g.exitError()
 	}
-	g.next++
-	c.ID = g.next
+	g.lastCallID++
+	c.ID = g.lastCallID
 	c.Roles = g.leaderOf != nil
 	b, err := json.Marshal(c)
 	if err != nil {
 		return 0, nil, fmt.Errorf("call load generator: %w", err)
 	}
-	g.waiting[c.ID] = ch
+	g.pendingCalls[c.ID] = ch
 	_ = g.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) // a working generator reads immediately
 	if _, err := g.conn.Write(append(b, '\n')); err != nil {
-		delete(g.waiting, c.ID)
-		return 0, nil, fmt.Errorf("call load generator: %w", errors.Join(g.gone(), err))
+		delete(g.pendingCalls, c.ID)
+		return 0, nil, fmt.Errorf("call load generator: %w", errors.Join(g.exitError(), err))
 	}
 	return c.ID, ch, nil
 }
 
 // await waits for the reply to a call.
-func (g *Generator) await(ctx context.Context, id int64, ch chan answer) (answer, error) {
+func (g *Generator) await(ctx context.Context, id int64, ch chan controlReply) (controlReply, error) {
 	select {
 	case a, ok := <-ch:
 		switch {
 		case !ok:
-			return a, g.gone()
+			return a, g.exitError()
 		case a.Error != "":
 			return a, a.err()
 		}
 		return a, nil
 	case <-ctx.Done():
 		g.mu.Lock()
-		delete(g.waiting, id)
+		delete(g.pendingCalls, id)
 		g.mu.Unlock()
-		return answer{}, context.Cause(ctx)
+		return controlReply{}, context.Cause(ctx)
 	}
 }
 
-func (g *Generator) ask(ctx context.Context, c call) (answer, error) {
+func (g *Generator) roundTrip(ctx context.Context, c controlCall) (controlReply, error) {
 	id, ch, err := g.send(c)
 	if err != nil {
-		return answer{}, err
+		return controlReply{}, err
 	}
 	return g.await(ctx, id, ch)
 }
 
 // roundTripWithTimeout sends a call and waits at most d for the reply, in case the process hangs.
-func (g *Generator) askWithin(ctx context.Context, d time.Duration, c call) (answer, error) {
+func (g *Generator) roundTripWithTimeout(ctx context.Context, d time.Duration, c controlCall) (controlReply, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, fmt.Errorf("the load generator did not answer within %v", d))
 	defer cancel()
-	return g.ask(ctx, c)
+	return g.roundTrip(ctx, c)
 }
 
 // exitError returns an error that describes how the process ended and quotes the end of its log. It waits up to a
 // second for the exit, since the connection breaks before the process is reaped.
-func (g *Generator) gone() error {
+func (g *Generator) exitError() error {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
 	select {
@@ -247,16 +247,16 @@ func (g *Generator) gone() error {
 }
 
 func logTail(path string) string {
-	const most = 2000
+	const maxBytes = 2000
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	if st, err := f.Stat(); err == nil && st.Size() > most {
-		_, _ = f.Seek(-most, io.SeekEnd)
+	if st, err := f.Stat(); err == nil && st.Size() > maxBytes {
+		_, _ = f.Seek(-maxBytes, io.SeekEnd)
 	}
-	b, _ := io.ReadAll(io.LimitReader(f, most))
+	b, _ := io.ReadAll(io.LimitReader(f, maxBytes))
 	return string(b)
 }
 
@@ -268,27 +268,27 @@ func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pi
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
 func (g *Generator) Dial(ctx context.Context, s Spec) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin,
-		fmt.Errorf("the clients were not ready within %v", dialWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, dialTimeout,
+		fmt.Errorf("the clients were not ready within %v", dialTimeout))
 	defer cancel()
-	_, err := g.ask(ctx, call{Verb: "dial", Spec: &s})
+	_, err := g.roundTrip(ctx, controlCall{Verb: "dial", Spec: &s})
 	return err
 }
 
 // FirstWrite creates the load's clients if necessary, sends a write and reads it back. It retries until timeout.
-func (g *Generator) FirstWrite(ctx context.Context, s Spec, within time.Duration) (FirstWrite, error) {
-	a, err := g.askWithin(ctx, within+2*dialWithin, call{Verb: "first", Spec: &s, Within: within})
+func (g *Generator) FirstWrite(ctx context.Context, s Spec, timeout time.Duration) (FirstWrite, error) {
+	a, err := g.roundTripWithTimeout(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, Within: timeout})
 	return a.First, err
 }
 
 // dialTimeout limits the time that all clients may take to start.
-const dialWithin = time.Minute
+const dialTimeout = time.Minute
 
 // Calibrate runs the load as an unrecorded closed loop on separate keys for d, and returns the sustained operations per
 // second.
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
-	late := d + 2*s.Load.Timeout + 30*time.Second
-	a, err := g.askWithin(ctx, late, call{Verb: "calibrate", Spec: &s, Within: d})
+	replyTimeout := d + 2*s.Load.Timeout + 30*time.Second
+	a, err := g.roundTripWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, Within: d})
 	return a.MaxPerS, err
 }
 
@@ -301,38 +301,38 @@ func (g *Generator) OnKeys(f func(KeyProgress)) {
 
 // Preload writes every key once. The error matches [ErrPreload] if the store stops accepting writes.
 func (g *Generator) Preload(ctx context.Context, s Spec) error {
-	const slowest = 100 * time.Millisecond
-	_, err := g.askWithin(ctx, 2*dialWithin+time.Duration(s.Load.Keys)*slowest, call{Verb: "preload", Spec: &s})
+	const maxTimePerKey = 100 * time.Millisecond
+	_, err := g.roundTripWithTimeout(ctx, 2*dialTimeout+time.Duration(s.Load.Keys)*maxTimePerKey, controlCall{Verb: "preload", Spec: &s})
 	return err
 }
 
 // Run runs the load until its planned end, Stop, the end of ctx or the death of the process. Every request sent has
 // then completed or timed out. The report is valid unless the process died.
 func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
-	if err := s.checkRun(); err != nil {
+	if err := s.validateForRun(); err != nil {
 		return Report{}, fmt.Errorf("load: %w", err)
 	}
 	// The timer only guards against a hung process: a run normally ends by itself shortly after its planned end.
-	bound, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	runCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	limit := time.AfterFunc(s.late(),
+	hangTimer := time.AfterFunc(s.runTimeout(),
 		func() { cancel(errors.New("the load generator did not stop at the end of the load")) })
-	defer limit.Stop()
-	id, ch, err := g.send(call{Verb: "run", Spec: &s})
+	defer hangTimer.Stop()
+	id, ch, err := g.send(controlCall{Verb: "run", Spec: &s})
 	if err != nil {
 		return Report{}, err
 	}
 	g.mu.Lock()
 	g.spec = s
 	g.started = true
-	g.running = id
-	g.bound = limit
+	g.runCallID = id
+	g.hangTimer = hangTimer
 	g.mu.Unlock()
 	defer context.AfterFunc(ctx, g.Stop)()
-	a, err := g.await(bound, id, ch)
+	a, err := g.await(runCtx, id, ch)
 	g.mu.Lock()
-	g.running = 0
-	g.bound = nil
+	g.runCallID = 0
+	g.hangTimer = nil
 	g.mu.Unlock()
 	if a.Report == nil {
 		a.Report = &Report{}
@@ -341,18 +341,18 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 }
 
 // runTimeout returns the time after which a load has certainly ended, even if it has not started yet.
-func (s Spec) late() time.Duration { return s.End + 3*s.Load.Timeout + 30*time.Second }
+func (s Spec) runTimeout() time.Duration { return s.End + 3*s.Load.Timeout + 30*time.Second }
 
 // EndAt changes the end time of the running load.
 func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
-	if _, err := g.ask(ctx, call{Verb: "end", End: end}); err != nil {
+	if _, err := g.roundTrip(ctx, controlCall{Verb: "end", End: end}); err != nil {
 		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.bound != nil { // the timer is nil if the run has ended meanwhile
+	if g.hangTimer != nil { // the timer is nil if the run has ended meanwhile
 		g.spec.End = end
-		g.bound.Reset(g.spec.late())
+		g.hangTimer.Reset(g.spec.runTimeout())
 	}
 	return nil
 }
@@ -367,41 +367,41 @@ func (g *Generator) Progress() Progress {
 // Health reports how the store served the operations between the run times since and now. Tracking starts with the
 // first call that has a new value of since.
 func (g *Generator) Health(ctx context.Context, since, now time.Duration) Health {
-	a, _ := g.ask(ctx, call{Verb: "health", Since: since, End: now}) // Run reports a generator that has exited
+	a, _ := g.roundTrip(ctx, controlCall{Verb: "health", Since: since, End: now}) // Run reports a generator that has exited
 	return a.Health
 }
 
 // Violated returns a channel that receives the first violation that the online checker finds. The violation is sent
 // without waiting for requests in flight.
-func (g *Generator) Violated() <-chan Violation { return g.found }
+func (g *Generator) Violated() <-chan Violation { return g.violations }
 
 // Stop ends a run early. Requests in flight keep their timeout.
 func (g *Generator) Stop() {
-	_, _, _ = g.send(call{Verb: "stop"}) // an error means that the generator has already exited
+	_, _, _ = g.send(controlCall{Verb: "stop"}) // an error means that the generator has already exited
 }
 
 // Notify passes a notice to the audit, and does not wait for an answer.
 func (g *Generator) Notify(n Notice) {
-	_, _, _ = g.send(call{Verb: "notice", Notice: n}) // an error means that the generator has already exited
+	_, _, _ = g.send(controlCall{Verb: "notice", Notice: n}) // an error means that the generator has already exited
 }
 
 // HangUp closes the clients of the scheduled operations. The load cannot run again.
 func (g *Generator) HangUp(ctx context.Context, s Spec) error {
-	_, err := g.askWithin(ctx, dialWithin, call{Verb: "hangup", Spec: &s})
+	_, err := g.roundTripWithTimeout(ctx, dialTimeout, controlCall{Verb: "hangup", Spec: &s})
 	return err
 }
 
 // Release waits up to timeout for the actors to finish, and closes all clients. Later final reads use one client.
-func (g *Generator) Release(ctx context.Context, s Spec, within time.Duration) error {
-	_, err := g.askWithin(ctx, within+dialWithin, call{Verb: "release", Spec: &s, Within: within})
+func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) error {
+	_, err := g.roundTripWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, Within: timeout})
 	return err
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
 // stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for timeout, or
 // after timeout plus a few milliseconds for each key.
-func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, within time.Duration) (missing []string, err error) {
-	r, err := g.ReadBack(ctx, s, keys, within)
+func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, timeout time.Duration) (missing []string, err error) {
+	r, err := g.ReadBack(ctx, s, keys, timeout)
 	return r.Missing, err
 }
 
@@ -413,10 +413,10 @@ type Back struct {
 }
 
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
-func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
-	late := 2*within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
-	late += drainExtra(s.Load) + time.Duration(len(s.Endpoints))*(revisitKeys*s.Load.Timeout+dialWithin)
-	a, err := g.askWithin(ctx, late, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
+func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (Back, error) {
+	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout + 5*time.Second
+	replyTimeout += extraDrainTime(s.Load) + time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
+	a, err := g.roundTripWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, Within: timeout})
 	if a.Back == nil {
 		return Back{}, err
 	}
@@ -435,7 +435,7 @@ func (g *Generator) Finish(ctx context.Context) error {
 	spec := g.spec
 	started := g.started
 	g.mu.Unlock()
-	_, err := g.ask(ctx, call{Verb: "finish"})
+	_, err := g.roundTrip(ctx, controlCall{Verb: "finish"})
 	g.conn.Close() // this makes the process exit
 	if werr := g.Wait(ctx); werr != nil && err == nil {
 		err = werr
@@ -468,7 +468,7 @@ func (g *Generator) Done() <-chan struct{} { return g.done }
 
 // Probe sends a probe from the load generator's process. It returns nil if the store served it.
 func (g *Generator) Probe(ctx context.Context, s Spec, p Probe) (*Refusal, error) {
-	late := 2*p.Within + s.Load.Timeout + 5*time.Second
-	a, err := g.askWithin(ctx, late, call{Verb: "probe", Spec: &s, Probe: &p})
+	replyTimeout := 2*p.Within + s.Load.Timeout + 5*time.Second
+	a, err := g.roundTripWithTimeout(ctx, replyTimeout, controlCall{Verb: "probe", Spec: &s, Probe: &p})
 	return a.Refusal, err
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // startPauseFactor is the pause after the start of a client program, as a multiple of the time that the start took.
-const startPause = 3
+const startPauseFactor = 3
 
 // poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with [Spec.Hurry],
 // where latency is not measured.
@@ -36,7 +36,7 @@ func (l *load) grow(ctx context.Context, limit int) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-l.queue.starved:
+			case <-l.queue.clientNeeded:
 				continue
 			}
 		}
@@ -46,26 +46,26 @@ func (l *load) grow(ctx context.Context, limit int) {
 			warn(fmt.Errorf("add client %d: %w", l.size, err))
 			return
 		}
-		if programs && warm(ctx, []Client{c}) != nil {
+		if programs && warmUp(ctx, []Client{c}) != nil {
 			_ = c.Close() // the load continues with the clients that it has
 			return
 		}
-		slot := l.enlist(c, l.newNumber())
+		slot := l.addClient(c, l.newClientNumber())
 		if it, queued := l.queue.add(slot, l.clock.Now()); queued {
 			l.spawn(job{slot, it})
 		}
-		if programs && sleepUntil(ctx, time.Now().Add(startPause*time.Since(began))) != nil {
+		if programs && sleepUntil(ctx, time.Now().Add(startPauseFactor*time.Since(began))) != nil {
 			return
 		}
 	}
 }
 
 // addClient puts a client into the next slot of the pool.
-func (p *pool) enlist(c Client, number int) (slot int) {
+func (p *pool) addClient(c Client, number int) (slot int) {
 	slot = p.size
 	p.size++
 	p.clients[slot] = c
 	p.logs[slot] = p.rec.Log()
-	p.names[slot] = number
+	p.clientNumbers[slot] = number
 	return slot
 }

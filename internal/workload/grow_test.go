@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestThePoolGrowsWhileOperationsWaitUpToItsLimit(t *testing.T) {
+func TestPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 	const clients, limit = 2, 6
 	for due, want := range map[int]int{2: clients, 5: 5, 20: limit} {
 		synctest.Test(t, func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestThePoolGrowsWhileOperationsWaitUpToItsLimit(t *testing.T) {
 	}
 }
 
-func TestADeadShardOccupiesOnlyItsShareOfThePool(t *testing.T) {
+func TestDispatcherLimitsClientsUsedByUnresponsiveShard(t *testing.T) {
 	const dead, healthy = 0, 1
 	d := newDispatcher(4, 4, 2)
 	for i := range 10 {

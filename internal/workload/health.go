@@ -14,27 +14,27 @@ type Health struct {
 
 // A streak is complete after streakWrites writes or after streakDuration, whichever comes first.
 const (
-	streakWrites = 8
-	streakLength = 500 * time.Millisecond
+	streakWrites   = 8
+	streakDuration = 500 * time.Millisecond
 )
 
 // A streak is a series of consecutive requests. It starts again when one of them fails, and is steady when all have
 // succeeded. Simply counting successes would miss a shard or a node that hangs while the others reply.
 type streak struct {
-	watching atomic.Bool // if false, begin and end return without taking the lock
+	tracking atomic.Bool // if false, begin and end return without taking the lock
 
-	mu      sync.Mutex
-	since   time.Duration
-	number  int           // identifies the current streak; counts from 1
-	first   time.Duration // call time of the streak's first request; 0 until there is one
-	writes  int
-	pending int
-	health  Health
+	mu        sync.Mutex
+	since     time.Duration
+	number    int           // identifies the current streak; counts from 1
+	firstCall time.Duration // call time of the streak's first request; 0 until there is one
+	writes    int
+	pending   int
+	health    Health
 }
 
 // healthSince returns the store's health for the requests sent after since. Tracking starts with the first call that
 // has a new value of since.
-func (s *streak) after(since, now time.Duration) Health {
+func (s *streak) healthSince(since, now time.Duration) Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if since != s.since || s.number == 0 {
@@ -42,36 +42,36 @@ func (s *streak) after(since, now time.Duration) Health {
 		s.health = Health{}
 		s.restart()
 	}
-	s.health.Steady = s.full(now) && s.pending == 0
+	s.health.Steady = s.isComplete(now) && s.pending == 0
 	s.health.Served = s.health.Served || s.health.Steady
-	s.watching.Store(!s.health.Steady)
+	s.tracking.Store(!s.health.Steady)
 	return s.health
 }
 
 func (s *streak) restart() {
 	s.number++
-	s.first = 0
+	s.firstCall = 0
 	s.writes = 0
 	s.pending = 0
 }
 
-func (s *streak) full(now time.Duration) bool {
-	return s.writes == streakWrites || s.first != 0 && now-s.first >= streakLength
+func (s *streak) isComplete(now time.Duration) bool {
+	return s.writes == streakWrites || s.firstCall != 0 && now-s.firstCall >= streakDuration
 }
 
 // begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
 // to none.
 func (s *streak) begin(call time.Duration, write bool) int {
-	if !s.watching.Load() {
+	if !s.tracking.Load() {
 		return 0
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.full(call) {
+	if s.isComplete(call) {
 		return 0
 	}
-	if s.first == 0 {
-		s.first = call
+	if s.firstCall == 0 {
+		s.firstCall = call
 	}
 	if write {
 		s.writes++
@@ -82,7 +82,7 @@ func (s *streak) begin(call time.Duration, write bool) int {
 
 // end records the outcome of a request. number is the result of begin.
 func (s *streak) end(number int, call time.Duration, write, served bool) {
-	if !s.watching.Load() {
+	if !s.tracking.Load() {
 		return
 	}
 	s.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestHealth(t *testing.T) {
+func TestStreakReportsStoreHealth(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		requests string // one letter each: w and r are successful writes and reads, f fails, h hangs
@@ -26,7 +26,7 @@ func TestHealth(t *testing.T) {
 		var s streak
 		const since = time.Second
 		earlier := s.begin(since/2, true)
-		s.after(since, since)
+		s.healthSince(since, since)
 		s.end(earlier, since/2, true, true)
 		now := since
 		for _, r := range tt.requests {
@@ -35,7 +35,7 @@ func TestHealth(t *testing.T) {
 				s.end(number, now, r != 'r', r != 'f')
 			}
 		}
-		if got := s.after(since, now); got != tt.want {
+		if got := s.healthSince(since, now); got != tt.want {
 			t.Errorf("%s: %+v", tt.name, got)
 		}
 	}

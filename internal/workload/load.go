@@ -23,7 +23,7 @@ import (
 )
 
 // flushInterval is how often the spool is flushed. A killed run loses at most the operations of this last interval.
-const flushEvery = 200 * time.Millisecond
+const flushInterval = 200 * time.Millisecond
 
 // neverWritten is the value that a cas expects if no client has seen a value of the key. No operation has number 0, so
 // the cas does not swap and returns the current value.
@@ -33,43 +33,43 @@ const neverWritten = "v0"
 // cannot grow, due operations queue. Latency includes that wait, but a stalled target sees at most that many operations
 // at once.
 type pool struct {
-	spec     Spec
-	workload catalog.Workload
-	clock    clock.Clock
-	dialer   Dialer
-	clients  []Client // indexed by slot; entries from size onwards are nil
-	size     int      // number of clients; during a load, only [load.grow] uses it
-	readers  *readerPool
-	numbers  atomic.Int64 // the next unused client number
-	op       atomic.Int64 // highest operation number so far
-	end      atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
-	over     atomic.Int64 // the end time that the load reached; 0 until then
-	rec      *history.Recorder
-	logs     []*history.Log
-	names    []int // each client's number in the history, indexed by slot
-	seen     seen
-	written  written
-	composed sync.Map // multiKeyWrites is the set of keys written by multi-key requests; see [catalog.Workload.Writes].
-	inDoubt  sync.Map // the subset written by a request with an unknown outcome
-	ledger   catalog.Ledger
-	audit    *audit
-	streak   streak
-	sessions []*session // one for each actor
-	actors   *actors    // nil until the load starts
+	spec             Spec
+	workload         catalog.Workload
+	clock            clock.Clock
+	dialer           Dialer
+	clients          []Client // indexed by slot; entries from size onwards are nil
+	size             int      // number of clients; during a load, only [load.grow] uses it
+	readers          *readerPool
+	nextClientNumber atomic.Int64 // the next unused client number
+	maxOpID          atomic.Int64 // highest operation number so far
+	end              atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
+	endedAt          atomic.Int64 // the end time that the load reached; 0 until then
+	rec              *history.Recorder
+	logs             []*history.Log
+	clientNumbers    []int // each client's number in the history, indexed by slot
+	lastSeen         lastSeenValues
+	written          keyBitmap
+	multiKeyWrites   sync.Map // multiKeyWrites is the set of keys written by multi-key requests; see [catalog.Workload.Writes].
+	inDoubtKeys      sync.Map // the subset written by a request with an unknown outcome
+	ledger           catalog.Ledger
+	audit            *audit
+	streak           streak
+	sessions         []*session // one for each actor
+	actors           *actors    // nil until the load starts
 
-	bypassProxy bool // the readers go to the replicas behind a proxy
-	preloaded   bool // every key has a value
-	alone       bool // the final reads use only one client
+	bypassProxy       bool // the readers go to the replicas behind a proxy
+	preloaded         bool // every key has a value
+	singleFinalReader bool // the final reads use only one client
 }
 
 // lastSeenValues holds the value of each key that any client saw last. A cas expects that value, so its expected value
 // is the only part of the stream that depends on replies.
-type seen struct {
+type lastSeenValues struct {
 	mu     sync.Mutex
 	values map[string]*string // padded as on the wire; the map is nil if the load has no cas
 }
 
-func (s *seen) get(key string) (string, bool) {
+func (s *lastSeenValues) get(key string) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.values[key]; p != nil {
@@ -78,7 +78,7 @@ func (s *seen) get(key string) (string, bool) {
 	return "", false
 }
 
-func (s *seen) put(key string, value *string) {
+func (s *lastSeenValues) put(key string, value *string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values[key] = value
@@ -93,12 +93,12 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), dialer: d, rec: rec}
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
-	p.names = make([]int, len(p.clients))
-	p.written = newWritten(2 * spec.Load.Keys) // each key has a spare; see [versions]
+	p.clientNumbers = make([]int, len(p.clients))
+	p.written = newKeyBitmap(2 * spec.Load.Keys) // each key has a spare; see [versionTracker]
 	p.audit = newAudit(spec, w.Final)
 	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
-		p.seen.values = map[string]*string{}
+		p.lastSeen.values = map[string]*string{}
 	}
 	for i := range spec.Load.Clients {
 		c, err := d.Dial(ctx, spec.cluster(spec.Load.Endpoints))
@@ -106,13 +106,13 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 			p.close()
 			return nil, fmt.Errorf("create client %d: %w", i, err)
 		}
-		p.enlist(c, i)
+		p.addClient(c, i)
 	}
-	if err := warm(ctx, p.clients[:p.size]); err != nil {
+	if err := warmUp(ctx, p.clients[:p.size]); err != nil {
 		p.close()
 		return nil, fmt.Errorf("start clients: %w", err)
 	}
-	p.numbers.Store(int64(spec.Load.Clients))
+	p.nextClientNumber.Store(int64(spec.Load.Clients))
 	if err := p.dialActors(ctx, d); err != nil {
 		p.close()
 		return nil, fmt.Errorf("start clients: %w", err)
@@ -121,12 +121,12 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 }
 
 // updateSpec switches to the times and the rate of a later spec. The clients stay the same.
-func (p *pool) adopt(spec Spec) {
+func (p *pool) updateSpec(spec Spec) {
 	p.spec = spec
 	p.clock = clock.At(spec.Zero)
 }
 
-func (p *pool) newNumber() int { return int(p.numbers.Add(1) - 1) }
+func (p *pool) newClientNumber() int { return int(p.nextClientNumber.Add(1) - 1) }
 
 func (p *pool) close() {
 	p.actors.stop()
@@ -134,12 +134,12 @@ func (p *pool) close() {
 		_ = s.client.Close() // the client is discarded even if Close fails
 	}
 	p.sessions = nil
-	p.hangUp()
+	p.closeClients()
 }
 
 // closeClients closes the clients of the scheduled operations and the audit readers, because they may use up all
 // connections that the store accepts.
-func (p *pool) hangUp() {
+func (p *pool) closeClients() {
 	for _, c := range p.clients[:p.size] {
 		_ = c.Close() // the client is discarded even if Close fails
 	}
@@ -150,33 +150,33 @@ func (p *pool) hangUp() {
 // A load is one run of a pool.
 type load struct {
 	*pool
-	stream  *Stream
-	mu      sync.Mutex // guards stream in a closed loop
-	queue   *dispatcher
-	sharder Sharder // nil if all keys share one queue
-	retry   *retryPolicy
-	jobs    chan job  // passes jobs to idle worker goroutines
-	spawn   func(job) // starts a new worker goroutine with a first job
-	timer   func(ctx context.Context, until time.Time) error
+	stream    *Stream
+	mu        sync.Mutex // guards stream in a closed loop
+	queue     *dispatcher
+	sharder   Sharder // nil if all keys share one queue
+	retry     *retryPolicy
+	jobs      chan job  // passes jobs to idle worker goroutines
+	spawn     func(job) // starts a new worker goroutine with a first job
+	sleepFunc func(ctx context.Context, until time.Time) error
 
-	watcher                         *watcher // nil if there is no online checker
+	watcher                         *violationWatcher // nil if there is no online checker
 	meter                           Meter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
-	readingAhead                    atomic.Int64 // number of audit reads that [readAhead] has in flight
+	readsAhead                      atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Account
 	offered                         int64         // number of operations offered so far
 	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
-	lateMu                          sync.Mutex
-	late                            stats.Hist
-	still                           []run.Still
+	latenessMu                      sync.Mutex
+	lateness                        stats.Hist
+	stalls                          []run.Still
 }
 
 // run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
 // flight, at most three operation timeouts later.
-func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
+func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, notify func(News)) (Report, error) {
 	l := &load{
-		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), timer: sleep,
+		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleepFunc: sleep,
 		retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
 	}
 	limit := max(p.size, min(p.spec.poolLimit(), len(p.clients)))
@@ -189,44 +189,44 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.Watch && !p.audit.Converge && p.workload.Online != nil {
-		l.watcher = &watcher{online: p.workload.Online(), preloaded: p.preloaded, tell: func(v Violation) {
+		l.watcher = &violationWatcher{online: p.workload.Online(), preloaded: p.preloaded, onViolation: func(v Violation) {
 			stop()
-			if news != nil {
-				news(News{Violation: &v})
+			if notify != nil {
+				notify(News{Violation: &v})
 			}
 		}}
 	}
 
 	p.startActors()
-	defer p.actors.enter(catalog.Settling)
+	defer p.actors.setStage(catalog.Settling)
 	var flusher sync.WaitGroup
 	ended := make(chan struct{})
-	flusher.Go(func() { l.watch(ended, stop, news) })
-	l.over.Store(0)
+	flusher.Go(func() { l.flushAndReport(ended, stop, notify) })
+	l.endedAt.Store(0)
 	l.end.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
 		l.queue.usage.set(l.spec.Start, int64(l.size), 0)
-		flusher.Go(func() { l.beats(ctx) })
+		flusher.Go(func() { l.detectStalls(ctx) })
 	}
 
 	// No new operation is sent after sendCtx ends. Operations in flight continue, because their replies are needed.
-	begin, cut := context.WithCancel(ctx)
-	defer cut()
+	sendCtx, stopSending := context.WithCancel(ctx)
+	defer stopSending()
 	var workers sync.WaitGroup
 	if l.spec.Load.Closed {
 		for slot := range l.size {
-			workers.Go(func() { l.closedLoop(begin, slot) })
+			workers.Go(func() { l.closedLoop(sendCtx, slot) })
 		}
 	} else {
-		l.jobs, l.spawn = make(chan job), func(j job) { workers.Go(func() { l.work(begin, j) }) }
+		l.jobs, l.spawn = make(chan job), func(j job) { workers.Go(func() { l.runJobs(sendCtx, j) }) }
 		driver := newDriver(l)
 		growing, stopGrowing := context.WithCancel(ctx)
 		workers.Go(func() { l.grow(growing, limit) })
-		l.pace(growing, &readAhead{driver: driver, load: l, goRead: workers.Go})
+		l.pace(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
 		stopGrowing()
 		close(l.jobs)
 		// Queued operations get one more timeout to be sent, which is as long as an operation sent at the end may take.
-		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
+		grace := time.AfterFunc(l.spec.Load.Timeout, stopSending)
 		defer grace.Stop()
 	}
 	workers.Wait()
@@ -239,11 +239,11 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 }
 
 // flushAndReport periodically flushes the spool and reports progress, until ended is closed.
-func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(News)) {
-	flush := time.NewTicker(flushEvery)
+func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, notify func(News)) {
+	flush := time.NewTicker(flushInterval)
 	defer flush.Stop()
-	turn := time.NewTicker(500 * time.Millisecond)
-	defer turn.Stop()
+	progress := time.NewTicker(500 * time.Millisecond)
+	defer progress.Stop()
 	var p Progress
 	for more := true; more; {
 		select {
@@ -254,23 +254,23 @@ func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(New
 				}
 			})
 			continue
-		case <-turn.C:
+		case <-progress.C:
 			p = l.meter.Turn()
 		case <-ended:
 			more = false // report the totals once more, then return
 		}
 		p.InFlight = l.inFlight.Load()
-		p.Queued = l.queue.queued()
+		p.Queued = l.queue.queueLength()
 		p.OK = l.ok.Load()
 		p.Failed = l.fail.Load()
 		p.Unknown = l.unknown.Load()
 		p.HistoryCPU = l.historyCPU.Total()
 		p.CheckerCPU = l.checkerCPU.Total()
 		if l.watcher != nil {
-			p.Checked = l.watcher.looked.Load()
+			p.Checked = l.watcher.checked.Load()
 		}
-		if news != nil {
-			news(News{Progress: new(p)})
+		if notify != nil {
+			notify(News{Progress: new(p)})
 		}
 	}
 }
@@ -280,18 +280,18 @@ func (s Spec) due(row plan.Row) time.Duration {
 	if s.Load.Rate > 0 {
 		return s.Start + time.Duration(row.Due)
 	}
-	return s.Start + offeredAt(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
+	return s.Start + adjustedDue(time.Duration(math.Round(row.Due*1e9/s.Rate)), s.Load)
 }
 
 // runsAt reports whether the load is still running at the given time. Once it has returned false, the load is over and
 // its end cannot be moved.
-func (p *pool) offers(at time.Duration) bool {
+func (p *pool) runsAt(at time.Duration) bool {
 	for end := p.end.Load(); end != 0; end = p.end.Load() {
 		if int64(at) < end {
 			return true
 		}
 		if p.end.CompareAndSwap(end, 0) {
-			p.over.Store(end)
+			p.endedAt.Store(end)
 		}
 	}
 	return false
@@ -312,64 +312,64 @@ func (p *pool) endAt(end time.Duration) error {
 
 // A driver passes the operations of an open loop to the clients.
 type driver interface {
-	next() item // returns the next planned operation
+	firstUnrecordedAttempt() item // returns the next planned operation
 	sleep(ctx context.Context, until time.Duration) error
-	start(slot int, it item) // sends an operation with the free client in slot
+	startTimer(slot int, it item) // sends an operation with the free client in slot
 	stop()
 }
 
 // goroutineDriver is the [driver] that runs every operation on a worker goroutine.
-type goroutines struct{ *load }
+type goroutineDriver struct{ *load }
 
-func (g goroutines) next() item {
+func (g goroutineDriver) firstUnrecordedAttempt() item {
 	row := g.stream.Next()
 	return item{row: row, due: g.spec.due(row)}
 }
 
-func (g goroutines) sleep(ctx context.Context, until time.Duration) error {
-	return g.timer(ctx, g.clock.Time(until))
+func (g goroutineDriver) sleep(ctx context.Context, until time.Duration) error {
+	return g.sleepFunc(ctx, g.clock.Time(until))
 }
 
-func (g goroutines) start(slot int, it item) { g.assign(slot, it) }
-func (goroutines) stop()                     {}
+func (g goroutineDriver) startTimer(slot int, it item) { g.assign(slot, it) }
+func (goroutineDriver) stop()                          {}
 
 // pace dispatches each operation when it is due, or immediately if it is late, until the load ends.
 func (l *load) pace(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
-	for it := d.next(); l.offers(it.due); {
+	for it := d.firstUnrecordedAttempt(); l.runsAt(it.due); {
 		// Wake up at least once per interval, so that the generator detects its own stalls even at a low rate.
-		wake := min(it.due, now+beat)
+		wake := min(it.due, now+stallCheckInterval)
 		if d.sleep(ctx, wake) != nil {
 			return
 		}
 		now = l.clock.Now()
-		l.stood(wake, now)
+		l.noteStall(wake, now)
 		offered := l.offered
-		for ; it.due <= now && l.offers(it.due); it = d.next() {
-			if l.omits(it.row, now) {
+		for ; it.due <= now && l.runsAt(it.due); it = d.firstUnrecordedAttempt() {
+			if l.shouldSkip(it.row, now) {
 				continue
 			}
 			l.offered++
-			it.queued = now - it.due
+			it.dispatchDelay = now - it.due
 			if slot, free := l.queue.offer(it, l.shardOf(it.row.Key), now); free {
-				it.idle = true
-				d.start(slot, it)
+				it.clientWasFree = true
+				d.startTimer(slot, it)
 			}
 		}
-		d.read(ctx, int(l.offered-offered)+1)
+		d.startReads(ctx, int(l.offered-offered)+1)
 	}
 }
 
 // shouldSkip reports whether a load with [Spec.Hurry] leaves out an operation. It skips all operations while some are
 // queued, so an outage builds no backlog. While the store keeps up, it sends only every fourth get, since the audit
 // reads each key after a crash anyway.
-func (l *load) omits(row plan.Row, now time.Duration) bool {
+func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
 	const afterBacklog = 500 * time.Millisecond // all gets are sent for this long, to observe late and repeated writes
 	switch {
 	case !l.spec.Hurry:
 		return false
-	case l.queue.queued() > 0:
+	case l.queue.queueLength() > 0:
 		l.allGetsUntil = now + afterBacklog
 		return true
 	}
@@ -377,45 +377,45 @@ func (l *load) omits(row plan.Row, now time.Duration) bool {
 }
 
 // detectStalls records the generator's own stalls during a closed loop, which has no due times that would reveal them.
-func (l *load) beats(ctx context.Context) {
-	for wake := l.clock.Now() + beat; sleepUntil(ctx, l.clock.Time(wake)) == nil; wake = l.clock.Now() + beat {
-		l.stood(wake, l.clock.Now())
+func (l *load) detectStalls(ctx context.Context) {
+	for wake := l.clock.Now() + stallCheckInterval; sleepUntil(ctx, l.clock.Time(wake)) == nil; wake = l.clock.Now() + stallCheckInterval {
+		l.noteStall(wake, l.clock.Now())
 	}
 }
 
 // minStall returns the length of the shortest generator stall that is recorded.
-func (l *load) stillLeast() time.Duration {
+func (l *load) minStall() time.Duration {
 	if l.spec.Load.Closed {
-		return stillClosed
+		return minStallClosedLoop
 	}
-	return stillLeast
+	return minStallOpenLoop
 }
 
 // noteStall records a stall of the generator: work that was due at from was delayed until to, and the target was not
 // the cause.
-func (l *load) stood(from, to time.Duration) {
-	if to-from < l.stillLeast() {
+func (l *load) noteStall(from, to time.Duration) {
+	if to-from < l.minStall() {
 		return
 	}
-	l.lateMu.Lock()
-	defer l.lateMu.Unlock()
+	l.latenessMu.Lock()
+	defer l.latenessMu.Unlock()
 	// Stalls arrive roughly in the order of their ends, and those seen by different clients overlap. Merge the
 	// overlapping ones.
-	for n := len(l.still); n > 0 && int64(from) <= l.still[n-1].End; n-- {
-		last := l.still[n-1]
+	for n := len(l.stalls); n > 0 && int64(from) <= l.stalls[n-1].End; n-- {
+		last := l.stalls[n-1]
 		from, to = min(from, time.Duration(last.Start)), max(to, time.Duration(last.End))
-		l.still = l.still[:n-1]
+		l.stalls = l.stalls[:n-1]
 	}
-	if n := len(l.still); n == stillMost {
-		l.still[n-1].End = int64(to) // the list is full: extend the last stall over the gap
+	if n := len(l.stalls); n == maxStalls {
+		l.stalls[n-1].End = int64(to) // the list is full: extend the last stall over the gap
 		return
 	}
-	l.still = append(l.still, run.Still{Start: int64(from), End: int64(to)})
+	l.stalls = append(l.stalls, run.Still{Start: int64(from), End: int64(to)})
 }
 
 // nextClosedLoopOp returns the next operation of a closed loop. ok is false if the load has ended.
-func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
-	if ctx.Err() != nil || !l.offers(l.clock.Now()) {
+func (l *load) nextClosedLoopOp(ctx context.Context) (row plan.Row, ok bool) {
+	if ctx.Err() != nil || !l.runsAt(l.clock.Now()) {
 		return row, false
 	}
 	l.mu.Lock()
@@ -425,46 +425,46 @@ func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
 }
 
 // recordLateness records how late the generator sent an operation. Time spent waiting for a free client does not count.
-func (l *load) lateBy(it item, call time.Duration) {
-	late := it.queued
-	if it.idle {
+func (l *load) recordLateness(it item, call time.Duration) {
+	late := it.dispatchDelay
+	if it.clientWasFree {
 		late = call - it.due
-		l.stood(it.due, call)
+		l.noteStall(it.due, call)
 	}
-	l.lateMu.Lock()
-	l.late.Record(int64(late))
-	l.lateMu.Unlock()
+	l.latenessMu.Lock()
+	l.lateness.Record(int64(late))
+	l.latenessMu.Unlock()
 }
 
 // raiseMaxOpID tracks the highest operation number, from which the final reads continue counting.
-func (p *pool) raise(op int64) {
-	for have := p.op.Load(); op > have && !p.op.CompareAndSwap(have, op); have = p.op.Load() {
+func (p *pool) raiseMaxOpID(op int64) {
+	for have := p.maxOpID.Load(); op > have && !p.maxOpID.CompareAndSwap(have, op); have = p.maxOpID.Load() {
 	}
 }
 
 // sampleCPU calls f for operation number n. It times every 61st call and adds 61 times that duration to the account. It
 // uses the wall clock, because reading the CPU clock costs more than f. Each measurement is capped, to exclude time in
 // which the thread was preempted.
-func sample(to *cputime.Account, n int64, f func()) {
-	const every, limit = 61, 100 * time.Microsecond
-	if n%every != 0 {
+func sampleCPU(account *cputime.Account, n int64, f func()) {
+	const interval, limit = 61, 100 * time.Microsecond
+	if n%interval != 0 {
 		f()
 		return
 	}
 	began := time.Now()
 	f()
-	to.Add(every * min(time.Since(began), limit))
+	account.Add(interval * min(time.Since(began), limit))
 }
 
 // doWithTimeout sends a request with the scenario's timeout, counted from the time call.
-func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Reply {
-	ctx := &deadline{at: p.clock.Time(call + p.spec.Load.Timeout)}
+func (p *pool) doWithTimeout(c Client, call time.Duration, req history.Request) history.Reply {
+	ctx := &deadlineContext{at: p.clock.Time(call + p.spec.Load.Timeout)}
 	defer ctx.stop()
 	return c.Do(ctx, req)
 }
 
 // applyReply copies a reply into an operation, and strips the padding from the values in its payload.
-func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, result *string) {
+func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Reply, result *string) {
 	op.Outcome = rep.Outcome
 	op.Node = rep.Node
 	switch op.Outcome {
@@ -483,7 +483,7 @@ func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, res
 	if op.Outcome != history.OK {
 		op.Error = "no reason given"
 		if rep.Err != nil {
-			op.Error = reason(rep.Err)
+			op.Error = errorText(rep.Err)
 		}
 	}
 }
@@ -496,11 +496,11 @@ func warn(err error) {
 }
 
 // errorText formats an error as one line of bounded length, because a run may record a million errors.
-func reason(err error) string {
-	const most = 200
+func errorText(err error) string {
+	const maxBytes = 200
 	s := strings.ToValidUTF8(strings.Join(strings.Fields(secret.Mask(err.Error())), " "), "?")
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
+	if len(s) > maxBytes {
+		s = strings.ToValidUTF8(s[:maxBytes], "") + "…"
 	}
 	if s == "" {
 		return "no reason given"
@@ -509,25 +509,25 @@ func reason(err error) string {
 }
 
 // rememberValue updates the last seen value of a key after a successful operation.
-func (l *load) remember(op *history.Op, req history.Request, rep history.Reply) {
-	if l.seen.values == nil {
+func (l *load) rememberValue(op *history.Op, req history.Request, rep history.Reply) {
+	if l.lastSeen.values == nil {
 		return
 	}
 	switch op.Kind {
 	case history.Get:
-		l.seen.put(op.Key, rep.Found)
+		l.lastSeen.put(op.Key, rep.Found)
 	case history.Put, history.Delete:
-		l.seen.put(op.Key, new(req.Value))
+		l.lastSeen.put(op.Key, new(req.Value))
 	case history.Append:
-		if old, there := l.seen.get(op.Key); there {
+		if old, found := l.lastSeen.get(op.Key); found {
 			v := old + req.Value
-			l.seen.put(op.Key, &v)
+			l.lastSeen.put(op.Key, &v)
 		}
 	case history.CAS:
 		if op.Swapped {
-			l.seen.put(op.Key, new(req.Value))
+			l.lastSeen.put(op.Key, new(req.Value))
 		} else {
-			l.seen.put(op.Key, rep.Found)
+			l.lastSeen.put(op.Key, rep.Found)
 		}
 	}
 }
@@ -539,14 +539,14 @@ func (l *load) report() Report {
 		Offered: l.offered, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
 		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
 		MaxQueued: l.queue.maxQueued, Pool: &l.queue.usage.PoolData,
-		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.still...), StillLeast: int64(l.stillLeast()),
+		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.stalls...), StillLeast: int64(l.minStall()),
 		Lateness: run.Lateness{
-			P50: l.late.Quantile(0.5), P90: l.late.Quantile(0.9), P99: l.late.Quantile(0.99),
-			P999: l.late.Quantile(0.999), Max: l.late.Max(), N: l.late.N(),
+			P50: l.lateness.Quantile(0.5), P90: l.lateness.Quantile(0.9), P99: l.lateness.Quantile(0.99),
+			P999: l.lateness.Quantile(0.999), Max: l.lateness.Max(), N: l.lateness.N(),
 		},
 	}
 	d := l.clock.Now() - l.spec.Start
-	if end := l.over.Load(); end != 0 { // end is 0 if the load was stopped early
+	if end := l.endedAt.Load(); end != 0 { // end is 0 if the load was stopped early
 		d = min(d, time.Duration(end)-l.spec.Start)
 	}
 	if turns := l.spec.Load.Turns; turns != nil {

@@ -35,17 +35,17 @@ type store struct {
 }
 
 func (s *store) Dial(context.Context, Cluster) (Client, error) {
-	return &storeClient{s: s}, nil
+	return &memStoreClient{s: s}, nil
 }
 
-type storeClient struct {
+type memStoreClient struct {
 	s    *store
 	busy bool
 }
 
-func (c *storeClient) Close() error { return nil }
+func (c *memStoreClient) Close() error { return nil }
 
-func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply {
+func (c *memStoreClient) Do(ctx context.Context, req history.Request) history.Reply {
 	if c.busy {
 		panic("two operations of one client at a time")
 	}
@@ -89,7 +89,7 @@ func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply
 }
 
 // runLoad runs a load and the final reads against a store, and returns the report and the history.
-func offer(t *testing.T, s *store, l plan.Load, length time.Duration) (Report, []history.Op) {
+func runLoad(t *testing.T, s *store, l plan.Load, length time.Duration) (Report, []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
 	spec := Spec{
@@ -135,7 +135,7 @@ func serviceTime(op history.Op) int64  { return op.Return - op.Call }
 // service times hide it, as a closed loop would.
 func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Clients = 4
 		var stalled time.Time
 		s := &store{}
@@ -149,7 +149,7 @@ func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 			time.Sleep(max(d, 500*time.Microsecond))
 			return history.Reply{}, false
 		}
-		rep, ops := offer(t, s, l, 3*time.Second)
+		rep, ops := runLoad(t, s, l, 3*time.Second)
 		if rep.Dropped+rep.Unsent+rep.Fail+rep.Unknown != 0 || rep.OK != rep.Offered || rep.Offered < 5500 {
 			t.Errorf("report = %+v, want some 6000 operations, all ok", rep)
 		}
@@ -168,7 +168,7 @@ func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 	})
 }
 
-func TestSameSeedSameOperations(t *testing.T) {
+func TestSameSeedProducesSameOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plain := func(ops []history.Op) (rows []string) {
 			for _, op := range ops {
@@ -184,17 +184,17 @@ func TestSameSeedSameOperations(t *testing.T) {
 			slices.Sort(rows)
 			return rows
 		}
-		_, a := offer(t, &store{}, someLoad, time.Second)
-		_, b := offer(t, &store{}, someLoad, time.Second)
+		_, a := runLoad(t, &store{}, testLoad, time.Second)
+		_, b := runLoad(t, &store{}, testLoad, time.Second)
 		if diff := cmp.Diff(plain(a), plain(b)); diff != "" || len(a) < 1800 {
 			t.Errorf("%d operations (-first +second):\n%s", len(a), diff)
 		}
 	})
 }
 
-func TestClientGoesOnUnderANewNumberAfterUnknown(t *testing.T) {
+func TestClientGetsNewNumberAfterUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Clients = 3
 		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
 			if n%100 == 0 {
@@ -205,7 +205,7 @@ func TestClientGoesOnUnderANewNumberAfterUnknown(t *testing.T) {
 			}
 			return history.Reply{}, false
 		}}
-		rep, ops := offer(t, s, l, time.Second)
+		rep, ops := runLoad(t, s, l, time.Second)
 		if rep.Unknown < 10 || rep.Fail < 5 {
 			t.Errorf("report = %+v, want some unknown and failed", rep)
 		}
@@ -227,15 +227,15 @@ func TestClientGoesOnUnderANewNumberAfterUnknown(t *testing.T) {
 	})
 }
 
-func TestFullQueueDropsAndCounts(t *testing.T) {
+func TestFullQueueDropsOperationsAndCountsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Clients, l.Rate, l.Timeout = 2, 100_000, 100*time.Millisecond
 		s := &store{before: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(2 * time.Second)
 			return history.Reply{}, false
 		}}
-		rep, ops := offer(t, s, l, time.Second)
+		rep, ops := runLoad(t, s, l, time.Second)
 		if rep.Dropped == 0 || rep.Sent+rep.Dropped+rep.Unsent != rep.Offered {
 			t.Errorf("report = %+v: want drops, and nothing unaccounted for", rep)
 		}
@@ -251,15 +251,15 @@ func TestFullQueueDropsAndCounts(t *testing.T) {
 	})
 }
 
-func TestClosedLoopSendsWhenAnswered(t *testing.T) {
+func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Closed, l.Rate, l.Clients = true, 0, 5
 		s := &store{before: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(10 * time.Millisecond)
 			return history.Reply{}, false
 		}}
-		rep, ops := offer(t, s, l, time.Second)
+		rep, ops := runLoad(t, s, l, time.Second)
 		if rep.OK < 490 || rep.OK > 510 || rep.Offered != rep.OK {
 			t.Errorf("report = %+v, want 500 operations", rep)
 		}
@@ -271,10 +271,10 @@ func TestClosedLoopSendsWhenAnswered(t *testing.T) {
 	})
 }
 
-func TestLoadsTakeTurns(t *testing.T) {
+func TestLoadSendsOnlyInItsOwnTimeSlices(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			l.Turns = &plan.Turns{Slice: 100 * time.Millisecond, Second: true}
 			if l.Closed = closed; closed {
 				l.Rate, l.Clients = 0, 5
@@ -283,7 +283,7 @@ func TestLoadsTakeTurns(t *testing.T) {
 				time.Sleep(time.Millisecond)
 				return history.Reply{}, false
 			}}
-			rep, ops := offer(t, s, l, time.Second)
+			rep, ops := runLoad(t, s, l, time.Second)
 			each := map[int64]int{}
 			for _, op := range ops {
 				if op.Phase == "" {
@@ -302,11 +302,11 @@ func TestLoadsTakeTurns(t *testing.T) {
 	}
 }
 
-func TestInterruptedLoadEndsSoonAndAccountsForEverything(t *testing.T) {
+func TestCancelledLoadEndsPromptlyAndCountsUnsentOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
-		l := someLoad
+		l := testLoad
 		l.Clients = 2
 		s := &store{before: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(100 * time.Millisecond)
@@ -330,7 +330,7 @@ func TestInterruptedLoadEndsSoonAndAccountsForEverything(t *testing.T) {
 
 func TestFullDiskEndsTheLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		spec := Spec{Zero: clock.Raw(), Load: someLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
+		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
 		r, w := io.Pipe()
 		r.CloseWithError(errors.New("no space left on device"))
 		p, err := newPool(t.Context(), spec, &store{}, history.NewRecorder(w))
@@ -344,11 +344,11 @@ func TestFullDiskEndsTheLoad(t *testing.T) {
 }
 
 // The test replays the history. Each read and cas must have returned the key's current value, without its padding.
-func TestHistoryHoldsShortValues(t *testing.T) {
+func TestHistoryRecordsValuesWithoutPadding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Keys, l.Clients = 3, 1
-		_, ops := offer(t, &store{}, l, time.Second)
+		_, ops := runLoad(t, &store{}, l, time.Second)
 		state := map[string]*string{}
 		swapped := 0
 		for _, op := range ops {
@@ -386,7 +386,7 @@ func TestHistoryHoldsShortValues(t *testing.T) {
 	})
 }
 
-func TestFinalReadsGoOnUntilAnsweredAndNameWhatDidNot(t *testing.T) {
+func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{}
 		s.before = func(n int, req history.Request) (history.Reply, bool) {
@@ -396,7 +396,7 @@ func TestFinalReadsGoOnUntilAnsweredAndNameWhatDidNot(t *testing.T) {
 			return history.Reply{}, false
 		}
 		var spool bytes.Buffer
-		spec := Spec{Zero: clock.Raw(), Load: someLoad, Seed: 1, End: time.Second, Endpoints: []Endpoint{{}}}
+		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Second, Endpoints: []Endpoint{{}}}
 		p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
 		if err != nil {
 			t.Fatal(err)
@@ -421,7 +421,7 @@ func TestFinalReadsGoOnUntilAnsweredAndNameWhatDidNot(t *testing.T) {
 
 // A load that has a million keys but wrote only a few must read back only those.
 func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
-	l := someLoad
+	l := testLoad
 	l.Keys, l.Dist, l.Clients = 1_000_000, "uniform", 4
 	s := &store{}
 	spec := Spec{Zero: clock.Raw(), Load: l, Seed: 42, Rate: l.Rate, End: 100 * time.Millisecond, Endpoints: []Endpoint{{Node: "n1"}}}
@@ -449,9 +449,9 @@ func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
 	}
 }
 
-func TestCalibrateFindsWhatTheTargetSustains(t *testing.T) {
+func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Clients = 10
 		s := &store{before: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(10 * time.Millisecond)
@@ -483,11 +483,11 @@ func TestCalibrateFindsWhatTheTargetSustains(t *testing.T) {
 
 // The spool of a killed generator is completed from the plan. The history must contain every write that may have been
 // sent, and the recorded operations must be unchanged.
-func TestRecoverAddsWhatMayHaveBeenSent(t *testing.T) {
+func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
-			l := someLoad
+			l := testLoad
 			l.Retries, l.Backoff = 2, time.Millisecond
 			if l.Closed = closed; closed {
 				l.Rate = 0
@@ -571,23 +571,23 @@ func TestRecoverAddsWhatMayHaveBeenSent(t *testing.T) {
 	}
 }
 
-func TestReasonIsOneBoundedLine(t *testing.T) {
+func TestErrorTextIsOneLineOfBoundedLength(t *testing.T) {
 	for _, tt := range []struct{ name, in, want string }{
 		{"an empty error", "", "no reason given"},
 		{"several lines", "a\n\tb\r\nc", "a b c"},
 		{"text that is not UTF-8", "a\xff", "a?"},
 		{"a long one, cut within a character", strings.Repeat("x", 199) + "éé", strings.Repeat("x", 199) + "…"},
 	} {
-		if got := reason(errors.New(tt.in)); got != tt.want {
+		if got := errorText(errors.New(tt.in)); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
 // The test makes the pacer oversleep once.
-func TestALoadSaysWhenItStoodStillItself(t *testing.T) {
+func TestLoadReportsGeneratorStalls(t *testing.T) {
 	const at, long = 300 * time.Millisecond, 400 * time.Millisecond
-	light, s := someLoad, &store{}
+	light, s := testLoad, &store{}
 	light.Rate, light.Clients = 200, 4
 	spec := Spec{
 		Zero: clock.Raw() + int64(10*time.Millisecond), Load: light,
@@ -620,14 +620,14 @@ func TestALoadSaysWhenItStoodStillItself(t *testing.T) {
 }
 
 // A failed attempt is retried as a separate operation that has the due time of the first attempt.
-func TestClientsTryAgain(t *testing.T) {
+func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Rate, l.Clients, l.Retries, l.Backoff = 200, 100, 2, 10*time.Millisecond
 		s := &store{before: func(n int, req history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Unknown, Err: errors.New("no answer")}, req.Key == "k1" || n%2 == 1
 		}}
-		_, ops := offer(t, s, l, 500*time.Millisecond)
+		_, ops := runLoad(t, s, l, 500*time.Millisecond)
 		tries := map[int64][]history.Op{}
 		values := map[string]bool{}
 		for _, op := range ops {
@@ -659,10 +659,10 @@ func TestClientsTryAgain(t *testing.T) {
 	})
 }
 
-func TestALoadCanGoOnForLonger(t *testing.T) {
+func TestEndAtExtendsRunningLoad(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			l.Closed = closed
 			if closed {
 				l.Rate = 0
@@ -702,7 +702,7 @@ func TestSomeCompareAndSwapsMismatchWithoutContention(t *testing.T) {
 			Keys: 1, Dist: "uniform", ValueSize: 16, Rate: 200, Clients: 1, Timeout: time.Second,
 			Mix: []plan.Share{{Kind: "put", P: 0.5}, {Kind: "cas", P: 0.5}},
 		}
-		_, ops := offer(t, &store{}, l, time.Second)
+		_, ops := runLoad(t, &store{}, l, time.Second)
 		mismatch := func(op history.Op) bool { return op.Kind == history.CAS && op.Result != nil && !op.Swapped }
 		if !slices.ContainsFunc(ops, mismatch) {
 			t.Error("every cas of an existing key swapped")

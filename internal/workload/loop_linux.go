@@ -13,16 +13,16 @@ import (
 
 // Tuning of the event loop.
 const (
-	batch      = 32                     // number of operations that are planned or recorded at a time
-	batchNeeds = 150 * time.Microsecond // idle time that a batch needs in order to delay no operation
+	batchSize     = 32                     // number of operations that are planned or recorded at a time
+	batchIdleTime = 150 * time.Microsecond // idle time that a batch needs in order to delay no operation
 	// yieldInterval is how long the loop may keep the processor from other goroutines, such as those that flush the
 	// spool and handle the supervisor's calls.
-	yieldEvery = 5 * time.Millisecond
+	yieldInterval = 5 * time.Millisecond
 	// fallbackOps is how many of a client's operations go to worker goroutines after a reply that the loop could not
 	// handle.
-	cooldown = 4
+	fallbackOps = 4
 	// maxPrepaddedSize is the size in bytes of the largest value that is padded in advance.
-	planBytes = 4 << 10
+	maxPrepaddedSize = 4 << 10
 )
 
 // An eventLoop drives an open loop of [Direct] clients from the pacer's goroutine.
@@ -33,91 +33,91 @@ const (
 // timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
-	poller  *epoll.Poller
-	lanes   []lane // indexed by client slot
-	planned []item // planned operations; the next one is at index taken
-	taken   int
-	flying  []flight  // sent attempts in call order; some may have ended
-	active  int       // number of attempts in flight
-	ended   []attempt // attempts that have ended but are not recorded yet
-	out, in []byte
+	poller       *epoll.Poller
+	loopClients  []loopClient // indexed by client slot
+	planned      []item       // planned operations; the next one is at index taken
+	taken        int
+	sentAttempts []sentAttempt // sent attempts in call order; some may have ended
+	active       int           // number of attempts in flight
+	ended        []attempt     // attempts that have ended but are not recorded yet
+	out, in      []byte
 
-	yielded, polled time.Duration // when the loop last yielded and last polled
-	blind           bool          // events may have arrived since the last poll
+	lastYield, lastPoll time.Duration // when the loop last yielded and last polled
+	needsPoll           bool          // events may have arrived since the last poll
 }
 
 // A loopClient is the event loop's state for one client.
-type lane struct {
-	direct  Direct // nil until the client's first operation
-	watched []int  // the client's sockets in the poller; empty while a goroutine has the client
-	skip    int    // how many more operations go to a goroutine
-	fd      int    // the socket of the attempt in flight, or -1
-	attempt attempt
+type loopClient struct {
+	direct          Direct // nil until the client's first operation
+	watchedFDs      []int  // the client's sockets in the poller; empty while a goroutine has the client
+	fallbackOpsLeft int    // how many more operations go to a goroutine
+	fd              int    // the socket of the attempt in flight, or -1
+	attempt         attempt
 }
 
 // A sentAttempt identifies an attempt that the event loop has sent, so that the loop can enforce its timeout.
-type flight struct {
+type sentAttempt struct {
 	slot int
 	call time.Duration
 }
 
 // newDriver returns an event loop if the load's clients support one, and a [goroutineDriver] otherwise.
 func newDriver(l *load) driver {
-	e := &eventLoop{caller: caller{load: l}, lanes: make([]lane, len(l.clients)), in: make([]byte, 64<<10)}
+	e := &eventLoop{caller: caller{load: l}, loopClients: make([]loopClient, len(l.clients)), in: make([]byte, 64<<10)}
 	if d, ok := l.clients[0].(Director); !ok || d.Direct() == nil {
-		return goroutines{l}
+		return goroutineDriver{l}
 	}
-	for slot := range e.lanes {
-		e.lanes[slot] = lane{fd: -1, attempt: attempt{slot: slot}}
+	for slot := range e.loopClients {
+		e.loopClients[slot] = loopClient{fd: -1, attempt: attempt{slot: slot}}
 	}
 	var err error
 	if e.poller, err = epoll.New(); err != nil {
 		warn(fmt.Errorf("no event loop: %w", err))
-		return goroutines{l}
+		return goroutineDriver{l}
 	}
 	return e
 }
 
-func (e *eventLoop) next() item {
+func (e *eventLoop) firstUnrecordedAttempt() item {
 	if e.taken == len(e.planned) {
-		e.plan()
+		e.planBatch()
 	}
 	e.taken++
 	return e.planned[e.taken-1]
 }
 
 // planBatch refills the batch of planned operations.
-func (e *eventLoop) plan() {
+func (e *eventLoop) planBatch() {
 	e.planned = slices.Delete(e.planned, 0, e.taken)
 	e.taken = 0
-	for len(e.planned) < batch {
-		it := goroutines{e.load}.next()
+	for len(e.planned) < batchSize {
+		it := goroutineDriver{e.load}.firstUnrecordedAttempt()
 		size, _ := history.SizeOf(it.row.Value)
-		if it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= planBytes {
-			it.wire = e.spec.padding().OnWire(history.Kind(it.row.Kind), it.row.Value)
+		if it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= maxPrepaddedSize {
+			it.paddedValue = e.spec.padding().OnWire(history.Kind(it.row.Kind), it.row.Value)
 		}
 		e.planned = append(e.planned, it)
 	}
 }
 
-// start sends an operation, or hands it over to a goroutine.
-func (e *eventLoop) start(slot int, it item) {
-	if e.blind {
-		e.handle(e.poller.Poll()) // a node may have closed the connection
+// startTimer sends an operation, or hands it over to a goroutine.
+func (e *eventLoop) startTimer(slot int, it item) {
+	if e.needsPoll {
+		e.handleEvents(e.poller.Poll()) // a node may have closed the connection
 	}
-	ln := &e.lanes[slot]
+	lc := &e.loopClients[slot]
 	epoch := e.audit.epoch.Load()
-	if ln.skip > 0 || processors.many.Load() || e.audit.suspects(slot, it.row) {
-		ln.skip = max(ln.skip-1, 0)
+	if lc.fallbackOpsLeft > 0 || globalScaler.multiProc.Load() || e.audit.mayNeedRead(slot, it.row) {
+		lc.fallbackOpsLeft = max(lc.fallbackOpsLeft-1, 0)
 		e.handOver(slot, it)
 		return
 	}
-	if ln.direct == nil {
-		ln.direct = e.clients[slot].(Director).Direct() // all clients of a pool have the same type
+	if lc.direct == nil {
+		lc.direct = e.clients[slot].(Director).Direct() // all clients of a pool have the same type
 	}
-	a := &ln.attempt
+	a := &lc.attempt
 	e.prepare(a, it)
-	fd, request := ln.direct.Prepare(a.req, e.out[:0])
+	fd, request := lc.direct.Prepare(a.req, e.out[:0])
 	if request == nil || !e.watch(slot, fd) {
 		e.handOver(slot, a.item)
 		return
@@ -125,127 +125,127 @@ func (e *eventLoop) start(slot int, it item) {
 	e.out = request
 	e.begin(a)
 	a.epoch = epoch
-	ln.fd = fd
+	lc.fd = fd
 	e.active++
-	e.flying = append(e.flying, flight{slot, a.call})
+	e.sentAttempts = append(e.sentAttempts, sentAttempt{slot, a.call})
 	if n := epoll.Send(fd, request); n < len(request) {
-		e.resume(slot, n, nil)
+		e.resumeOnGoroutine(slot, n, nil)
 	}
 }
 
 // watch adds a socket to the poller, and reports whether it is open and has nothing to read.
 func (e *eventLoop) watch(slot, fd int) bool {
-	ln := &e.lanes[slot]
-	if slices.Contains(ln.watched, fd) {
+	lc := &e.loopClients[slot]
+	if slices.Contains(lc.watchedFDs, fd) {
 		return true
 	}
 	if !epoll.Quiet(fd) || e.poller.Add(fd, slot) != nil {
 		return false
 	}
-	ln.watched = append(ln.watched, fd)
+	lc.watchedFDs = append(lc.watchedFDs, fd)
 	return true
 }
 
-func (e *eventLoop) unwatch(ln *lane) {
-	for _, fd := range ln.watched {
+func (e *eventLoop) unwatch(lc *loopClient) {
+	for _, fd := range lc.watchedFDs {
 		e.poller.Remove(fd)
 	}
-	ln.watched = ln.watched[:0]
+	lc.watchedFDs = lc.watchedFDs[:0]
 }
 
 // handOver gives a client to a goroutine, which may close the sockets and appends to the client's log.
 func (e *eventLoop) handOver(slot int, it item) {
-	e.unwatch(&e.lanes[slot])
-	e.settle()
+	e.unwatch(&e.loopClients[slot])
+	e.recordEnded()
 	e.assign(slot, it)
 }
 
 // resumeOnGoroutine hands the attempt in flight over to a goroutine, which continues it. written is the number of bytes
 // already sent, or wholeRequest.
-func (e *eventLoop) resume(slot, written int, received []byte) {
-	ln := &e.lanes[slot]
+func (e *eventLoop) resumeOnGoroutine(slot, written int, received []byte) {
+	lc := &e.loopClients[slot]
 	if written > 0 {
-		ln.attempt.onWire = true
-		ln.direct.Resume(e.clock.Time(ln.attempt.call), written, slices.Clone(received))
+		lc.attempt.alreadySent = true
+		lc.direct.Resume(e.clock.Time(lc.attempt.call), written, slices.Clone(received))
 	}
-	ln.fd = -1
-	ln.skip = cooldown
+	lc.fd = -1
+	lc.fallbackOpsLeft = fallbackOps
 	e.active--
-	e.handOver(slot, item{begun: new(ln.attempt)})
+	e.handOver(slot, item{resumed: new(lc.attempt)})
 }
 
 // wholeRequest is a byte count that means that all of a request was sent.
-const all = math.MaxInt
+const wholeRequest = math.MaxInt
 
-// handle reads the replies that have arrived.
-func (e *eventLoop) handle(events []epoll.Event) {
-	e.blind = false
+// handleEvents reads the replies that have arrived.
+func (e *eventLoop) handleEvents(events []epoll.Event) {
+	e.needsPoll = false
 	// No request is sent until all events are handled, so each event belongs to the attempt that is in flight.
 	var freed []int
 	for _, ev := range events {
-		ln := &e.lanes[ev.ID]
+		lc := &e.loopClients[ev.ID]
 		switch {
-		case !slices.Contains(ln.watched, ev.FD): // an earlier event has removed the socket from the poller
-		case ln.fd < 0:
-			e.unwatch(ln) // the next operation inspects the socket
-		case ev.FD != ln.fd || ev.Closed:
-			e.resume(ev.ID, all, nil)
+		case !slices.Contains(lc.watchedFDs, ev.FD): // an earlier event has removed the socket from the poller
+		case lc.fd < 0:
+			e.unwatch(lc) // the next operation inspects the socket
+		case ev.FD != lc.fd || ev.Closed:
+			e.resumeOnGoroutine(ev.ID, wholeRequest, nil)
 		case e.receive(ev.ID):
 			freed = append(freed, ev.ID)
 		}
 	}
 	for _, slot := range freed {
-		if it, queued := e.queue.release(slot, e.lanes[slot].attempt.ret); queued {
-			e.start(slot, it)
+		if it, queued := e.queue.release(slot, e.loopClients[slot].attempt.ret); queued {
+			e.startTimer(slot, it)
 		}
 	}
 }
 
 // receive reads a client's reply and reports whether the attempt succeeded. If not, a goroutine continues the attempt.
 func (e *eventLoop) receive(slot int) bool {
-	ln := &e.lanes[slot]
-	received := e.in[:epoll.Receive(ln.fd, e.in)]
-	rep, ok := ln.direct.Parse(ln.attempt.req, received)
+	lc := &e.loopClients[slot]
+	received := e.in[:epoll.Receive(lc.fd, e.in)]
+	rep, ok := lc.direct.Parse(lc.attempt.req, received)
 	if !ok {
-		e.resume(slot, all, received)
+		e.resumeOnGoroutine(slot, wholeRequest, received)
 		return false
 	}
-	e.end(&ln.attempt, rep)
-	ln.fd = -1
+	e.end(&lc.attempt, rep)
+	lc.fd = -1
 	e.active--
 	// If the load has cas operations, record the attempt at once: a cas expects the latest value that any client has
 	// seen.
-	e.ended = append(e.ended, ln.attempt)
-	if len(e.ended) == batch || e.seen.values != nil {
-		e.settle()
+	e.ended = append(e.ended, lc.attempt)
+	if len(e.ended) == batchSize || e.lastSeen.values != nil {
+		e.recordEnded()
 	}
 	return true
 }
 
 // recordEnded records the attempts that have ended.
-func (e *eventLoop) settle() {
+func (e *eventLoop) recordEnded() {
 	for i := range e.ended {
 		a := &e.ended[i]
-		e.retry.earn()
-		e.lateBy(a.item, a.call)
+		e.retry.depositForOp()
+		e.recordLateness(a.item, a.call)
 		e.record(a)
 	}
-	processors.looped.Add(int64(len(e.ended)))
+	globalScaler.loopOps.Add(int64(len(e.ended)))
 	clear(e.ended)
 	e.ended = e.ended[:0]
 }
 
 // expire hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
 func (e *eventLoop) expire(now time.Duration) time.Duration {
-	for ; len(e.flying) > 0; e.flying = e.flying[1:] {
-		f := e.flying[0]
-		if ln := &e.lanes[f.slot]; ln.fd < 0 || ln.attempt.call != f.call {
+	for ; len(e.sentAttempts) > 0; e.sentAttempts = e.sentAttempts[1:] {
+		f := e.sentAttempts[0]
+		if lc := &e.loopClients[f.slot]; lc.fd < 0 || lc.attempt.call != f.call {
 			continue
 		}
 		if at := f.call + e.spec.Load.Timeout; at > now {
 			return at
 		}
-		e.resume(f.slot, all, nil)
+		e.resumeOnGoroutine(f.slot, wholeRequest, nil)
 	}
 	return math.MaxInt64
 }
@@ -255,39 +255,39 @@ func (e *eventLoop) expire(now time.Duration) time.Duration {
 func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 	for {
 		now := e.clock.Now()
-		if now >= until && now-e.polled < batchNeeds {
+		if now >= until && now-e.lastPoll < batchIdleTime {
 			return ctx.Err()
 		}
 		wait := min(until, e.expire(now)) - now
-		if len(e.ended) > 0 && (now-e.ended[0].ret > yieldEvery && wait > batchNeeds || wait > yieldEvery) {
-			e.settle()
-			if e.taken >= batch/2 {
-				e.plan()
+		if len(e.ended) > 0 && (now-e.ended[0].ret > yieldInterval && wait > batchIdleTime || wait > yieldInterval) {
+			e.recordEnded()
+			if e.taken >= batchSize/2 {
+				e.planBatch()
 			}
 			continue
 		}
 		var err error
 		var events []epoll.Event
-		keep := e.queue.busy.Load() == int64(e.active) && e.readingAhead.Load() == 0 && now-e.yielded < yieldEvery
+		keepProcessor := e.queue.busy.Load() == int64(e.active) && e.readsAhead.Load() == 0 && now-e.lastYield < yieldInterval
 		switch {
-		case keep && (wait <= yieldEvery || e.active > 0):
-			events, err = e.poller.Wait(min(wait, yieldEvery))
+		case keepProcessor && (wait <= yieldInterval || e.active > 0):
+			events, err = e.poller.Wait(min(wait, yieldInterval))
 		case e.active > 0:
 			events, err = e.poller.Park(wait)
-			e.yielded = e.clock.Now()
+			e.lastYield = e.clock.Now()
 		default:
-			e.blind = true
-			err = goroutines{e.load}.sleep(ctx, until)
-			e.yielded = e.clock.Now()
+			e.needsPoll = true
+			err = goroutineDriver{e.load}.sleep(ctx, until)
+			e.lastYield = e.clock.Now()
 			return err
 		}
 		if err != nil {
 			warn(err)
 			return err
 		}
-		e.polled = e.clock.Now()
-		e.handle(events)
-		if e.polled >= until {
+		e.lastPoll = e.clock.Now()
+		e.handleEvents(events)
+		if e.lastPoll >= until {
 			return ctx.Err()
 		}
 	}
@@ -296,6 +296,6 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 // stop hands the attempts in flight over to the goroutines.
 func (e *eventLoop) stop() {
 	e.expire(math.MaxInt64)
-	e.settle()
+	e.recordEnded()
 	e.poller.Close()
 }

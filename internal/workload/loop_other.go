@@ -2,4 +2,4 @@
 
 package workload
 
-func newDriver(l *load) driver { return goroutines{l} }
+func newDriver(l *load) driver { return goroutineDriver{l} }

@@ -12,7 +12,7 @@ import (
 )
 
 // passProgressInterval is how often a [keyPass] reports its progress.
-const passNewsEvery = 2 * time.Second
+const passProgressInterval = 2 * time.Second
 
 // A KeyProgress is the progress of the preload or of the final reads.
 type KeyProgress struct {
@@ -25,10 +25,10 @@ type KeyProgress struct {
 // A keyPass sends one operation for each of many keys, outside the measured load. Its clients use the leader,
 // whatever the load prefers.
 type keyPass struct {
-	name          string // the phase in the history
+	phase         string // the phase in the history
 	keys, clients int
-	patience      time.Duration // the pass ends if no key succeeds for this long
-	news          func(News)    // receives progress updates; may be nil
+	idleTimeout   time.Duration // the pass ends if no key succeeds for this long
+	notify        func(News)    // receives progress updates; may be nil
 	atReplicas    bool          // the pass bypasses a proxy; see [Spec.Replicas]
 }
 
@@ -49,9 +49,9 @@ func (k keyPass) run(
 	if c, ok := d.(Costly); ok && c.MostClients() > 0 {
 		k.clients = min(k.clients, c.MostClients())
 	}
-	to := p.spec.leader()
+	to := p.spec.leaderCluster()
 	if k.atReplicas {
-		to = p.spec.atReplicas().leader()
+		to = p.spec.atReplicas().leaderCluster()
 	}
 	var workers sync.WaitGroup
 	var next, done atomic.Int64
@@ -63,10 +63,10 @@ func (k keyPass) run(
 			workers.Wait()
 			return nil, fmt.Errorf("create client: %w", err)
 		}
-		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
+		c := &passClient{client, p, p.rec.Log(), p.newClientNumber()}
 		workers.Go(func() {
 			defer c.Close()
-			_ = warm(ctx, []Client{client}) // if the client is not ready, its operations fail with the reason
+			_ = warmUp(ctx, []Client{client}) // if the client is not ready, its operations fail with the reason
 			for n := int(next.Add(1)) - 1; n < k.keys; n = int(next.Add(1)) - 1 {
 				if ctx.Err() != nil || !do(ctx, c, n) {
 					failed[i] = append(failed[i], n)
@@ -77,7 +77,7 @@ func (k keyPass) run(
 		})
 	}
 	var watcher sync.WaitGroup
-	watcher.Go(func() { k.watch(ctx, p.rec, &done); cancel() })
+	watcher.Go(func() { k.flushAndReport(ctx, p.rec, &done); cancel() })
 	workers.Wait()
 	cancel()
 	watcher.Wait()
@@ -86,28 +86,28 @@ func (k keyPass) run(
 
 // flushAndReport periodically flushes the spool and reports progress. It returns when ctx ends, the spool fails or the
 // pass stalls.
-func (k keyPass) watch(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
+func (k keyPass) flushAndReport(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
 	began := time.Now()
 	advanced := began
 	reported := began
 	last := int64(0)
-	for sleepUntil(ctx, time.Now().Add(min(flushEvery, k.patience))) == nil && rec.Flush() == nil {
+	for sleepUntil(ctx, time.Now().Add(min(flushInterval, k.idleTimeout))) == nil && rec.Flush() == nil {
 		now := time.Now()
 		if n := done.Load(); n > last {
 			advanced = now
 			last = n
 		}
-		if now.Sub(advanced) >= k.patience {
+		if now.Sub(advanced) >= k.idleTimeout {
 			return
 		}
-		if k.news != nil && now.Sub(reported) >= passNewsEvery {
-			k.news(News{Keys: &KeyProgress{k.name, int(last), k.keys, now.Sub(began)}})
+		if k.notify != nil && now.Sub(reported) >= passProgressInterval {
+			k.notify(News{Keys: &KeyProgress{k.phase, int(last), k.keys, now.Sub(began)}})
 			reported = now
 		}
 	}
 }
 
-func (c *passClient) within(ctx context.Context, timeout time.Duration, req history.Request) history.Reply {
+func (c *passClient) doWithTimeout(ctx context.Context, timeout time.Duration, req history.Request) history.Reply {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return c.Do(ctx, req)
@@ -117,12 +117,12 @@ func (c *passClient) within(ctx context.Context, timeout time.Duration, req hist
 func (c *passClient) record(op *history.Op) {
 	c.log.Add(op)
 	if op.Outcome == history.Unknown {
-		c.number = c.pool.newNumber()
+		c.number = c.pool.newClientNumber()
 	}
 }
 
 // retryUntilOK repeats try with a backoff until it succeeds or ctx ends, and reports whether it succeeded.
-func untilDone(ctx context.Context, try func() bool) bool {
+func retryUntilOK(ctx context.Context, try func() bool) bool {
 	for pause := 5 * time.Millisecond; !try(); pause = min(2*pause, 200*time.Millisecond) {
 		if sleepUntil(ctx, time.Now().Add(pause)) != nil {
 			return false

@@ -12,11 +12,11 @@ import (
 
 // Limits of the preload, which writes every key before a load.
 const (
-	preloaders     = 256      // high, so that a store commits in large batches
-	preloadBytes   = 16 << 20 // total size of the values in flight
-	preloadTimeout = 10 * time.Second
+	maxPassClients  = 256      // high, so that a store commits in large batches
+	maxPreloadBytes = 16 << 20 // total size of the values in flight
+	preloadTimeout  = 10 * time.Second
 	// preloadIdleTimeout ends the preload if the store acknowledges no write for this long.
-	preloadWithin = 2 * preloadTimeout
+	preloadIdleTimeout = 2 * preloadTimeout
 )
 
 // ErrPreload reports a store that stopped accepting the writes of a preload. It matches [ErrNoneSucceeded].
@@ -32,37 +32,37 @@ func (preloadError) Unwrap() error { return ErrNoneSucceeded }
 //
 // An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The next
 // attempt writes a different value.
-func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
+func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
 	l := p.spec.Load
 	kind := p.workload.Write("").Kind
 	var ticks atomic.Int64
 	ticks.Store(-int64(time.Second))
 	var lastErr atomic.Pointer[error]
 	pass := keyPass{
-		name: history.Preload, keys: l.Keys, clients: min(preloaders, max(1, preloadBytes/max(1, l.ValueSize))),
-		patience: preloadWithin, news: news,
+		phase: history.Preload, keys: l.Keys, clients: min(maxPassClients, max(1, maxPreloadBytes/max(1, l.ValueSize))),
+		idleTimeout: preloadIdleTimeout, notify: notify,
 	}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		id := history.Preloaded + int64(n)
-		return untilDone(ctx, func() bool {
-			op, req := p.request(id, kind, keyName(n))
+		return retryUntilOK(ctx, func() bool {
+			op, req := p.newOp(id, kind, keyName(n))
 			op.Phase = history.Preload
 			op.Client = c.number
 			op.Call = ticks.Add(1)
-			rep := c.within(ctx, max(preloadTimeout, l.Timeout), req)
+			rep := c.doWithTimeout(ctx, max(preloadTimeout, l.Timeout), req)
 			op.Due = op.Call
 			op.Return = ticks.Add(1)
-			p.fill(&op, req, &rep, new(string))
+			p.applyReply(&op, req, &rep, new(string))
 			if op.Outcome != history.OK && ctx.Err() == nil {
 				lastErr.Store(new(errors.New(op.Error)))
 			}
 			if op.Outcome != history.Fail {
 				c.record(&op)
 				p.written.add(op.Key)
-				p.audit.wrote(op.Key, firstEpoch)
+				p.audit.noteWrite(op.Key, firstEpoch)
 				if op.Value != nil {
 					p.audit.versions.begin(op.Key, *op.Value)
-					p.audit.versions.ended(&op)
+					p.audit.versions.noteOutcome(&op)
 				}
 				id += history.Again
 			}
@@ -83,7 +83,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 }
 
 // newOp returns the workload's operation with the given id, and its request with the value padded for sending.
-func (p *pool) request(id int64, kind history.Kind, key string) (history.Op, history.Request) {
+func (p *pool) newOp(id int64, kind history.Kind, key string) (history.Op, history.Request) {
 	req := p.workload.Stream(id, kind, key)
 	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}
 	if req.Value != "" {

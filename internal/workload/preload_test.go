@@ -25,7 +25,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 		{"a key is lost", func(s *store, _ history.Request) { delete(s.values, "k499") }, checker.Illegal},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			l.Keys, l.Dist, l.Rate = 500, "sequential", 100
 			l.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "cas", P: 0.5}}
 			var timedOut history.Request
@@ -47,7 +47,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 				t.Fatalf("%d keys preloaded, %v", len(s.values), err)
 			}
 			spec.Zero = clock.Raw()
-			p.adopt(spec)
+			p.updateSpec(spec)
 			if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 				t.Fatal(err)
 			}
@@ -78,7 +78,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 
 func TestPreloadReportsAStoreThatIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Keys = 12
 		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Fail, Err: errors.New("out of memory")}, n > 10

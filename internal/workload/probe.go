@@ -23,7 +23,7 @@ type Refusal struct {
 // send repeats the probe's request, and returns nil if it succeeded within p.Within. Each attempt gets a third of that
 // time, or the load's timeout if that is longer.
 func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
-	c, err := d.Dial(ctx, s.leader())
+	c, err := d.Dial(ctx, s.leaderCluster())
 	if err != nil {
 		return nil, fmt.Errorf("create client: %w", err)
 	}

@@ -2,7 +2,7 @@ package workload
 
 import "testing"
 
-func TestProcessorsFollowTheLoad(t *testing.T) {
+func TestProcScalerAdjustsGOMAXPROCSToCPUUse(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		cpus, procs      int
@@ -18,10 +18,10 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 		{"one CPU", 1, 1, 0, 100, 1, 1},
 		{"after a burst", 16, 8, 0, 100, 0.5, 1},
 	} {
-		s := scaler{cpus: tt.cpus, procs: tt.procs}
-		for range 3 * scaleDown {
-			s.looped.Store(tt.looped)
-			s.assigned.Store(tt.assigned)
+		s := procScaler{cpus: tt.cpus, procs: tt.procs}
+		for range 3 * scaleDownIntervals {
+			s.loopOps.Store(tt.looped)
+			s.goroutineOps.Store(tt.assigned)
 			s.step(tt.used)
 		}
 		if s.procs != tt.want {

@@ -50,7 +50,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 		if !p.dialsPrograms() {
 			return c, nil
 		}
-		if err := warm(ctx, []Client{c}); err != nil {
+		if err := warmUp(ctx, []Client{c}); err != nil {
 			_ = c.Close() // nothing was written through it
 			return nil, fmt.Errorf("start a client for audit reads: %w", err)
 		}
@@ -100,8 +100,8 @@ func (r *readerPool) add(ctx context.Context) error {
 	return nil
 }
 
-// fill connects all readers.
-func (r *readerPool) fill(ctx context.Context) error {
+// connectAll connects all readers.
+func (r *readerPool) connectAll(ctx context.Context) error {
 	for range cap(r.idle) {
 		if err := r.add(ctx); err != nil {
 			return err

@@ -22,18 +22,18 @@ const lostReason = "lost: the load generator ended before it recorded this opera
 // planned write that was due and is not in the spool is added with an unknown outcome. That is sound, since an unknown
 // operation may also never have happened. A lost cas is recorded as a put, because its expected value is lost.
 func Recover(s Spec) error {
-	return convert(s, s.lost)
+	return convertSpool(s, s.lostOps)
 }
 
 // isTimingDependent reports whether the operations depend on the times of their calls, so that lost operations cannot
 // be derived from the plan. [Recover] then sets the outcome to unknown for each operation that a lost one may have
 // affected.
-func (s Spec) unplanned() bool { return s.Load.Closed && s.Load.Entries != nil }
+func (s Spec) isTimingDependent() bool { return s.Load.Closed && s.Load.Entries != nil }
 
 // lostOps yields the planned writes that may have been sent but are not in the spool, in order of their due times.
-func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[history.Op] {
+func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op] {
 	return func(yield func(history.Op) bool) {
-		if !s.Load.Source().Keyed || s.unplanned() {
+		if !s.Load.Source().Keyed || s.isTimingDependent() {
 			return
 		}
 		stream := NewStream(s.Load, s.Seed)
@@ -44,7 +44,7 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 			if s.Load.Closed {
 				// Operations begin in plan order, so those that missed the last flush directly follow the last recorded
 				// ones.
-				missed := int64(float64(last) * 2 * float64(flushEvery) / float64(max(until-s.Start, flushEvery)))
+				missed := int64(float64(last) * 2 * float64(flushInterval) / float64(max(until-s.Start, flushInterval)))
 				if row.Op > last+missed+int64(s.Load.PoolSize()) {
 					return
 				}
@@ -59,7 +59,7 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 			if kind.IsRead() {
 				continue
 			}
-			for try := known.next(row.Op); try <= s.Load.Retries; try++ {
+			for try := known.firstUnrecordedAttempt(row.Op); try <= s.Load.Retries; try++ {
 				sent := stream.retry(row, row.Op+int64(try)*history.Again)
 				op := history.Op{
 					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
@@ -83,11 +83,11 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 }
 
 // writeHistory converts the spool into history.jsonl, sorted by call time, and syncs it.
-func finish(s Spec) error { return convert(s, nil) }
+func writeHistory(s Spec) error { return convertSpool(s, nil) }
 
 // convertSpool writes s.History from s.Spool, and adds the operations from missing if that is not nil. It writes a
 // temporary file and renames it, so the history is either complete or absent.
-func convert(s Spec, missing func(known spooled, last int64, until time.Duration) iter.Seq[history.Op]) (err error) {
+func convertSpool(s Spec, missing func(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op]) (err error) {
 	in, err := os.Open(s.Spool)
 	if err != nil {
 		return fmt.Errorf("open spool: %w", err)
@@ -100,12 +100,12 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 	next := func() (history.Op, bool) { return history.Op{}, false }
 	certain := int64(math.MaxInt64) // replies up to this time keep their outcome
 	if missing != nil {
-		known, last, until, err := survey(in, st.Size())
+		known, last, until, err := indexSpool(in, st.Size())
 		if err != nil {
 			return err
 		}
-		if s.unplanned() { // a lost operation was called at most a timeout before the last flush
-			certain = int64(until - 2*(s.Load.Timeout+flushEvery))
+		if s.isTimingDependent() { // a lost operation was called at most a timeout before the last flush
+			certain = int64(until - 2*(s.Load.Timeout+flushInterval))
 		}
 		var stop func()
 		next, stop = iter.Pull(missing(known, last, until))
@@ -153,18 +153,18 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 }
 
 // A spoolIndex records which operations a spool contains.
-type spooled struct {
-	first  []uint64      // bitmap of the operations with a recorded attempt
-	failed map[int64]int // index of the latest attempt of each operation that did not succeed
+type spoolIndex struct {
+	attempted         []uint64      // bitmap of the operations with a recorded attempt
+	lastFailedAttempt map[int64]int // index of the latest attempt of each operation that did not succeed
 }
 
 // firstUnrecordedAttempt returns the index of an operation's first attempt that may have been sent but is not in the
 // spool. It returns math.MaxInt if the operation succeeded.
-func (k spooled) next(op int64) int {
-	if op/64 >= int64(len(k.first)) || k.first[op/64]&(1<<(op%64)) == 0 {
+func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
+	if op/64 >= int64(len(k.attempted)) || k.attempted[op/64]&(1<<(op%64)) == 0 {
 		return 0
 	}
-	if try, failed := k.failed[op]; failed {
+	if try, failed := k.lastFailedAttempt[op]; failed {
 		return try + 1
 	}
 	return math.MaxInt
@@ -172,8 +172,8 @@ func (k spooled) next(op int64) int {
 
 // indexSpool returns the operations in a spool, the highest operation number, and the time of the last reply. No
 // recorded operation can have observed an operation that was sent after that time.
-func survey(r io.ReaderAt, size int64) (k spooled, last int64, until time.Duration, err error) {
-	k.failed = map[int64]int{}
+func indexSpool(r io.ReaderAt, size int64) (k spoolIndex, last int64, until time.Duration, err error) {
+	k.lastFailedAttempt = map[int64]int{}
 	for op, err := range history.ReadSpool(r, size) {
 		if errors.Is(err, history.ErrTorn) {
 			break
@@ -188,15 +188,15 @@ func survey(r io.ReaderAt, size int64) (k spooled, last int64, until time.Durati
 		id := op.ID % history.Again
 		try := int(op.ID / history.Again)
 		if op.Outcome == history.OK {
-			delete(k.failed, id)
+			delete(k.lastFailedAttempt, id)
 		} else {
-			k.failed[id] = try
+			k.lastFailedAttempt[id] = try
 		}
 		last = max(last, id)
-		if need := int(id/64) + 1; need > len(k.first) {
-			k.first = append(slices.Grow(k.first, need), make([]uint64, need-len(k.first))...)
+		if need := int(id/64) + 1; need > len(k.attempted) {
+			k.attempted = append(slices.Grow(k.attempted, need), make([]uint64, need-len(k.attempted))...)
 		}
-		k.first[id/64] |= 1 << (id % 64)
+		k.attempted[id/64] |= 1 << (id % 64)
 	}
 	return k, last, until, nil
 }

@@ -13,10 +13,10 @@ type Report = run.LoadData
 
 // Limits on recording the generator's own stalls.
 const (
-	stillLeast  = 10 * time.Millisecond  // shorter delays are normal for timers and garbage collection
-	stillClosed = 100 * time.Millisecond // higher, because a closed loop has no priority over the nodes
-	stillMost   = 5000                   // beyond this number, the last recorded stall is extended
-	beat        = 10 * time.Millisecond  // how often the generator checks for a stall
+	minStallOpenLoop   = 10 * time.Millisecond  // shorter delays are normal for timers and garbage collection
+	minStallClosedLoop = 100 * time.Millisecond // higher, because a closed loop has no priority over the nodes
+	maxStalls          = 5000                   // beyond this number, the last recorded stall is extended
+	stallCheckInterval = 10 * time.Millisecond  // how often the generator checks for a stall
 )
 
 // A Progress holds the load's metrics of the last second, for live views.
@@ -49,9 +49,9 @@ type News struct {
 
 // A Meter keeps the latencies of the current and the last half second.
 type Meter struct {
-	mu   sync.Mutex
-	now  window
-	last window
+	mu      sync.Mutex
+	current window
+	last    window
 }
 
 type window struct {
@@ -60,13 +60,13 @@ type window struct {
 }
 
 // Add counts an operation with its latency in ns.
-func (m *Meter) Add(ok bool, response int64) {
+func (m *Meter) Add(ok bool, latency int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ok {
-		m.now.ok++
+		m.current.ok++
 	}
-	m.now.hist.Record(response)
+	m.current.hist.Record(latency)
 }
 
 // Turn ends the current half-second window and returns the metrics of the last two windows.
@@ -75,12 +75,12 @@ func (m *Meter) Turn() Progress {
 	defer m.mu.Unlock()
 	var all stats.Hist
 	all.Merge(&m.last.hist)
-	all.Merge(&m.now.hist)
+	all.Merge(&m.current.hist)
 	p := Progress{
-		OKPerS: float64(m.last.ok + m.now.ok),
+		OKPerS: float64(m.last.ok + m.current.ok),
 		P50:    time.Duration(all.Quantile(0.5)), P99: time.Duration(all.Quantile(0.99)),
 	}
-	m.last = m.now
-	m.now = window{}
+	m.last = m.current
+	m.current = window{}
 	return p
 }

@@ -37,12 +37,12 @@ func TestJitterIsSeededAndBounded(t *testing.T) {
 
 func TestRetryBudgetBoundsTheRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := someLoad
+		l := testLoad
 		l.Clients, l.Retries, l.Backoff, l.RetryBudget = 100, 3, time.Millisecond, 0.1
 		s := &store{before: func(int, history.Request) (history.Reply, bool) {
 			return history.Reply{Outcome: history.Fail, Err: errors.New("busy")}, true
 		}}
-		rep, _ := offer(t, s, l, time.Second)
+		rep, _ := runLoad(t, s, l, time.Second)
 		pool := rep.Pool
 		if pool.Retries != rep.Offered/10 || rep.Sent != rep.Offered+pool.Retries || pool.Denied < rep.Offered*9/10 {
 			t.Errorf("%d operations: %d sent, %d retries, %d denied", rep.Offered, rep.Sent, pool.Retries, pool.Denied)
@@ -50,16 +50,16 @@ func TestRetryBudgetBoundsTheRetries(t *testing.T) {
 	})
 }
 
-func TestRetryBudgetSavesOnlyABucketful(t *testing.T) {
+func TestRetryBudgetIsCappedAtBucketSize(t *testing.T) {
 	r := newRetryPolicy(plan.Load{RetryBudget: 0.5}, 1)
 	for range 10_000 {
-		r.earn()
+		r.depositForOp()
 	}
 	n := 0
-	for r.spend() {
+	for r.takeToken() {
 		n++
 	}
-	if n != bucketSize/retryToken {
+	if n != retryBucketSize/retryToken {
 		t.Errorf("%d retries after a long healthy period", n)
 	}
 }
@@ -77,7 +77,7 @@ func TestUsageRecordsWhenThePoolWasFull(t *testing.T) {
 		u := &d.usage
 		u.advance(2 * start)
 		during := int64(start+end) / 2 / u.Step
-		if u.Full != int64(end-start) || u.Queued[during] != 3 || u.Busy[during] != 2 || len(u.Busy) > usageSteps {
+		if u.Full != int64(end-start) || u.Queued[during] != 3 || u.Busy[during] != 2 || len(u.Busy) > maxUsageSteps {
 			t.Errorf("full for %v, want %v; %d steps", time.Duration(u.Full), end-start, len(u.Busy))
 		}
 		if share := u.FullShare(int64(start), int64(2*start)); share < 0.49 || share > 0.51 || u.Busy[0] != 0 {

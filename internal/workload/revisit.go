@@ -10,13 +10,13 @@ import (
 )
 
 // keysReadPerNode is the number of keys that are read from each node after the load.
-const revisitKeys = 20
+const keysReadPerNode = 20
 
 // readFromEachNode reads some written keys from every node, if the load spreads its requests over all nodes. The load's
 // clients may not have used a node since the last fault, and wrong data on a restarted node is visible only to that
 // node's readers. The linearizability check treats these reads as ordinary reads. They do not count as evidence of a
 // lost write.
-func (p *pool) revisit(ctx context.Context, d Dialer, keys []string) error {
+func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) error {
 	spread := p.spec.Load.Endpoints == plan.RouteAny || p.spec.Load.Endpoints == plan.RouteRoundRobin
 	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.Converge ||
 		!slices.Contains(p.spec.Load.Kinds(), string(history.Get)) {
@@ -27,16 +27,16 @@ func (p *pool) revisit(ctx context.Context, d Dialer, keys []string) error {
 		if err != nil {
 			return fmt.Errorf("create client: %w", err)
 		}
-		_ = warm(ctx, []Client{client}) // if the client is not ready, its first read fails
-		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
-		for _, key := range keys[:min(len(keys), revisitKeys)] {
+		_ = warmUp(ctx, []Client{client}) // if the client is not ready, its first read fails
+		c := &passClient{client, p, p.rec.Log(), p.newClientNumber()}
+		for _, key := range keys[:min(len(keys), keysReadPerNode)] {
 			req := p.workload.Final(key)
-			op := history.Op{ID: p.op.Add(1), Client: c.number, Key: key, Kind: req.Kind, Phase: history.Background}
+			op := history.Op{ID: p.maxOpID.Add(1), Client: c.number, Key: key, Kind: req.Kind, Phase: history.Background}
 			op.Call = int64(p.clock.Now())
-			rep := c.within(ctx, p.spec.Load.Timeout, req)
+			rep := c.doWithTimeout(ctx, p.spec.Load.Timeout, req)
 			op.Due = op.Call
 			op.Return = int64(p.clock.Now())
-			p.fill(&op, req, &rep, new(string))
+			p.applyReply(&op, req, &rep, new(string))
 			if op.Outcome != history.OK {
 				break
 			}

@@ -8,10 +8,10 @@ import (
 )
 
 // leaderQueryTimeout limits how long the supervisor waits for a node to report the leader.
-const roleWithin = 3 * time.Second
+const leaderQueryTimeout = 3 * time.Second
 
 // A leaderReply is the supervisor's reply to the load generator's query for the leader.
-type roleAnswer struct {
+type leaderReply struct {
 	Leader string `json:"leader,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
@@ -26,42 +26,42 @@ func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
 
 // SetNodes updates [Cluster.Nodes].
 func (g *Generator) SetNodes(nodes []Node) {
-	_, _, _ = g.send(call{Verb: "nodes", Nodes: nodes}) // an error means that the generator has already exited
+	_, _, _ = g.send(controlCall{Verb: "nodes", Nodes: nodes}) // an error means that the generator has already exited
 }
 
 // answerLeaderQuery asks a node for the leader and sends the result to the load generator.
-func (g *Generator) answerRole(leaderOf LeaderOf, node string, question int64) {
-	ctx, cancel := context.WithTimeout(context.Background(), roleWithin)
+func (g *Generator) answerLeaderQuery(leaderOf LeaderOf, node string, queryID int64) {
+	ctx, cancel := context.WithTimeout(context.Background(), leaderQueryTimeout)
 	defer cancel()
-	var a roleAnswer
+	var a leaderReply
 	var err error
 	if a.Leader, err = leaderOf(ctx, node); err != nil {
 		a.Error = err.Error()
 	}
 	// an error means that the generator has already exited
-	_, _, _ = g.send(call{Verb: "role", Question: question, Role: &a})
+	_, _, _ = g.send(controlCall{Verb: "role", Question: queryID, Role: &a})
 }
 
 // leaderQueries holds the load generator's queries for the leader that the supervisor has not answered yet.
-type roleQuestions struct {
-	mu   sync.Mutex
-	last int64
-	open map[int64]chan roleAnswer
+type leaderQueries struct {
+	mu      sync.Mutex
+	lastID  int64
+	pending map[int64]chan leaderReply
 }
 
 // leaderOf implements [LeaderOf] in the load generator's process.
 func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
-	q := &s.roles
-	reply := make(chan roleAnswer, 1)
+	q := &s.leaderQueries
+	reply := make(chan leaderReply, 1)
 	q.mu.Lock()
-	if q.open == nil {
-		q.open = map[int64]chan roleAnswer{}
+	if q.pending == nil {
+		q.pending = map[int64]chan leaderReply{}
 	}
-	q.last++
-	id := q.last
-	q.open[id] = reply
+	q.lastID++
+	id := q.lastID
+	q.pending[id] = reply
 	q.mu.Unlock()
-	s.send(answer{RoleOf: node, Question: id})
+	s.send(controlReply{RoleOf: node, Question: id})
 	select {
 	case a := <-reply:
 		if a.Error != "" {
@@ -69,17 +69,17 @@ func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
 		}
 		return a.Leader, nil
 	case <-ctx.Done():
-		q.answer(id, roleAnswer{})
+		q.resolve(id, leaderReply{})
 		return "", context.Cause(ctx)
 	}
 }
 
 // resolve delivers the reply to a pending query and removes the query.
-func (q *roleQuestions) answer(id int64, a roleAnswer) {
+func (q *leaderQueries) resolve(id int64, a leaderReply) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if reply := q.open[id]; reply != nil {
+	if reply := q.pending[id]; reply != nil {
 		reply <- a
-		delete(q.open, id)
+		delete(q.pending, id)
 	}
 }

@@ -22,9 +22,9 @@ import (
 
 // Scheduling parameters of the load generator; see raisePriority.
 const (
-	priority  = 10 // lower than that of the link emulator
-	busyLimit = 500 * time.Millisecond
-	niceness  = -10
+	realTimePriority = 10 // lower than that of the link emulator
+	busyLimit        = 500 * time.Millisecond
+	niceness         = -10
 )
 
 // Serve is the main function of the load generator's process, "brownout _load". It returns the exit code when the
@@ -43,7 +43,7 @@ func Serve(dialers Dialers) int {
 	s := &service{conn: os.NewFile(fdControl, "supervisor"), dialers: dialers}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go processors.run(ctx)
+	go globalScaler.run(ctx)
 	err := s.serve()
 	s.close()
 	if err != nil {
@@ -58,11 +58,11 @@ func Serve(dialers Dialers) int {
 // down. If real-time scheduling is not permitted, or a thread runs for busyLimit without blocking, the process falls
 // back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has no schedule to
 // keep and would preempt the nodes for each reply.
-func keepTime() (end func()) {
+func raisePriority() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(busy, syscall.SIGXCPU)
-	if err := sched.RealTime(priority, busyLimit, false); err != nil {
+	if err := sched.RealTime(realTimePriority, busyLimit, false); err != nil {
 		signal.Stop(busy)
 		warn(errors.Join(err, sched.Favour(niceness))) // some threads may already have the real-time priority
 		return func() {}
@@ -85,12 +85,12 @@ func keepTime() (end func()) {
 
 // A service handles the supervisor's calls in the load generator process.
 type service struct {
-	conn    *os.File
-	dialers Dialers
-	outMu   sync.Mutex
-	jobs    sync.WaitGroup
-	roles   roleQuestions
-	nodes   atomic.Pointer[[]Node]
+	conn          *os.File
+	dialers       Dialers
+	outMu         sync.Mutex
+	jobs          sync.WaitGroup
+	leaderQueries leaderQueries
+	nodes         atomic.Pointer[[]Node]
 
 	mu    sync.Mutex         // guards the fields below; the supervisor requests one job at a time
 	stop  context.CancelFunc // cancels the running job; nil if there is none
@@ -98,7 +98,7 @@ type service struct {
 	spool *os.File
 }
 
-func (s *service) send(a answer) {
+func (s *service) send(a controlReply) {
 	b, err := json.Marshal(a)
 	if err != nil {
 		b = fmt.Appendf(nil, `{"id":%d,"error":%q}`, a.ID, err.Error())
@@ -115,7 +115,7 @@ func (s *service) serve() error {
 	defer cancel()
 	in := json.NewDecoder(bufio.NewReader(s.conn))
 	for {
-		var c call
+		var c controlCall
 		err := in.Decode(&c)
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 			return nil
@@ -130,7 +130,7 @@ func (s *service) serve() error {
 			s.nodes.Store(&c.Spec.Nodes)
 			c.Spec.nodes = func() []Node { return *s.nodes.Load() }
 		}
-		if a, ok := s.control(c); ok {
+		if a, ok := s.handleControl(c); ok {
 			s.send(a)
 			continue
 		}
@@ -141,16 +141,16 @@ func (s *service) serve() error {
 		s.mu.Lock()
 		if s.stop != nil {
 			s.mu.Unlock()
-			s.send(answer{ID: c.ID, Error: "load generator: " + c.Verb + " while it is busy"})
+			s.send(controlReply{ID: c.ID, Error: "load generator: " + c.Verb + " while it is busy"})
 			continue
 		}
 		job, stop := context.WithCancel(ctx)
 		s.stop = stop
 		s.mu.Unlock()
 		s.jobs.Go(func() {
-			a := answer{ID: c.ID}
-			if err := s.do(job, c, &a); err != nil {
-				a.fail(fmt.Errorf("%s: %w", c.Verb, err))
+			a := controlReply{ID: c.ID}
+			if err := s.runJob(job, c, &a); err != nil {
+				a.setError(fmt.Errorf("%s: %w", c.Verb, err))
 			}
 			s.mu.Lock()
 			s.stop = nil
@@ -162,30 +162,30 @@ func (s *service) serve() error {
 }
 
 // handleControl handles the calls that are allowed while a job runs. ok is false for any other call.
-func (s *service) control(c call) (a answer, ok bool) {
+func (s *service) handleControl(c controlCall) (a controlReply, ok bool) {
 	a.ID = c.ID
 	switch {
 	case c.Role != nil:
-		s.roles.answer(c.Question, *c.Role)
+		s.leaderQueries.resolve(c.Question, *c.Role)
 	case c.Verb == "nodes":
 		s.nodes.Store(&c.Nodes)
 	case c.Verb == "notice":
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.pool != nil {
-			s.pool.audit.notice(c.Notice)
+			s.pool.audit.handleNotice(c.Notice)
 		}
 	case c.Verb == "health":
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.pool != nil {
-			a.Health = s.pool.streak.after(c.Since, c.End)
+			a.Health = s.pool.streak.healthSince(c.Since, c.End)
 		}
 	case c.Verb == "stop":
 		s.stopJob()
 	case c.Verb == "end":
 		if err := s.endAt(c.End); err != nil {
-			a.fail(err)
+			a.setError(err)
 		}
 	default:
 		return a, false
@@ -212,7 +212,7 @@ func (s *service) endAt(end time.Duration) error {
 }
 
 // runJob performs a call that may take long, and stores its result in a.
-func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
+func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (err error) {
 	if c.Verb == "finish" {
 		return s.finish()
 	}
@@ -226,17 +226,17 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	if err := s.open(ctx, d, *c.Spec); err != nil {
 		return err
 	}
-	news := func(n News) { s.send(answer{News: n}) }
+	notify := func(n News) { s.send(controlReply{News: n}) }
 	switch c.Verb {
 	case "dial": // open has already created the clients
 	case "first":
 		a.First, err = s.pool.firstWrite(ctx, c.Within)
 	case "preload":
-		err = s.pool.preload(ctx, d, news)
+		err = s.pool.preload(ctx, d, notify)
 	case "calibrate":
 		a.MaxPerS, err = s.pool.calibrate(ctx, c.Within)
 	case "run":
-		if err := c.Spec.checkRun(); err != nil {
+		if err := c.Spec.validateForRun(); err != nil {
 			return err
 		}
 		timer, err := timerfd.New()
@@ -245,18 +245,18 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		}
 		defer timer.Close()
 		if !c.Spec.Load.Closed {
-			defer keepTime()()
+			defer raisePriority()()
 		}
-		rep, err := s.pool.run(ctx, timer.Sleep, news)
+		rep, err := s.pool.run(ctx, timer.Sleep, notify)
 		a.Report = &rep
 		return err
 	case "hangup":
-		s.pool.hangUp()
+		s.pool.closeClients()
 	case "release":
 		s.pool.actors.drain(ctx, c.Within)
 		s.pool.close()
 		s.pool.actors = nil
-		s.pool.alone = true
+		s.pool.singleFinalReader = true
 	case "probe":
 		if c.Probe == nil {
 			return errors.New("no probe")
@@ -269,10 +269,10 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 			keys = s.pool.writtenKeys()
 		}
 		a.Back = &Back{Keys: len(keys)}
-		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within, news)
+		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within, notify)
 		a.Back.Took = time.Since(began)
-		if err == nil && a.Back.Missing == nil && !s.pool.alone {
-			err = s.pool.revisit(ctx, d, keys)
+		if err == nil && a.Back.Missing == nil && !s.pool.singleFinalReader {
+			err = s.pool.readFromEachNode(ctx, d, keys)
 		}
 		return err
 	default:
@@ -284,10 +284,10 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 // open creates the clients and the spool on the first call. Later calls only update the times and the rate.
 func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 	if s.pool != nil {
-		s.pool.adopt(spec)
+		s.pool.updateSpec(spec)
 		return nil
 	}
-	if err := spec.check(); err != nil {
+	if err := spec.validate(); err != nil {
 		return err
 	}
 	spool, err := os.OpenFile(spec.Spool, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
@@ -317,7 +317,7 @@ func (s *service) finish() error {
 	if err := s.spool.Sync(); err != nil {
 		return fmt.Errorf("sync spool: %w", err)
 	}
-	return finish(s.pool.spec)
+	return writeHistory(s.pool.spec)
 }
 
 func (s *service) close() {

@@ -27,7 +27,7 @@ import (
 
 // setWorkload is an example of a complete workload: clients add unique elements to sets, and the final read must find
 // each acknowledged element.
-var set = catalog.Workload{
+var setWorkload = catalog.Workload{
 	Name: "set",
 	Ops:  []string{"add", "members"},
 	Stream: func(id int64, kind history.Kind, key string) history.Request {
@@ -84,12 +84,12 @@ func (s *setChecker) Findings(context.Context, checker.Options) ([]checker.Findi
 
 // A setStore is an in-memory store for the set workload. It also acts as its own dialer and client.
 type setStore struct {
-	mu     sync.Mutex
-	sets   map[string][]history.Data
-	adds   int
-	lose   int // the number of the add that is acknowledged but dropped
-	lost   history.Data
-	refuse history.Kind
+	mu          sync.Mutex
+	sets        map[string][]history.Data
+	adds        int
+	addToDrop   int // the number of the add that is acknowledged but dropped
+	dropped     history.Data
+	refusedKind history.Kind
 }
 
 func (s *setStore) Dial(context.Context, Cluster) (Client, error) { return s, nil }
@@ -100,13 +100,13 @@ func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rep := history.Reply{Outcome: history.OK, Node: "n1"}
-	if req.Kind == s.refuse {
+	if req.Kind == s.refusedKind {
 		rep.Outcome, rep.Err = history.Fail, errors.New("refused")
 	} else if req.Kind == "members" {
 		text, _ := json.Marshal(s.sets[req.Key])
 		rep.Data = history.Data(text)
-	} else if s.adds++; s.adds == s.lose {
-		s.lost = req.Data
+	} else if s.adds++; s.adds == s.addToDrop {
+		s.dropped = req.Data
 	} else {
 		s.sets[req.Key] = append(s.sets[req.Key], req.Data)
 	}
@@ -133,7 +133,7 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	report, err := p.run(t.Context(), sleepUntil, nil)
 	must(err)
 	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second, nil)
-	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), finish(spec)))
+	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), writeHistory(spec)))
 	quiet := run.HostData{ForeignCPU: new(0.0), StolenCPU: new(0.0)}
 	for name, lines := range map[string][]any{
 		run.PlanFile:     {pl},
@@ -153,9 +153,9 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	}
 }
 
-func TestAWorkloadIsOneFileAndItsRows(t *testing.T) {
+func TestCustomWorkloadIsGeneratedAndJudged(t *testing.T) {
 	before := catalog.Workloads
-	catalog.Workloads = append(slices.Clone(before), set)
+	catalog.Workloads = append(slices.Clone(before), setWorkload)
 	kinds := history.Kinds
 	history.Kinds = append(slices.Clone(kinds),
 		history.KindRow{Kind: "add", Workloads: []string{"set"}},
@@ -182,8 +182,8 @@ func TestAWorkloadIsOneFileAndItsRows(t *testing.T) {
 		reason  run.Reason
 	}{
 		{"correct", &setStore{}, run.Pass, run.Held},
-		{"loses an element", &setStore{lose: 50}, run.Violation, run.CheckFailed},
-		{"cannot be read", &setStore{refuse: "members"}, run.Inconclusive, run.Undecided},
+		{"loses an element", &setStore{addToDrop: 50}, run.Violation, run.CheckFailed},
+		{"cannot be read", &setStore{refusedKind: "members"}, run.Inconclusive, run.Undecided},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -193,10 +193,10 @@ func TestAWorkloadIsOneFileAndItsRows(t *testing.T) {
 			if err != nil || res.Verdict != tt.verdict || res.Reason != tt.reason || len(res.Checks) != 1 {
 				t.Fatalf("%s (%s): %s; checks %+v, error %v", res.Verdict, res.Reason, res.Why, res.Checks, err)
 			}
-			if lost := string(tt.store.lost); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
+			if lost := string(tt.store.dropped); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
 				t.Errorf("why = %q, want element %s", res.Why, lost)
 			}
-			for _, op := range set.Ops {
+			for _, op := range setWorkload.Ops {
 				if got := res.Phases[0].Ops[op].Response; got.N < 50 || got.P50 != int64(3*time.Millisecond) {
 					t.Errorf("latency of %s = %+v, want a p50 of 3 ms in simulated time", op, got)
 				}

@@ -65,7 +65,7 @@ func (s Spec) atReplicas() Spec {
 
 // leaderCluster returns the [Cluster] for clients outside the measured load. They use the leader, whatever the load
 // prefers.
-func (s Spec) leader() Cluster {
+func (s Spec) leaderCluster() Cluster {
 	to := s.cluster("leader")
 	to.Final = true
 	return to
@@ -83,9 +83,9 @@ func (s Spec) cluster(prefer string) Cluster {
 	if s.Replicas != nil {
 		c.LeaderOf = nil // LeaderOf can query only the replicas, not the proxies
 	}
-	if every := s.Load.Keepalive; every != 0 {
-		keepalive := net.KeepAliveConfig{Enable: every > 0, Idle: every, Interval: every}
-		c.Connect = (&net.Dialer{KeepAlive: every, KeepAliveConfig: keepalive}).DialContext
+	if interval := s.Load.Keepalive; interval != 0 {
+		keepalive := net.KeepAliveConfig{Enable: interval > 0, Idle: interval, Interval: interval}
+		c.Connect = (&net.Dialer{KeepAlive: interval, KeepAliveConfig: keepalive}).DialContext
 	}
 	if s.NewAddresses {
 		return c.FollowAddresses()
@@ -102,7 +102,7 @@ func (s Spec) padding() history.Padding {
 const maxClients = 10_000
 
 // validate returns an error that lists all invalid fields of s.
-func (s Spec) check() error {
+func (s Spec) validate() error {
 	errs := []error{Check(s.Load)}
 	if s.Load.Clients < 1 || s.Load.Clients > maxClients {
 		errs = append(errs, fmt.Errorf("clients: %d is not in 1..%d", s.Load.Clients, maxClients))
@@ -120,8 +120,8 @@ func (s Spec) check() error {
 }
 
 // validateForRun is like validate, but also requires the rate that an open loop needs.
-func (s Spec) checkRun() error {
-	err := s.check()
+func (s Spec) validateForRun() error {
+	err := s.validate()
 	if !s.Load.Closed && s.Load.Rate <= 0 && !(s.Rate > 0) {
 		err = errors.Join(err, fmt.Errorf("rate: %v is not positive", s.Rate))
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // maxDescribeSteps bounds the work of [Describe] on a load with entries. It is enough for a day of schedule slots.
-const describedSteps = 6_000_000
+const maxDescribeSteps = 6_000_000
 
 // MaxKeys bounds the table of the zipf distribution (8 bytes a key).
 const MaxKeys = 10_000_000
@@ -83,17 +83,17 @@ func Check(l plan.Load) error {
 // Random values come from our own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations, so the
 // bytes of a plan depend on neither the Go release nor the processor.
 type Stream struct {
-	load     plan.Load
-	workload catalog.Workload
-	op       int64
-	gaps     int64 // time of the latest arrival, in units of 1e-9 mean gaps; enough for 9e9 operations
-	space    keySpace
-	zipf     map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
-	shaper   *shaper               // nil without load entries
-	arrivals *rand.Rand
-	keys     *rand.Rand
-	mix      *rand.Rand
-	compose  func(catalog.Draw) history.Request // nil if each request has one key
+	load        plan.Load
+	workload    catalog.Workload
+	op          int64
+	arrivalTime int64 // time of the latest arrival, in units of 1e-9 mean gaps; enough for 9e9 operations
+	space       keySpace
+	zipf        map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
+	shaper      *shaper               // nil without load entries
+	arrivals    *rand.Rand
+	keys        *rand.Rand
+	mix         *rand.Rand
+	compose     func(catalog.Draw) history.Request // nil if each request has one key
 }
 
 // A keySpace is a distribution over the first count keys.
@@ -104,7 +104,7 @@ type keySpace struct {
 }
 
 // NewStream returns the stream of l and seed. It panics if [Check] rejects l. Load entries apply once l is calibrated.
-func NewStream(l plan.Load, seedOf uint64) *Stream {
+func NewStream(l plan.Load, runSeed uint64) *Stream {
 	if err := Check(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
 	}
@@ -112,26 +112,26 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 		load:     l,
 		space:    keySpace{l.Keys, l.Dist, l.Zipf, l.Hot},
 		zipf:     map[float64][]float64{},
-		arrivals: seed.Stream(seedOf, "arrivals"),
-		keys:     seed.Stream(seedOf, "keys"),
-		mix:      seed.Stream(seedOf, "mix"),
+		arrivals: seed.Stream(runSeed, "arrivals"),
+		keys:     seed.Stream(runSeed, "keys"),
+		mix:      seed.Stream(runSeed, "mix"),
 	}
 	s.workload, _ = catalog.For(l) // checked above
 	if s.workload.Compose != nil {
-		s.compose = s.workload.Compose(l, seed.Stream(seedOf, "steps"))
+		s.compose = s.workload.Compose(l, seed.Stream(runSeed, "steps"))
 	}
-	s.weigh(l.Zipf)
+	s.buildZipfTable(l.Zipf)
 	if l.Entries != nil && !l.NeedsMax() {
-		s.shaper = &shaper{schedule: l.Schedule(0), layers: seed.Stream(seedOf, "layers")}
+		s.shaper = &shaper{schedule: l.Schedule(0), layers: seed.Stream(runSeed, "layers")}
 		for _, e := range l.Entries {
-			s.weigh(e.Zipf)
+			s.buildZipfTable(e.Zipf)
 		}
 	}
 	return s
 }
 
 // buildZipfTable computes the cumulative weights of a zipf distribution, unless the exponent is 0.
-func (s *Stream) weigh(exponent float64) {
+func (s *Stream) buildZipfTable(exponent float64) {
 	if exponent == 0 || s.zipf[exponent] != nil {
 		return
 	}
@@ -152,34 +152,34 @@ func (s *Stream) Next() plan.Row {
 		return s.nextShaped()
 	}
 	s.op++
-	row := s.draw(s.load.Mix, s.space)
+	row := s.drawRow(s.load.Mix, s.space)
 	switch {
 	case s.load.Closed:
 	case s.load.Rate > 0:
-		row.Due = math.Round(float64(s.gap()) / s.load.Rate)
+		row.Due = math.Round(float64(s.nextArrival()) / s.load.Rate)
 		if s.load.Thin != nil || s.load.Turns != nil {
-			row.Due = float64(offeredAt(time.Duration(row.Due), s.load))
+			row.Due = float64(adjustedDue(time.Duration(row.Due), s.load))
 		}
 	default:
-		row.Due = float64(s.gap()) / 1e9
+		row.Due = float64(s.nextArrival()) / 1e9
 	}
 	return row
 }
 
 // drawRow chooses the kind and the keys of the current operation, and returns it without a due time.
-func (s *Stream) draw(mix []plan.Share, in keySpace) plan.Row {
-	kind := s.kind(mix)
-	first := s.key(in)
+func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
+	kind := s.drawKind(mix)
+	first := s.drawKey(space)
 	if s.compose == nil {
 		return s.row(s.op, kind, keyName(first))
 	}
 	last := first
 	req := s.compose(catalog.Draw{ID: s.op, Kind: history.Kind(kind), Key: keyName(first), More: func() string {
-		if in.dist != "sequential" {
-			return keyName(s.key(in))
+		if space.dist != "sequential" {
+			return keyName(s.drawKey(space))
 		}
 		last++
-		return keyName(last % in.count)
+		return keyName(last % space.count)
 	}})
 	return plan.Row{Op: s.op, Kind: kind, Key: req.Key, Data: string(req.Data)}
 }
@@ -192,17 +192,17 @@ func (s *Stream) row(id int64, kind, key string) plan.Row {
 
 // nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 mean
 // gaps.
-func (s *Stream) gap() int64 {
-	s.gaps += int64(math.Round(float64(-1e9 * log(unit(s.arrivals)))))
-	return s.gaps
+func (s *Stream) nextArrival() int64 {
+	s.arrivalTime += int64(math.Round(float64(-1e9 * log(randUnit(s.arrivals)))))
+	return s.arrivalTime
 }
 
-func (s *Stream) kind(mix []plan.Share) string {
+func (s *Stream) drawKind(mix []plan.Share) string {
 	var sum, upTo float64
 	for _, share := range mix {
 		sum += share.P
 	}
-	at := sum * (1 - unit(s.mix)) // in [0, sum)
+	at := sum * (1 - randUnit(s.mix)) // in [0, sum)
 	for _, share := range mix {
 		upTo += share.P
 		if at < upTo {
@@ -212,31 +212,31 @@ func (s *Stream) kind(mix []plan.Share) string {
 	return mix[len(mix)-1].Kind
 }
 
-func (s *Stream) key(in keySpace) int {
+func (s *Stream) drawKey(space keySpace) int {
 	first := 0
-	switch in.dist {
+	switch space.dist {
 	case "sequential":
-		return int((s.op - 1) % int64(in.count))
+		return int((s.op - 1) % int64(space.count))
 	case "zipf":
-		weights := s.zipf[in.zipf][:in.count]
-		i, _ := slices.BinarySearch(weights, weights[in.count-1]*unit(s.keys)) // in (0, sum]
-		return min(i, in.count-1)
+		weights := s.zipf[space.zipf][:space.count]
+		i, _ := slices.BinarySearch(weights, weights[space.count-1]*randUnit(s.keys)) // in (0, sum]
+		return min(i, space.count-1)
 	case plan.HotDist:
-		if unit(s.keys) <= in.hot {
+		if randUnit(s.keys) <= space.hot {
 			return 0
 		}
 		first = 1
 	}
-	return min(first+int((1-unit(s.keys))*float64(in.count-first)), in.count-1)
+	return min(first+int((1-randUnit(s.keys))*float64(space.count-first)), space.count-1)
 }
 
 // Describe returns the beginning of the stream of l and seed, and a digest of its first [HashedOps] operations. It
 // lists none if they depend on the calibration or on the target's speed. It covers fewer if a load has so low a rate or
 // so many overlapping entries that they take more than [maxDescribeSteps].
-func Describe(l plan.Load, seedOf uint64) plan.Ops { return DescribeFirst(l, seedOf, HashedOps) }
+func Describe(l plan.Load, runSeed uint64) plan.Ops { return DescribeFirst(l, runSeed, HashedOps) }
 
 // DescribeFirst is [Describe] for at most n operations.
-func DescribeFirst(l plan.Load, seedOf uint64, n int) plan.Ops {
+func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
 	if !l.Source().Adjustable || l.Entries != nil && (l.NeedsMax() || l.Closed) {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
@@ -244,11 +244,11 @@ func DescribeFirst(l plan.Load, seedOf uint64, n int) plan.Ops {
 	if !l.Closed && l.Rate <= 0 {
 		ops.Unit = "gaps"
 	}
-	s := NewStream(l, seedOf)
+	s := NewStream(l, runSeed)
 	h := sha256.New()
 	var line []byte
 	for ; ops.Hashed < n; ops.Hashed++ {
-		if s.shaper != nil && !s.shaper.fill(s.arrivals, describedSteps) {
+		if s.shaper != nil && !s.shaper.advance(s.arrivals, maxDescribeSteps) {
 			break
 		}
 		row := s.Next()
@@ -281,7 +281,7 @@ func appendRow(b []byte, r plan.Row) []byte {
 }
 
 // randUnit returns a random multiple of 2^-53 in (0, 1].
-func unit(r *rand.Rand) float64 { return float64(r.Uint64()>>11+1) * 0x1p-53 }
+func randUnit(r *rand.Rand) float64 { return float64(r.Uint64()>>11+1) * 0x1p-53 }
 
 // ln2 in two parts: ln2Hi has trailing zeros, so that k*ln2Hi is exact.
 const (

@@ -16,36 +16,36 @@ import (
 type shaper struct {
 	schedule *plan.Schedule
 	slot     plan.Slot
-	owed     float64         // fraction of an operation that is carried over from earlier slots
-	dues     []time.Duration // sorted due times of the slot's operations
+	carry    float64         // fraction of an operation that is carried over from earlier slots
+	dueTimes []time.Duration // sorted due times of the slot's operations
 	taken    int
 	layers   *rand.Rand
 	steps    int64 // slots and layers visited so far
 }
 
 // advance moves on to a slot that has an operation left. It returns false if s.steps exceeds limit first.
-func (s *shaper) fill(arrivals *rand.Rand, limit int64) bool {
-	for s.taken == len(s.dues) && s.steps <= limit {
+func (s *shaper) advance(arrivals *rand.Rand, limit int64) bool {
+	for s.taken == len(s.dueTimes) && s.steps <= limit {
 		s.slot = s.schedule.Next()
 		s.steps += 1 + int64(len(s.slot.Layers))
 		length := s.slot.End - s.slot.Start
-		s.owed += s.slot.Rate * float64(length) / 1e9
-		s.dues = s.dues[:0]
+		s.carry += s.slot.Rate * float64(length) / 1e9
+		s.dueTimes = s.dueTimes[:0]
 		s.taken = 0
-		for ; s.owed >= 0.5; s.owed-- {
-			s.dues = append(s.dues, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
+		for ; s.carry >= 0.5; s.carry-- {
+			s.dueTimes = append(s.dueTimes, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
 		}
-		slices.Sort(s.dues)
+		slices.Sort(s.dueTimes)
 	}
-	return s.taken < len(s.dues)
+	return s.taken < len(s.dueTimes)
 }
 
-// next returns the due time of the next operation, and leaves its slot in s.slot.
-func (s *shaper) next(arrivals *rand.Rand) time.Duration {
-	s.fill(arrivals, math.MaxInt64)
+// firstUnrecordedAttempt returns the due time of the next operation, and leaves its slot in s.slot.
+func (s *shaper) firstUnrecordedAttempt(arrivals *rand.Rand) time.Duration {
+	s.advance(arrivals, math.MaxInt64)
 	s.steps += int64(len(s.slot.Layers))
 	s.taken++
-	return s.dues[s.taken-1]
+	return s.dueTimes[s.taken-1]
 }
 
 // nextAt is [Stream.Next] for a closed loop, whose entries apply by the time of the call. Times must not decrease.
@@ -60,14 +60,14 @@ func (s *Stream) nextAt(now time.Duration) plan.Row {
 func (s *Stream) nextShaped() plan.Row {
 	var due time.Duration
 	if !s.load.Closed {
-		due = s.shaper.next(s.arrivals)
+		due = s.shaper.firstUnrecordedAttempt(s.arrivals)
 	}
 	s.op++
 	mix := s.load.Mix
 	keys := s.space
 	size := s.load.ValueSize
 	for _, l := range s.shaper.slot.Layers {
-		if l.Severity < 1 && unit(s.shaper.layers) > l.Severity {
+		if l.Severity < 1 && randUnit(s.shaper.layers) > l.Severity {
 			continue
 		}
 		if l.Mix != nil {
@@ -85,7 +85,7 @@ func (s *Stream) nextShaped() plan.Row {
 			size = l.ValueSize
 		}
 	}
-	row := s.draw(mix, keys)
+	row := s.drawRow(mix, keys)
 	row.Due = float64(due)
 	if size != s.load.ValueSize {
 		row.Value = history.Sized(history.Kind(row.Kind), row.Value, size)

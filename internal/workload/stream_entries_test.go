@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestLoadEntriesShapeTheStream(t *testing.T) {
+func TestLoadEntriesChangeTheStreamRate(t *testing.T) {
 	const s = time.Second
 	burst := plan.LoadEntry{Start: s, End: 3 * s, LoadChange: plan.LoadChange{Factor: 10}}
 	ramp := plan.LoadEntry{End: 4 * s, LoadChange: plan.LoadChange{Rate: 700}, Profile: &plan.Profile{Ramp: 2 * s}}

@@ -14,14 +14,14 @@ import (
 	"brownout/internal/plan"
 )
 
-var someLoad = plan.Load{
+var testLoad = plan.Load{
 	Keys: 1000, Dist: "zipf", Zipf: 0.99, ValueSize: 256, Rate: 2000, Clients: 8, Timeout: time.Second,
 	Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.35}, {Kind: "cas", P: 0.05}, {Kind: "append", P: 0.05}, {Kind: "delete", P: 0.05}},
 }
 
 // The bytes of a plan must not change with the Go release, the processor or a refactoring of the stream.
-func TestStreamIsGolden(t *testing.T) {
-	l := someLoad
+func TestStreamMatchesGoldenDigest(t *testing.T) {
+	l := testLoad
 	l.Zipf = 1.2
 	got := Describe(l, 42)
 	want := []plan.Row{
@@ -45,7 +45,7 @@ func TestDigestCoversRowsAsJSON(t *testing.T) {
 		{"a closed loop", func(l *plan.Load) { l.Rate, l.Closed = 0, true }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			tt.change(&l)
 			s, h := NewStream(l, 7), sha256.New()
 			for range HashedOps {
@@ -62,8 +62,8 @@ func TestDigestCoversRowsAsJSON(t *testing.T) {
 	}
 }
 
-func TestShareOfMaximumIsTheSameStreamInUnitsOfGaps(t *testing.T) {
-	abs, rel := someLoad, someLoad
+func TestRelativeAndAbsoluteRatesProduceSameStream(t *testing.T) {
+	abs, rel := testLoad, testLoad
 	rel.Rate, rel.OfMax = 0, 0.5
 	a, r := NewStream(abs, 3), NewStream(rel, 3)
 	for range 10_000 {
@@ -77,7 +77,7 @@ func TestShareOfMaximumIsTheSameStreamInUnitsOfGaps(t *testing.T) {
 	}
 }
 
-func TestStreamHasThePromisedDistribution(t *testing.T) {
+func TestStreamHasConfiguredDistribution(t *testing.T) {
 	const n = 200_000
 	within := func(t *testing.T, what string, got, p float64) {
 		t.Helper()
@@ -87,7 +87,7 @@ func TestStreamHasThePromisedDistribution(t *testing.T) {
 	}
 	for _, dist := range []string{"uniform", "zipf", "sequential"} {
 		t.Run(dist, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			l.Dist, l.Keys = dist, 50
 			s := NewStream(l, 99)
 			keys, kinds := map[string]float64{}, map[string]float64{}
@@ -142,7 +142,7 @@ func TestLogAndExpAgreeWithTheLibrary(t *testing.T) {
 	}
 }
 
-func TestCheckNamesEveryMistake(t *testing.T) {
+func TestCheckReportsInvalidLoadFields(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*plan.Load)
@@ -160,7 +160,7 @@ func TestCheckNamesEveryMistake(t *testing.T) {
 		{"no mix at all", func(l *plan.Load) { l.Mix = nil }, "mix: shares sum to 0, not 1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := someLoad
+			l := testLoad
 			tt.change(&l)
 			got := ""
 			if err := Check(l); err != nil {
@@ -174,7 +174,7 @@ func TestCheckNamesEveryMistake(t *testing.T) {
 }
 
 func BenchmarkStream(b *testing.B) {
-	s := NewStream(someLoad, 1)
+	s := NewStream(testLoad, 1)
 	for b.Loop() {
 		s.Next()
 	}
@@ -182,6 +182,6 @@ func BenchmarkStream(b *testing.B) {
 
 func BenchmarkDescribe(b *testing.B) {
 	for b.Loop() {
-		Describe(someLoad, 1)
+		Describe(testLoad, 1)
 	}
 }

@@ -11,23 +11,23 @@ import (
 
 // adjustedDue adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is the
 // time at which the operation would be due at the full rate and without pauses.
-func offeredAt(due time.Duration, l plan.Load) time.Duration {
+func adjustedDue(due time.Duration, l plan.Load) time.Duration {
 	if l.Turns == nil {
-		return thinned(due, l.Thin)
+		return thinnedDue(due, l.Thin)
 	}
-	by := slices.Clone(l.Thin)
-	for i := range by {
-		by[i].At = l.Turns.Offered(by[i].At)
+	thins := slices.Clone(l.Thin)
+	for i := range thins {
+		thins[i].At = l.Turns.Offered(thins[i].At)
 	}
-	return l.Turns.When(thinned(due, by))
+	return l.Turns.When(thinnedDue(due, thins))
 }
 
 // thinnedDue adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The stream keeps
 // its operations, and only their due times are stretched.
-func thinned(due time.Duration, by []plan.Thin) time.Duration {
+func thinnedDue(due time.Duration, thins []plan.Thin) time.Duration {
 	at := time.Duration(0)
 	share := 1.0
-	for _, t := range by {
+	for _, t := range thins {
 		step := time.Duration(math.Round(float64(float64(t.At-at) * share)))
 		if due < step {
 			break
@@ -40,9 +40,9 @@ func thinned(due time.Duration, by []plan.Thin) time.Duration {
 }
 
 // shareAt returns the share of the load that is offered at the time now, and the time until which that share applies.
-func shareAt(now time.Duration, by []plan.Thin, end time.Duration) (share float64, until time.Duration) {
+func shareAt(now time.Duration, thins []plan.Thin, end time.Duration) (share float64, until time.Duration) {
 	share = 1
-	for _, t := range by {
+	for _, t := range thins {
 		if t.At > now {
 			return share, t.At
 		}
@@ -53,7 +53,7 @@ func shareAt(now time.Duration, by []plan.Thin, end time.Duration) (share float6
 
 // waitUntilActive blocks a client of a closed loop while load shedding has deactivated it, or while the time slice
 // belongs to another load.
-func (l *load) rest(ctx context.Context, slot int) {
+func (l *load) waitUntilActive(ctx context.Context, slot int) {
 	for {
 		now := l.clock.Now()
 		if t := l.spec.Load.Turns; t != nil && now < l.spec.End {

@@ -59,7 +59,7 @@ func TestTransactionStream(t *testing.T) {
 	}
 }
 
-func TestFinalReadsRepeatTheKeysOfAnUnknownTransactionUntilNoneChanges(t *testing.T) {
+func TestFinalReadsRereadKeysOfInDoubtTransactionUntilStable(t *testing.T) {
 	for outcome, wantReads := range map[history.Outcome]int{history.OK: 2, history.Unknown: 6} {
 		// The transaction commits after the first read of one of its two lists.
 		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	rereadEvery  = 200 * time.Millisecond // minimum time between audit reads of a stale key
-	mostVersions = 1024                   // per key; dropping a version can only make a read look stale
+	rereadInterval = 200 * time.Millisecond // minimum time between audit reads of a stale key
+	maxVersions    = 1024                   // per key; dropping a version can only make a read look stale
 )
 
 // A versionTracker tracks which writes of each key can be its latest, for a store whose reads may be stale.
@@ -22,28 +22,28 @@ const (
 // write is lost, the key stays stale and the final read proves the loss.
 //
 // A nil pointer treats every read as current.
-type versions struct {
+type versionTracker struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
 }
 
 type keyVersions struct {
-	latest []version // every write that did not fail and that no acknowledged write has certainly replaced
-	acked  int64     // time of the last acknowledgement
-	behind bool
-	read   time.Duration // time of the last read; used while the key is stale
+	latest   []version // every write that did not fail and that no acknowledged write has certainly replaced
+	lastAck  int64     // time of the last acknowledgement
+	stale    bool
+	lastRead time.Duration // time of the last read; used while the key is stale
 }
 
 type version struct {
-	value string // "" for the absent key
-	by    int64  // a time by which the write had taken effect; MaxInt64 if unknown
+	value     string // "" for the absent key
+	appliedBy int64  // a time by which the write had taken effect; MaxInt64 if unknown
 }
 
 // key returns the state of a key, and creates it if necessary. The caller must hold v.mu.
-func (v *versions) key(name string) *keyVersions {
+func (v *versionTracker) key(name string) *keyVersions {
 	k := v.keys[name]
 	if k == nil {
-		k = &keyVersions{latest: []version{{by: math.MinInt64}}, acked: math.MinInt64}
+		k = &keyVersions{latest: []version{{appliedBy: math.MinInt64}}, lastAck: math.MinInt64}
 		v.keys[name] = k
 	}
 	return k
@@ -60,18 +60,18 @@ func (k *keyVersions) find(value *string) int {
 }
 
 // begin registers a write that is about to be sent.
-func (v *versions) begin(key, value string) {
+func (v *versionTracker) begin(key, value string) {
 	if v == nil || value == "" {
 		return
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(key)
-	k.latest = append(k.latest[max(0, len(k.latest)-mostVersions):], version{value, math.MaxInt64})
+	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], version{value, math.MaxInt64})
 }
 
 // noteOutcome updates the versions of a key with the outcome of an operation.
-func (v *versions) ended(op *history.Op) {
+func (v *versionTracker) noteOutcome(op *history.Op) {
 	if v == nil || op.Outcome == history.Unknown {
 		return
 	}
@@ -81,59 +81,59 @@ func (v *versions) ended(op *history.Op) {
 	if k == nil {
 		return
 	}
-	k.saw(op.Result, op.Return)
+	k.observe(op.Result, op.Return)
 	switch {
 	case op.Value == nil:
 	case op.Outcome == history.Fail || op.Kind == history.CAS && !op.Swapped:
 		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.value == *op.Value })
 	default:
-		k.saw(op.Value, op.Return)
-		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.by < op.Call })
-		k.acked = max(k.acked, op.Return)
+		k.observe(op.Value, op.Return)
+		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.appliedBy < op.Call })
+		k.lastAck = max(k.lastAck, op.Return)
 	}
 }
 
 // observe records that a value existed at or before the time by, and reports whether the value can be the latest.
-func (k *keyVersions) saw(value *string, by int64) bool {
+func (k *keyVersions) observe(value *string, by int64) bool {
 	i := k.find(value)
 	if i >= 0 {
-		k.latest[i].by = min(k.latest[i].by, by)
+		k.latest[i].appliedBy = min(k.latest[i].appliedBy, by)
 	}
 	return i >= 0
 }
 
 // isCurrent reports whether a completed read returned a value that can be the latest, and updates whether the key is
 // stale.
-func (v *versions) current(read *history.Op) bool {
+func (v *versionTracker) isCurrent(read *history.Op) bool {
 	if v == nil {
 		return true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(read.Key)
-	current := k.saw(read.Result, read.Return)
+	current := k.observe(read.Result, read.Return)
 	// A write that was acknowledged during the read may have replaced the value, so the key is not stale in that case.
-	k.behind = !current && k.acked < read.Call
-	k.read = time.Duration(read.Return)
+	k.stale = !current && k.lastAck < read.Call
+	k.lastRead = time.Duration(read.Return)
 	return current
 }
 
-func (v *versions) behind(key string) bool {
+func (v *versionTracker) isStale(key string) bool {
 	if v == nil {
 		return false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.key(key).behind
+	return v.key(key).stale
 }
 
 // rereadDue reports whether a key may be read now. It is false for a stale key that was read recently.
-func (v *versions) rereadDue(key string, now time.Duration) bool {
+func (v *versionTracker) rereadDue(key string, now time.Duration) bool {
 	if v == nil {
 		return true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(key)
-	return !k.behind || now-k.read >= rereadEvery
+	return !k.stale || now-k.lastRead >= rereadInterval
 }

@@ -19,20 +19,20 @@ type Violation struct {
 }
 
 // A violationWatcher passes each completed operation to the online checker, and reports the first violation.
-type watcher struct {
-	mu     sync.Mutex
-	online catalog.OnlineChecker
-	tell   func(Violation)
-	told   bool
-	looked atomic.Int64 // number of operations checked
+type violationWatcher struct {
+	mu          sync.Mutex
+	online      catalog.OnlineChecker
+	onViolation func(Violation)
+	reported    bool
+	checked     atomic.Int64 // number of operations checked
 
 	preloaded bool // all keys were preloaded and deletes write tombstones, so no key can be absent
 }
 
-func (w *watcher) look(op *history.Op, now func() time.Duration) {
+func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.told || !op.Kind.KeyValue() {
+	if w.reported || !op.Kind.KeyValue() {
 		return
 	}
 	text, bad := w.online.Add(op)
@@ -40,10 +40,10 @@ func (w *watcher) look(op *history.Op, now func() time.Duration) {
 		text = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID)
 		bad = true
 	}
-	w.looked.Add(1)
+	w.checked.Add(1)
 	if !bad {
 		return
 	}
-	w.told = true
-	w.tell(Violation{Text: text, Op: op.ID, Returned: time.Duration(op.Return), Found: now()})
+	w.reported = true
+	w.onViolation(Violation{Text: text, Op: op.ID, Returned: time.Duration(op.Return), Found: now()})
 }

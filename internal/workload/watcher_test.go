@@ -12,9 +12,9 @@ import (
 )
 
 // A failingChecker reports a violation for every operation from the nth on.
-type suspect struct{ n int }
+type failingChecker struct{ n int }
 
-func (s *suspect) Add(*history.Op) (string, bool) {
+func (s *failingChecker) Add(*history.Op) (string, bool) {
 	s.n--
 	return "because", s.n <= 0
 }
@@ -29,26 +29,26 @@ func TestAViolationEndsTheLoad(t *testing.T) {
 			}
 			return history.Reply{}, false
 		}}
-		spec := Spec{Zero: clock.Raw(), Load: someLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}, Watch: true}
+		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}, Watch: true}
 		p, err := newPool(t.Context(), spec, s, history.NewRecorder(io.Discard))
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.workload.Online = func() catalog.OnlineChecker { return &suspect{n: 10} }
-		var told []Violation
+		p.workload.Online = func() catalog.OnlineChecker { return &failingChecker{n: 10} }
+		var violations []Violation
 		var at time.Time
 		rep, err := p.run(t.Context(), sleepUntil, func(n News) {
 			if n.Violation != nil {
-				told, at = append(told, *n.Violation), time.Now()
+				violations, at = append(violations, *n.Violation), time.Now()
 			}
 		})
-		if err != nil || len(told) != 1 || told[0].Text != "because" || told[0].Found < told[0].Returned {
-			t.Fatalf("told of %+v, %v", told, err)
+		if err != nil || len(violations) != 1 || violations[0].Text != "because" || violations[0].Found < violations[0].Returned {
+			t.Fatalf("told of %+v, %v", violations, err)
 		}
 		if waited := time.Since(at); waited < stuck/2 {
 			t.Errorf("told only %v before the last answer", waited)
 		}
-		if rep.Sent < 10 || rep.Sent > 10+int64(someLoad.Clients) {
+		if rep.Sent < 10 || rep.Sent > 10+int64(testLoad.Clients) {
 			t.Errorf("%d operations sent, want 10 and what was in flight", rep.Sent)
 		}
 	})
