@@ -1,8 +1,9 @@
 // Package tool runs the user's load tool in the clients' namespace and records its requests as a history.
 //
-// The requests come from the tool's output if it has measurements (output.go), and otherwise from TCP turn-taking on
-// the clients' link (link.go). Both sources yield the same envelope as the load generator, without keys or values.
-// Interval summaries have no percentiles, so the round trips of the link are recorded beside them.
+// The requests come from the tool's output if it has measurements (output.go). Otherwise they are inferred from the
+// alternation of requests and replies in the TCP traffic on the clients' link (link.go). Both sources yield operations
+// with the same common fields as the load generator, without keys or values. Interval summaries have no percentiles, so
+// the round trips on the link are recorded in addition to them.
 package tool
 
 import (
@@ -19,6 +20,6 @@ type request struct {
 	node            string
 	client          int
 	mean            bool // derived from an interval summary
-	untimed         bool // of a summary without a mean latency
-	beside          bool // a round trip that only adds its latency to the summaries
+	untimed         bool // derived from a summary that has no mean latency
+	beside          bool // a round trip on the link that only supplements the summaries with its latency
 }

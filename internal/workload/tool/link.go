@@ -11,57 +11,58 @@ import (
 )
 
 const (
-	// replyEnds is the silence that ends a reply if the client sends no further request.
+	// replyIdleTimeout is how long a node must send nothing for its reply to count as complete, if the client sends no
+	// further request.
 	replyEnds = 250 * time.Millisecond
-	// hangUp is how soon after its last data a client closes a connection if it expects no reply.
+	// promptCloseWindow is how soon after its last data a client closes a connection if it expects no reply.
 	hangUp = 20 * time.Millisecond
-	// goodbyeSize is the size of a message that may only announce a close, as in PostgreSQL and MySQL.
+	// maxCloseMessageSize is the size up to which a message may merely announce a close, as in PostgreSQL and MySQL.
 	goodbyeSize = 8
-	// forgetAfter bounds the life of a closed connection, and of one that was never established.
+	// deadConnTimeout is how long a closed or never established connection is tracked.
 	forgetAfter = 3 * time.Minute
 )
 
-// A link derives requests from TCP turn-taking, without knowing the protocol. A request begins with the client's first
-// new byte. It ends with the node's last new byte before the client's next request.
+// A linkTracker infers requests from the alternating directions of TCP traffic, without knowing the protocol. A request
+// begins with the client's first new byte. It ends with the node's last new byte before the client's next request.
 type link struct {
 	nodes   map[netip.Addr]string
 	timeout time.Duration // a request that is unanswered for longer at the end counts as an error
 	emit    func(request)
 
-	conns       map[[2]netip.AddrPort]*conn // by the client's and the node's address
+	conns       map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
 	opened      int
 	multiplexed bool
 }
 
-// A conn is a connection of the tool.
+// A conn is the tracked state of one TCP connection from the tool to a node.
 type conn struct {
 	number      int
 	node        string
 	isn         uint32
 	opened      time.Duration
 	established bool
-	setup       time.Duration // of the handshake; added to the first request
-	closed      bool          // by the client, which may still read a reply
+	setup       time.Duration // duration of the handshake; added to the first request
+	closed      bool          // the client has closed its side, but may still read a reply
 	replies     int
 
-	sent     uint32 // next new byte from the client
-	received uint32 // next new byte from the node
-	acked    uint32 // by the client
+	sent     uint32 // sequence number of the next new byte from the client
+	received uint32 // sequence number of the next new byte from the node
+	acked    uint32 // highest acknowledgement number from the client
 	gap      uint32 // end of the latest gap in the node's bytes; the gap is open while acked is before it
 
-	pending  bool // a request is open
+	pending  bool // a request is in progress
 	answered bool
 	turn     request
-	size     int // of the request
+	size     int // size of the current request in bytes
 	reader   replyReader
-	lastSent time.Duration // the request's last new byte
+	lastSent time.Duration // when the client last sent new bytes
 }
 
 func newLink(nodes map[netip.Addr]string, timeout time.Duration, emit func(request)) *link {
 	return &link{nodes: nodes, timeout: timeout, emit: emit, conns: map[[2]netip.AddrPort]*conn{}}
 }
 
-// add takes the next segment. out means from the client.
+// add processes the next captured segment. out is true for a segment from the client.
 func (l *link) add(s segment, out bool) {
 	key := [2]netip.AddrPort{s.src, s.dst}
 	if !out {
@@ -71,7 +72,7 @@ func (l *link) add(s segment, out bool) {
 	switch node, known := l.nodes[key[1].Addr()]; {
 	case out && s.flags&(syn|ack) == syn && known:
 		if c != nil && c.isn == s.seq {
-			return // retransmitted
+			return // a retransmitted SYN
 		}
 		if c != nil {
 			l.abandon(c, s.at)
@@ -84,7 +85,7 @@ func (l *link) add(s segment, out bool) {
 	}
 }
 
-// fromClient reports whether the connection is over.
+// fromClient processes a segment from the client, and reports whether the connection has ended.
 func (l *link) fromClient(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 { // the client gave up before the node's SYN arrived
@@ -126,6 +127,8 @@ func (c *conn) establish(at time.Duration, next uint32) {
 	c.reader = replyReader{fresh: true, next: next}
 }
 
+// addRequestData processes new bytes from the client. They start a new request unless the current one is still
+// unanswered.
 func (l *link) sendData(c *conn, s segment) {
 	if c.pending && c.answered {
 		l.finish(c)
@@ -146,7 +149,7 @@ func (l *link) sendData(c *conn, s segment) {
 	c.lastSent = s.at
 }
 
-// fromNode reports whether the connection is over.
+// fromNode processes a segment from the node, and reports whether the connection has ended.
 func (l *link) fromNode(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 {
@@ -190,8 +193,8 @@ func (l *link) fromNode(c *conn, s segment) (over bool) {
 	return true
 }
 
-// errorReply fails the open request. An error without one counts by itself: the node refuses a new connection, or
-// answers a pipelined request late.
+// errorReply marks the request in progress as failed. If there is none, the error is recorded as a separate request:
+// the node has refused a new connection, or has answered a pipelined request late.
 func (l *link) errorReply(c *conn, at time.Duration, why string) {
 	switch {
 	case c.pending:
@@ -213,7 +216,7 @@ func (l *link) finish(c *conn) {
 	l.emit(c.turn)
 }
 
-// fail ends a request that was sent and not answered.
+// fail ends a request that was sent and not answered, with an unknown outcome.
 func (l *link) fail(c *conn, at time.Duration, why string) {
 	c.pending = false
 	c.turn.done = at
@@ -228,7 +231,8 @@ func (l *link) notConnected(c *conn, at time.Duration, why string) {
 	})
 }
 
-// abandon ends a connection that is no longer observed. A request that has not reached the timeout is left out.
+// abandon emits the last request of a connection that is no longer observed. An unanswered request that has not reached
+// the timeout is left out.
 func (l *link) abandon(c *conn, at time.Duration) {
 	switch {
 	case !c.established && at-c.opened > l.timeout:
@@ -240,7 +244,8 @@ func (l *link) abandon(c *conn, at time.Duration) {
 	}
 }
 
-// expire ends the replies that are complete, and forgets dead connections. With all, it ends every connection.
+// expire emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it ends
+// every connection.
 func (l *link) expire(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {

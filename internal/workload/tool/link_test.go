@@ -101,7 +101,7 @@ func TestLinkMatchesRepliesToRequests(t *testing.T) {
 	}
 }
 
-// frame returns an IPv4 frame with 1000 bytes of payload, of which two were captured.
+// truncatedFrame returns an IPv4 frame with 1000 bytes of payload, of which two were captured.
 func frame() []byte {
 	b := make([]byte, 14+20+20)
 	b[12], b[14], b[14+9], b[34+12], b[34+13] = 8, 0x45, 6, 5<<4, ack

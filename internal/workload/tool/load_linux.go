@@ -26,34 +26,35 @@ import (
 
 const (
 	pollEvery     = 10 * time.Millisecond
-	quietEvery    = 50 * time.Millisecond // replaces pollEvery while the tool works and sends little
-	quietPackets  = 50                    // in one poll
+	quietEvery    = 50 * time.Millisecond // used while the tool works and sends few packets
+	quietPackets  = 50                    // a poll with fewer packets counts as quiet
 	progressEvery = 500 * time.Millisecond
 
-	worksAfter = 500 * time.Millisecond // a process works once it has run this long and a request succeeded
-	startTries = 6                      // processes that may fail before the timeline
-	startIn    = 30 * time.Second       // for the first successful request
+	// a process counts as working once it has run this long and a request has succeeded
+	worksAfter = 500 * time.Millisecond
+	startTries = 6                // processes that may fail before the timeline starts
+	startIn    = 30 * time.Second // limits the wait for the first successful request
 
 	leastBackoff = 100 * time.Millisecond
 	mostBackoff  = time.Second
 	stopGrace    = time.Second
-	lastSummary  = 15 * time.Second // bounds the wait for the summary that covers the end
+	lastSummary  = 15 * time.Second // limits the wait for the summary that covers the end of the timeline
 
 	leastGap   = 100 * time.Millisecond // shorter restarts are not recorded as stalls
 	mostGaps   = 5000
-	mostExits  = 20 // events for exits with code 0; the report counts all
+	mostExits  = 20 // limits the events for exits with code 0; the report counts all exits
 	linkDevice = "eth0"
 )
 
-// Options describe a load.
+// Options describes how to run a load tool.
 type Options struct {
 	Load   plan.Load
-	Length time.Duration // of the timeline
+	Length time.Duration // length of the timeline
 	Dir    string        // run directory
 	Shell  Shell
 	Nodes  map[netip.Addr]string
 	Emit   func(run.Event)
-	// Command returns the command for each start; left is the rest of the timeline.
+	// Command returns the command for each start of the tool. left is the remaining time of the timeline.
 	Command func(left time.Duration) Command
 }
 
@@ -62,7 +63,7 @@ type FailedError struct{ Why, Output string }
 
 func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
 
-// Excerpt returns the end of the tool's output, which the message quotes.
+// Excerpt returns the end of the tool's output, which the error message quotes.
 func (e *FailedError) Excerpt() run.Excerpt { return run.Excerpt{Source: run.Output, Tail: e.Output} }
 
 // A Load keeps a tool running and measures it.
@@ -71,36 +72,36 @@ type Load struct {
 	origin time.Time
 	parser *parser // nil if the output is ignored
 	log    *boundedLog
-	socket *capture.Socket // nil once the output times each request
+	socket *capture.Socket // nil once the tool's output supplies the latency of each request
 	link   *link
 	cancel context.CancelFunc
-	works  chan struct{} // closed when the tool works
+	works  chan struct{} // closed when the tool first counts as working
 	done   chan struct{} // closed when the tool has stopped and failure is set
 	finish func() error
 
-	meter    // its lock also guards the following
+	meter    // its mutex also guards the fields below
 	failure  error
 	report   run.Tool
 	gaps     []run.Still
 	progress workload.Progress
-	process  *process // nil between two starts
+	process  *process // nil between an exit and the restart
 	usedCPU  time.Duration
 
-	// Only the supervising goroutine uses the following.
-	masked    *secret.Writer // writes to log
+	// Only the supervising goroutine uses the fields below.
+	masked    *secret.Writer // masks secrets and writes to log
 	tail      *Tail
 	lines     *lineWriter
 	started   time.Duration
 	restartAt time.Duration
-	gapFrom   time.Duration // of an exit that the target did not cause; 0 for none
+	gapFrom   time.Duration // time of an exit that the target did not cause; 0 if there is none
 	backoff   time.Duration
 	tries     int
 	working   bool
 	paused    bool
 }
 
-// Start starts the tool and returns once it works, so that its start-up is no part of the timeline. If it never does,
-// the error is a [*FailedError]. The caller calls [Load.Finish] unless the load is nil.
+// Start starts the tool and returns once it completes requests, so that its start-up is not part of the timeline. If it
+// never does, the error is a [*FailedError]. The caller must call [Load.Finish] unless the load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
 	l := &Load{Options: o, origin: time.Now(), works: make(chan struct{}), done: make(chan struct{})}
 	l.path = filepath.Join(o.Dir, run.SpoolFile)
@@ -108,7 +109,8 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	l.zero = never
 	l.end = never
 	var err error
-	// In a comparison the tool is paused, which would show in the latencies that it prints.
+	// In a comparison the tool is paused during the other load's time slices. That would inflate the latencies that it
+	// prints, so its output is not parsed.
 	if o.Load.Tool.Output.Format != plan.OutputIgnored && o.Load.Turns == nil {
 		if l.parser, err = newParser(o.Load.Tool.Output); err != nil {
 			return nil, err
@@ -200,7 +202,7 @@ func (l *Load) supervise(ctx context.Context) {
 	l.failure = err
 }
 
-// over reports whether the timeline has ended and the tool has printed the summary that covers its end.
+// isFinished reports whether the timeline has ended and the tool has printed the summary that covers its end.
 func (l *Load) over(now time.Duration) bool {
 	return now >= l.end && (l.summed >= l.end || l.process == nil || now-l.end >= min(2*l.interval(), lastSummary))
 }
@@ -223,12 +225,12 @@ func (l *Load) readLink() error {
 func (l *Load) closeLink() {
 	if l.socket != nil {
 		l.report.Dropped = int64(l.socket.Lost())
-		_ = l.socket.Close() // it only read
+		_ = l.socket.Close() // the socket was only read from
 		l.socket = nil
 	}
 }
 
-// tally updates the progress and flushes the spool.
+// updateProgress updates the live metrics and flushes the spool.
 func (l *Load) tally(now time.Duration) error {
 	l.link.expire(now, false)
 	l.progress = l.live.Turn()
@@ -282,7 +284,8 @@ func (l *Load) neverWorked(why string) error {
 	return &FailedError{Why: why}
 }
 
-// worked notes that the current process works.
+// markWorking records that the current process completes requests. It also records the gap since a clean exit as a
+// stall.
 func (l *Load) worked() {
 	if !l.working {
 		close(l.works)
@@ -298,7 +301,7 @@ func (l *Load) worked() {
 func (l *Load) launch(now time.Duration) error {
 	l.mu.Lock()
 	left := l.Length
-	if l.zero != never && l.end != never { // a load without an end gets its whole length again
+	if l.zero != never && l.end != never { // a load without an end passes its whole length to each start
 		left = max(left-(now-l.zero), 0)
 	}
 	l.mu.Unlock()
@@ -322,7 +325,7 @@ func (l *Load) launch(now time.Duration) error {
 	return nil
 }
 
-// exited records an early exit and schedules the restart. A tool that finished its work is restarted at once.
+// handleExit records an early exit and schedules the restart. A tool that finished its work is restarted at once.
 func (l *Load) exited() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

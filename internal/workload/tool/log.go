@@ -45,7 +45,7 @@ func (t *Tail) String() string {
 
 var controlSequence = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`) })
 
-// plain removes the colours that a tool prints to a terminal.
+// stripColours removes the terminal escape sequences, such as colours, from a tool's output.
 func plain(b []byte) []byte {
 	if bytes.IndexByte(b, 0x1b) < 0 {
 		return b
@@ -53,7 +53,8 @@ func plain(b []byte) []byte {
 	return controlSequence().ReplaceAll(b, nil)
 }
 
-// A boundedLog writes the start of its input at once, and the end when it is closed. A failed write loses only output.
+// A boundedLog writes the start of its input immediately, and the end when it is closed. It ignores write errors, which
+// only lose log output.
 type boundedLog struct {
 	w    io.WriteCloser
 	size int

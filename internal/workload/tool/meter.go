@@ -14,29 +14,29 @@ import (
 
 const never = time.Duration(math.MaxInt64)
 
-// A meter records the requests of one source. It starts with the link, and changes to the tool's output for good at the
-// first line with measurements. Beside summaries it goes on recording the link.
-// Its times count from the creation of the [Load].
+// A meter records the requests of one source. It starts with the link, and switches permanently to the tool's output at
+// the first line with measurements. If the output has only interval summaries, it also keeps recording the link. Its
+// times count from the creation of the [Load].
 type meter struct {
 	mu        sync.Mutex
 	path      string
 	spool     *spool
 	err       error
 	source    run.Source
-	zero, end time.Duration // of the timeline; never until it starts
+	zero, end time.Duration // start and end of the timeline; both are never until it starts
 
 	counts    run.LoadData
 	live      workload.Meter
 	intervals []time.Duration
-	summed    time.Duration // arrival of the latest summary
+	summed    time.Duration // when the latest summary arrived
 
-	trips    int64         // round trips on the link since the latest summary
-	tripTime time.Duration // their sum
-	tripMean time.Duration // of the latest summary that had any; 0 if none had
-	linkMean bool          // a summary took tripMean as its latency
+	trips    int64         // number of round trips on the link since the latest summary
+	tripTime time.Duration // total duration of those round trips
+	tripMean time.Duration // mean round trip in the latest interval that had any; 0 before that
+	linkMean bool          // a summary used meanRoundTrip as its latency
 
-	succeeded int           // requests of the current process, also outside the timeline
-	firstCall time.Duration // of those
+	succeeded int           // successful requests of the current process, also outside the timeline
+	firstCall time.Duration // call time of the first of those requests
 	lastError string
 }
 
@@ -83,7 +83,8 @@ func (m *meter) add(source run.Source, r request) {
 	}
 }
 
-// use changes from the link to the output. The round trips so far are kept only beside summaries.
+// switchSource switches from the link to the tool's output. The round trips recorded so far are kept only if the output
+// consists of summaries.
 func (m *meter) use(source run.Source) {
 	if source == m.source || m.err != nil {
 		return
@@ -101,11 +102,12 @@ func (m *meter) use(source run.Source) {
 	}
 }
 
-// line measures one line of output.
+// addLine parses one line of output and records its requests.
 func (m *meter) line(p *parser, text []byte, at time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	final := at >= m.end && m.source == run.FromLink // one summary of the whole run says less than the link
+	// A summary that first appears after the end covers the whole run, and is less informative than the link.
+	final := at >= m.end && m.source == run.FromLink
 	if m.trips > 0 {
 		m.tripMean = m.tripTime / time.Duration(m.trips)
 	}
@@ -131,10 +133,11 @@ func (m *meter) line(p *parser, text []byte, at time.Duration) {
 	}
 }
 
-// maxUncaptured is the share of dropped packets beyond which the link's percentiles are not offered beside summaries.
+// maxDroppedShare is the share of packets that the capture may drop before the link's percentiles are omitted from a
+// report of summaries.
 const maxUncaptured = 0.001
 
-// describe completes the report of a capture with the sources of the measurements.
+// completeReport adds the sources of the measurements to the report t of a capture.
 func (m *meter) describe(t run.Tool) run.Tool {
 	t.Source = m.source
 	t.Interval = int64(m.interval())

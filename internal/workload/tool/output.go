@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// Measurements returns the names that a line of output can have. A line with rate or count summarizes an interval; any
-// other line is one request.
+// Measurements returns the names of the fields that a line of output can have. A line with rate or count summarizes an
+// interval; any other line is one request.
 func Measurements() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
@@ -40,7 +40,7 @@ var latencyUnits = []struct {
 	{"latency_s", time.Second},
 }
 
-// Bounds of the numbers in a line, which is the user's input.
+// Limits on the numbers in a line of output, which comes from the user's tool.
 const (
 	longestLatency = 24 * time.Hour
 	highestRate    = 2e6
@@ -49,15 +49,15 @@ const (
 // A parser turns a tool's lines into requests.
 type parser struct {
 	regex *regexp.Regexp
-	keys  map[string]string // JSON path by measurement
-	where map[string]string // required value by JSON path
+	keys  map[string]string // the JSON path of each measurement
+	where map[string]string // the value that a line must have at each JSON path
 
-	trustsOK   bool // ok overrides the status, which the tool has judged itself
-	countsOnly bool // its summaries have no latency
+	trustsOK   bool // the ok field overrides the status, because the tool has already judged it
+	countsOnly bool // the tool's summaries have no latency
 
-	since   time.Duration // arrival of the previous summary, or start of the tool
+	since   time.Duration // when the previous summary arrived, or the tool started
 	elapsed float64       // elapsed_s of the previous summary
-	number  int           // of the previous summary; its requests have it as their client
+	number  int           // number of the previous summary, which is the client number of its requests
 	carry   float64       // fraction of a request that rounding left over
 }
 
@@ -107,14 +107,14 @@ func newParser(o plan.Output) (*parser, error) {
 
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
-// notMean matches the end of the label of a latency that is no mean, as in "lat (ms,95%): " and "stats.p99_ms".
+// nonMeanLabel matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
 var notMean = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
 })
 
-// labelField holds the text before a line's latency, or its JSON path.
+// labelField is the name of an internal field that holds the text before a line's latency, or the latency's JSON path.
 const labelField = "label"
 
 // restart prepares for the output of a new process.
@@ -168,7 +168,7 @@ func (p *parser) selects(object map[string]any) bool {
 			return false
 		}
 	}
-	// k6 prints a dozen samples of one shape for each request.
+	// k6 prints a dozen samples with the same structure for each request. Only one of them is the request's duration.
 	if metric, ok := object["metric"].(string); ok && object["type"] == "Point" && p.where["metric"] == "" {
 		return metric == "http_req_duration" || metric == "grpc_req_duration"
 	}
@@ -199,7 +199,7 @@ func latencyOf(f map[string]string) (time.Duration, bool) {
 	return d, err == nil && d >= 0 && d <= longestLatency
 }
 
-// timestamp reads RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
+// parseTimestamp parses RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
 func timestamp(text string) (time.Time, bool) {
 	v, ok := number(text)
 	if !ok {
@@ -214,7 +214,7 @@ func timestamp(text string) (time.Time, bool) {
 	return time.Unix(0, int64(min(v, 9e18))), v >= 1e18
 }
 
-// failure returns why a request failed, or "".
+// failureReason returns why a request failed, or "" if it succeeded.
 func failure(f map[string]string) string {
 	status, err := strconv.Atoi(f["status"])
 	switch {
@@ -230,8 +230,8 @@ func failure(f map[string]string) string {
 	return ""
 }
 
-// parse emits the requests of a line that arrived at the time at, which is now on the wall clock. It returns the length
-// of a summary's interval, and 0 for any other line.
+// parse emits the requests of one line. at and now are the line's arrival time on the load's clock and on the wall
+// clock. It returns the length of a summary's interval, and 0 for any other line.
 func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.fields(line)
 	if f["rate"] != "" || f["count"] != "" {
@@ -242,7 +242,8 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 		delete(f, "status")
 	}
 	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
-	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) { // a JSON log line may have an error, too
+	// an ordinary JSON log line may also have an error field
+	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) {
 		return 0
 	}
 	if t, ok := timestamp(f["end"]); ok {
@@ -259,7 +260,8 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	return 0
 }
 
-// summary spreads the requests of an interval evenly over it, each with the mean latency.
+// parseSummary emits the requests of a summary line, spread evenly over its interval and each with the mean latency. It
+// returns the interval's length, or 0 if the line is invalid.
 func (p *parser) summary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
 	mean, timed := latencyOf(f)
 	untimed := p.countsOnly || notMean().MatchString(f[labelField])

@@ -32,7 +32,7 @@ func TestLinesBecomeRequests(t *testing.T) {
 		{line: `{"latency_ms":2,"start":"2030-01-01T00:00:04Z"}`, want: "4000 4002 ok;"},
 		{line: fmt.Sprintf(`{"latency_ms":2,"end":%d}`, now.UnixMilli()-3000), want: "6998 7000 ok;"},
 		{line: `{"level":"warn","error":"a log line"}`},
-		{line: `{"latency":5}`}, // no unit
+		{line: `{"latency":5}`}, // ignored, because the latency has no unit
 		{line: `{"latency_ms":-1}`},
 		{line: `{"count":1e15,"latency_ms":1}`},
 		{line: `{"count":1,"errors":1,"latency_ms":4}`, want: "4996 5000 ok;4996 5000 unknown;"},

@@ -12,7 +12,7 @@ type segment struct {
 	src, dst netip.AddrPort
 	seq, ack uint32
 	flags    byte
-	size     int    // of the payload
+	size     int    // payload size in bytes
 	head     []byte // the captured part of the payload
 }
 
@@ -66,5 +66,5 @@ func parseFrame(b []byte) (s segment, ok bool) {
 	return s, true
 }
 
-// after compares sequence numbers, which wrap around.
+// seqAfter reports whether TCP sequence number a comes after b, allowing for wraparound.
 func after(a, b uint32) bool { return int32(a-b) > 0 }

@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// Values are the placeholders that only load tools and checks have.
+// Values holds the values of the placeholders that only load tools and checks can use.
 type Values struct {
-	Leader, LeaderIP string // name and address
+	Leader, LeaderIP string // the leader's name and address
 	Port             int
-	Left             time.Duration // until the end of the timeline
+	Left             time.Duration // time until the end of the timeline
 }
 
-// margin is added to {duration}, so that a tool outlasts the timeline despite its start-up.
+// durationMarginSeconds is added to {duration}, so that a tool runs past the end of the timeline despite its start-up
+// time.
 const margin = 2
 
 var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
@@ -30,7 +31,7 @@ func (v Values) table() map[string]string {
 	}
 }
 
-// Expand replaces these placeholders and leaves all others for the target's. It escapes curl's %{name}.
+// Expand replaces the placeholders of v, and leaves all others for the target to expand. It escapes curl's %{name}.
 func (v Values) Expand(text string) string {
 	table := v.table()
 	return placeholder().ReplaceAllStringFunc(text, func(m string) string {

@@ -18,7 +18,7 @@ func TestRecordedOutputOfNamedTools(t *testing.T) {
 	for _, tt := range []struct {
 		tool, file string
 		ok, failed int
-		first      time.Duration // latency; 0 if the link has to supply it
+		first      time.Duration // latency of the first request; 0 if it must come from the link
 	}{
 		{"pgbench", "pgbench.txt", 205, 0, 4113 * time.Microsecond},
 		{"pgbench", "pgbench-failures.txt", 592, 273 + 10, 2800 * time.Microsecond},

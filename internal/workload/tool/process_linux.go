@@ -28,7 +28,8 @@ const Helper = "_command"
 // NotStarted is the exit code of a command that could not be executed, as in a shell.
 const NotStarted = 127
 
-// fdControl is the init process's end of a pipe from the supervisor. Each byte is a signal for all processes.
+// fdControl is the init process's end of a pipe from the supervisor. Each byte on it is the number of a signal to send
+// to all processes of the command.
 const fdControl = 3
 
 // A Shell starts commands in the clients' network namespace, with the host's files.
@@ -45,13 +46,14 @@ type Command struct{ Argv, Env []string }
 
 // A MissingError reports a command whose program this host lacks.
 type MissingError struct {
-	Path string // in the scenario, such as checks[0]
+	Path string // the command's position in the scenario, such as checks[0]
 	Err  error
 }
 
 func (e *MissingError) Error() string { return e.Path + ": " + e.Err.Error() }
 
-// A process is a command below an init process in a PID namespace, so that none of its children outlives it.
+// A process is a command that runs under an init process in its own PID namespace, so that none of its children
+// outlives it.
 type process struct {
 	cmd     *exec.Cmd
 	control *os.File
@@ -62,7 +64,7 @@ type process struct {
 	used time.Duration // CPU time as last read
 }
 
-// start runs a command. With terminal, its output goes through a pseudo-terminal, which makes C programs flush
+// start starts a command. If terminal is set, its output goes through a pseudo-terminal, which makes C programs flush
 // each line.
 func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) {
 	owner, err := undo.Self(s.Run)
@@ -93,9 +95,9 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	p := &process{cmd: cmd, control: control, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		_, _ = io.Copy(out, r) // a terminal ends with EIO
+		_, _ = io.Copy(out, r) // reading a pseudo-terminal ends with EIO, not EOF
 		r.Close()
-		_ = cmd.Wait() // the state has the outcome
+		_ = cmd.Wait() // cmd.ProcessState has the exit status
 		control.Close()
 		p.code = exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
 		p.raise(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
@@ -103,13 +105,14 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	return p, nil
 }
 
-// isProxy matches the host's proxy settings: the clients' namespace cannot reach a proxy.
+// isProxy reports whether an environment variable is a proxy setting. The clients' namespace cannot reach the host's
+// proxy.
 func isProxy(variable string) bool {
 	name, _, _ := strings.Cut(strings.ToLower(variable), "=")
 	return name == "http_proxy" || name == "https_proxy" || name == "all_proxy"
 }
 
-// outputPair returns a raw pseudo-terminal, or a pipe if none is wanted or available.
+// outputPair returns the two ends of a raw pseudo-terminal, or of a pipe if no terminal is wanted or available.
 func outputPair(terminal bool) (r, w *os.File, err error) {
 	if !terminal {
 		return os.Pipe()
@@ -128,7 +131,7 @@ func outputPair(terminal bool) (r, w *os.File, err error) {
 	}
 	if t, err := unix.IoctlGetTermios(int(peer), unix.TCGETS); err == nil {
 		t.Oflag &^= unix.OPOST
-		_ = unix.IoctlSetTermios(int(peer), unix.TCSETS, t) // else lines end in CR LF, which is read as well
+		_ = unix.IoctlSetTermios(int(peer), unix.TCSETS, t) // if this fails, lines end in CR LF, which also parses
 	}
 	return r, os.NewFile(peer, "terminal"), nil
 }
@@ -170,6 +173,7 @@ func (p *process) cpuTime() (sum time.Duration) {
 	return p.raise(sum)
 }
 
+// updateCPUTime records a reading of the CPU time, and returns the highest reading so far.
 func (p *process) raise(used time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,8 +198,9 @@ func (s Shell) Exec(ctx context.Context, c Command) (code int, tail string, err 
 	return p.code, out.String(), err
 }
 
-// InitMain is pid 1 of a command's namespace. args are the hosts file, the working directory and the command. It exits
-// with the command's code, or as soon as the supervisor is gone; the kernel then kills what is left.
+// InitMain is the main function of pid 1 in a command's namespace. args are the hosts file, the working directory and
+// the command. It exits with the command's code, or as soon as the supervisor is gone; the kernel then kills the
+// remaining processes.
 func InitMain(args []string) int {
 	if len(args) < 3 || os.Getpid() != 1 {
 		fmt.Fprintln(os.Stderr, Helper+": this is an internal process of brownout, not a command")
@@ -222,7 +227,7 @@ func InitMain(args []string) int {
 			if _, err := control.Read(b); err != nil {
 				os.Exit(1)
 			}
-			_ = syscall.Kill(-1, syscall.Signal(b[0])) // all of this namespace but its init
+			_ = syscall.Kill(-1, syscall.Signal(b[0])) // signals every process in this namespace except init
 		}
 	}()
 	for code := 0; ; {
@@ -232,7 +237,7 @@ func InitMain(args []string) int {
 			return code
 		case pid == cmd.Process.Pid:
 			code = exitCode(status)
-			_ = syscall.Kill(-1, syscall.SIGKILL) // reaping the rest adds its CPU time to ours
+			_ = syscall.Kill(-1, syscall.SIGKILL) // reaping the remaining processes adds their CPU time to that of init
 		}
 	}
 }

@@ -18,8 +18,8 @@ type protocol interface {
 // A message is a part of a reply.
 type message struct {
 	size    int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
-	failure string // set for an error
-	more    bool   // the reply cannot end with it
+	failure string // the error text, if the message is an error
+	more    bool   // more messages of the same reply must follow
 }
 
 var malformed = message{size: -1}
@@ -40,7 +40,8 @@ func protocolOfReply(b []byte) func() protocol {
 	switch {
 	case hasPrefix(b, "HTTP/1."):
 		return func() protocol { return &http1{} }
-	case hasPrefix(b, "+OK\r", "+PONG\r", "-ERR ", "-LOADING ", "-READONLY ", "-NOAUTH ", "-DENIED "): // inline commands
+	case hasPrefix(b, "+OK\r", "+PONG\r", "-ERR ", "-LOADING ", "-READONLY ", "-NOAUTH ", "-DENIED "):
+		// replies to RESP inline commands
 		return func() protocol { return resp{} }
 	case hasPrefix(b, "STORED\r", "END\r", "VALUE ", "VA ", "HD\r", "EN\r"), hasPrefix(b, memcachedErrors...):
 		return func() protocol { return memcachedText{} }
@@ -69,7 +70,8 @@ func firstLine(b []byte) (line []byte, size int) {
 	return bytes.TrimSuffix(line, []byte("\r")), size
 }
 
-// withValue adds to a line the value that follows it: length bytes and CRLF.
+// withValue returns m extended by the value that follows its line. length is the value's size as digits in the given
+// base, and CRLF follows the value.
 func (m message) withValue(length []byte, base int) message {
 	n, err := strconv.ParseUint(string(length), base, 30)
 	if err != nil {
@@ -89,7 +91,7 @@ func (postgres) read(b []byte) message {
 	if length < 4 || length > 1<<30 || b[0] < '1' || b[0] > 'z' {
 		return malformed
 	}
-	// ReadyForQuery follows rows, notices and the steps of a statement.
+	// Rows, notices and the steps of a statement never end a reply, because ReadyForQuery follows them.
 	m := message{size: 1 + int(length), more: strings.IndexByte("12TDCN", b[0]) >= 0}
 	if b[0] == 'E' {
 		_, text, _ := bytes.Cut(b[5:min(len(b), m.size)], []byte("\x00M"))
@@ -115,7 +117,8 @@ func (mysql) read(b []byte) message {
 	return m
 }
 
-// resp reads the elements of an array as messages, so an error inside the reply to EXEC counts.
+// resp is the Redis protocol. It reads each element of an array as a message, so it also finds an error inside the
+// reply to EXEC.
 type resp struct{}
 
 func (resp) read(b []byte) message {
@@ -178,7 +181,8 @@ func (memcachedBinary) read(b []byte) message {
 	return m
 }
 
-// errorStatus reports whether an HTTP status is an error. A missing key and a lost compare-and-set are answers.
+// isErrorStatus reports whether an HTTP status is an error. 404, 409 and 412 are not, because a missing key and a
+// failed compare-and-set are normal replies.
 func errorStatus(status int) bool {
 	return status >= 400 && status != 404 && status != 409 && status != 412
 }
@@ -204,10 +208,10 @@ func (h *http1) read(b []byte) message {
 		if len(bytes.TrimLeft(length, "0")) > 0 {
 			return m.withValue(length, 16)
 		}
-		*h = http1{status: h.status} // the trailer is a header without a body
+		*h = http1{status: h.status} // parse the trailer like a header without a body
 	case len(line) > 0:
 		h.header(line)
-	case h.status == 101: // another protocol follows
+	case h.status == 101: // Switching Protocols: the remaining bytes are not HTTP
 		return malformed
 	case h.bodyless || h.status < 200 || h.status == 204 || h.status == 304:
 		m.more = h.status < 200

@@ -7,40 +7,41 @@ import (
 )
 
 const (
-	longestHead = 16 << 10 // of a message; a protocol that needs more has lost track
+	longestHead = 16 << 10 // bytes buffered to find a message's size; beyond this, parsing has lost sync
 	mostEarly   = 256      // segments that are kept while an earlier one is missing
 )
 
-// A replyReader finds the error replies in a node's side of a connection. It walks the messages by their lengths, so it
-// finds an error behind other messages and never takes a value for one.
+// A replyReader finds the error replies in the bytes that a node sends on a connection. It steps through the messages
+// by their lengths, so it finds an error that follows other messages and never mistakes a stored value for an error.
 //
-// While protocol is set, the byte at next is skip bytes before the start of a message, or continues the start in head.
+// While protocol is set, the byte with sequence number next either lies skip bytes before the start of a message, or
+// continues the partial message in head.
 type replyReader struct {
-	known    func() protocol // of the connection; nil until it is recognized
-	protocol protocol        // nil after losing track, until the next request
+	known    func() protocol // creates the connection's protocol; nil until that is recognized
+	protocol protocol        // nil after parsing has lost sync, until the next request
 	fresh    bool            // the next byte starts a reply
 	bodyless bool            // the request is an HTTP HEAD
 
 	next  uint32
 	skip  int
 	head  []byte
-	more  bool      // of the latest message
-	early []segment // by sequence number
+	more  bool      // the latest message requires more messages to follow
+	early []segment // segments that arrived early, sorted by sequence number
 }
 
-// request takes the start of a request. received is the node's next new byte, and acked the first one that the client
-// lacks.
+// startRequest prepares the reader for the reply to a request that begins with head. received is the sequence number of
+// the node's next new byte, and acked that of the first byte that the client has not acknowledged.
 func (r *replyReader) request(head []byte, received, acked uint32) {
 	if r.known == nil {
 		r.known = protocolOfRequest(head)
 	}
-	if r.protocol == nil || after(acked, r.next) { // in the second case the capture missed a segment
+	if r.protocol == nil || after(acked, r.next) { // if acked is past r.next, the capture missed a segment
 		*r = replyReader{known: r.known, fresh: true, next: received}
 	}
 	r.bodyless = bytes.HasPrefix(head, []byte("HEAD "))
 }
 
-// incomplete reports whether the node certainly owes more of its reply.
+// incomplete reports whether the node certainly has more of its reply to send.
 func (r *replyReader) incomplete() bool {
 	if _, unsure := r.protocol.(mysql); unsure || r.protocol == nil { // MySQL may switch to TLS or compression
 		return false
@@ -48,7 +49,7 @@ func (r *replyReader) incomplete() bool {
 	return r.more || r.skip > 0
 }
 
-// add takes a segment of the node, and returns the first error in the bytes that it makes readable.
+// add processes a segment from the node, and returns the first error in the bytes that are now in order.
 func (r *replyReader) add(s segment) (failure string) {
 	if r.protocol == nil && !r.fresh {
 		return ""
@@ -75,7 +76,7 @@ func (r *replyReader) keep(s segment) {
 	r.early = slices.Insert(r.early, i, s)
 }
 
-// inOrder reads the new bytes of a segment that starts at or before next.
+// readInOrder reads the new bytes of a segment that starts at or before r.next.
 func (r *replyReader) inOrder(s segment) string {
 	old := int(r.next - s.seq)
 	if old >= s.size {

@@ -29,7 +29,7 @@ var (
 	binOK   = "\x81" + strings.Repeat("\x00", 23)
 )
 
-// Each reply follows a first one, by which the protocol is recognized.
+// In each case the reader recognizes the protocol from request or first, and must then find the error in reply.
 var replyCases = []struct{ name, request, first, reply, want string }{
 	{"prepared statement", pgStartup, pgReady, pg("2", "") + pg("n", "") + pgError + pgReady, "read-only"},
 	{"error after rows", pgStartup, pgReady, pg("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
@@ -49,7 +49,7 @@ var replyCases = []struct{ name, request, first, reply, want string }{
 	{"MySQL row", "", my(0, "\x0a8.0.1"), my(1, "\x09\xff\x25\x05#70100"), ""},
 }
 
-// readCut reads a reply as two segments, which arrive twice and in the wrong order.
+// readSplitReply reads a reply as two segments, which arrive twice and in the wrong order.
 func readCut(request, first, reply string, cut int) (failure string, incomplete bool) {
 	var r replyReader
 	r.request([]byte(request), 0, 0)

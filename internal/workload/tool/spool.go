@@ -12,7 +12,7 @@ import (
 	"brownout/internal/history"
 )
 
-// mostLogs bounds a spool's memory.
+// maxLogs limits the number of logs in a spool, and so its memory.
 const mostLogs = 10_000
 
 // A spool records requests in any order. A [history.Log] needs ascending call times, so each request goes to the log
@@ -20,7 +20,7 @@ const mostLogs = 10_000
 type spool struct {
 	file *os.File
 	rec  *history.Recorder
-	logs []spoolLog // by last
+	logs []spoolLog // sorted by lastCall
 	ops  int64
 }
 
@@ -57,13 +57,14 @@ func (s *spool) add(r request) {
 		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
 	}
 	log := &s.logs[max(i, 0)]
-	log.last = max(log.last, op.Call) // beyond mostLogs, only the service time is wrong
+	// if maxLogs is reached, this delays the call, which affects only the service time
+	log.last = max(log.last, op.Call)
 	op.Call = log.last
 	op.Return = max(int64(r.done), log.last)
 	log.Add(&op)
 }
 
-// copyBeside adds the requests of s to another spool, as round trips beside its summaries.
+// copyAsSupplementary copies the requests of s to another spool, as round trips that supplement that spool's summaries.
 func (s *spool) copyBeside(to *spool) error {
 	if err := s.rec.End(); err != nil {
 		return err

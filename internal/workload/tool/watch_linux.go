@@ -15,7 +15,7 @@ import (
 const watchTimeout = time.Second
 
 // Watch records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
-// ends. Their times are those of now.
+// ends. The recorded times are on the clock that now reads.
 func Watch(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {
