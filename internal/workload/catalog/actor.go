@@ -18,16 +18,17 @@ type Stage int
 const (
 	Loading  Stage = iota // the scheduled operations run
 	Settling              // the load has ended, and the store recovers from its faults
-	Draining              // the final reads are done: the actor reads what is left, and returns
+	Draining              // the final reads are done: the actor reads the remaining data and returns
 )
 
-// A Session is an [Actor]'s own client and its part of the history. Only one goroutine may use it.
+// A Session gives an [Actor] its own client and its own log in the history. Only one goroutine may use it.
 type Session interface {
 	// Do sends a request and records it.
 	Do(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply)
-	// Send is Do without the record. Both pad the request's value, and strip the padding from the reply's values.
+	// Send is like Do, but does not record the operation. Both pad the request's value, and strip the padding from the
+	// reply's values.
 	Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply)
-	// Record adds a result of Send to the history, in the order of the calls.
+	// Record adds a result of Send to the history. Results must be recorded in the order of their calls.
 	Record(op *history.Op)
 	// Pin sends all further requests to a node. Until then they follow workload.endpoints.
 	Pin(node string)
@@ -35,11 +36,11 @@ type Session interface {
 	Reconnect(ctx context.Context) error
 	// Nodes returns the members that clients can reach.
 	Nodes() []string
-	// Ledger returns the one that all clients of the load share.
+	// Ledger returns the ledger that all clients of the load share.
 	Ledger() *Ledger
 	Stage() Stage
 	// Now returns the time since the run's zero.
 	Now() time.Duration
-	// Sleep waits, and reports whether ctx is still live.
+	// Sleep waits for d, and returns false if ctx has ended.
 	Sleep(ctx context.Context, d time.Duration) bool
 }

@@ -1,8 +1,8 @@
 // Package catalog is the table of workloads. A workload defines the operations and the clients of a load. The load
 // generator and the scenario parser read this table; package checker judges the histories.
 //
-// Latency, expectations, diagnosis and reports use only the envelope of an operation (id, client, key, kind, times,
-// outcome, node). Its payload belongs to the workload.
+// Latency, expectations, diagnosis and reports use only the common fields of an operation (id, client, key, kind,
+// times, outcome, node). Each workload defines its own payloads.
 package catalog
 
 import (
@@ -17,7 +17,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// Default is the workload of a scenario or plan that names none.
+// Default is the name of the workload that is used if a scenario or plan specifies none.
 const Default = "kv"
 
 // Workloads has one row for each workload.
@@ -25,27 +25,27 @@ var Workloads = []Workload{
 	keyValue, watch, leaseWorkload, streamWorkload, queueWorkload, txnWorkload, httpWorkload,
 }
 
-// A Workload is one row of [Workloads].
+// A Workload defines the operations, settings and actors of one kind of load. It is one row of [Workloads].
 type Workload struct {
 	Name string
 	Ops  []string // operation names, in the order of a plan's mix; a name means the same in every workload
 
-	Mix      []plan.Share // the default; nil for equal shares of Ops
-	Keys     int64        // the default count; 0 for that of kv
-	Rate     float64      // the default operations per second; 0 for that of kv
-	Optional []string     // the Ops that a target must list to support them
+	Mix      []plan.Share // the default mix; nil for equal shares of Ops
+	Keys     int64        // the default number of keys; 0 to use the default of kv
+	Rate     float64      // the default operations per second; 0 to use the default of kv
+	Optional []string     // the Ops that are available only if the target lists them as supported
 	Settings []Setting
-	// Background are the operations of the Actors and the derived latencies. Expectations can name them, but
-	// "all", the throughput and the diagnosis do not count them.
+	// Background lists the operations of the Actors and the derived latencies. Expectations can name them, but "all",
+	// the throughput and the diagnosis do not count them.
 	Background []string
-	// Actors returns the clients that run beside the scheduled operations; it may be nil.
+	// Actors returns the clients that run concurrently with the scheduled operations; it may be nil.
 	Actors func(l plan.Load, seed uint64) []Actor
 
 	// Stream returns the request of operation number id. The generator chooses kind, key and time. Stream must be a
 	// pure function, and what it writes must be unique to id: retries and crash recovery call it, too.
 	Stream func(id int64, kind history.Kind, key string) history.Request
-	// Compose returns the source of a load whose requests have several keys; it may be nil. The source is called once
-	// for each operation, in order. Stream then makes only probes.
+	// Compose returns the function that builds the requests of a load whose requests have several keys; it may be nil.
+	// That function is called once for each operation, in order. If Compose is set, Stream builds only probe requests.
 	Compose func(l plan.Load, random *rand.Rand) func(Draw) history.Request
 	// Retry returns a request of Compose with the values of another id. It must be a pure function.
 	Retry func(req history.Request, id int64) history.Request
@@ -53,11 +53,14 @@ type Workload struct {
 	Writes func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// First returns the write before the timeline of a workload without Final. Each try has another id. It may be nil.
+	// First returns the test write that is sent before the timeline starts, for a workload without Final. Each attempt
+	// has a different id. It may be nil.
 	First func(l plan.Load, id int64) history.Request
-	// ReadFirst returns the request that reads First back. It is nil if a read would remove what it returns.
+	// ReadFirst returns the request that reads back the write of First. It is nil if reading would remove the data, as
+	// in a queue.
 	ReadFirst func(write history.Request, reply history.Reply) history.Request
-	// Marker returns one try of the write that follows the final reads, and that the Actors wait for; it may be nil.
+	// Marker returns the given attempt of the marker write, which follows the final reads and which the Actors wait
+	// for; it may be nil.
 	Marker func(l plan.Load, try int) history.Request
 	// Exchange sends the operations of [Workload.Try] that depend on each other; it may be nil.
 	Exchange func(l plan.Load, send Send)
@@ -65,7 +68,7 @@ type Workload struct {
 	Online func() OnlineChecker
 }
 
-// A Draw is what the generator has chosen for an operation.
+// A Draw holds the id, kind and key that the generator has chosen for an operation.
 type Draw struct {
 	ID   int64
 	Kind history.Kind
@@ -118,7 +121,8 @@ func Ops() (ops []string) {
 	return ops
 }
 
-// DefaultMix returns the mix of a scenario that has none, on a target that supports some optional operations.
+// DefaultMix returns the mix for a scenario that specifies none. supported lists the optional operations that the
+// target supports.
 func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	if w.Mix == nil {
 		for _, op := range w.Ops {
@@ -134,7 +138,7 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 			mix = append(mix, s)
 		}
 	}
-	if dropped > 0 { // the first operation takes their share
+	if dropped > 0 { // the first operation gets the share of the unsupported ones
 		mix[0].P = math.Round((mix[0].P+dropped)*1e6) / 1e6
 	}
 	return mix

@@ -15,14 +15,14 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A simulation is a store, its load of 3 s and one actor's session, in virtual time.
+// A simulation models a store, a load of 3 s and one actor's session, in virtual time.
 type simulation struct {
 	catalog.Session
 	checker.Checker
 	workload catalog.Workload
 	load     plan.Load
 	lag      time.Duration
-	stalls   bool // a watch or cursor from the first second is silent afterwards
+	stalls   bool // a watch or cursor opened in the first second delivers nothing after that second
 
 	now, opened time.Duration
 	stage       catalog.Stage
@@ -40,7 +40,7 @@ func (s *simulation) Sleep(_ context.Context, d time.Duration) bool {
 	return true
 }
 
-// Stage also runs the load.
+// Stage returns the current stage. As a side effect it sends the load's next write, or the marker after the load.
 func (s *simulation) Stage() catalog.Stage {
 	switch {
 	case s.now < 3*time.Second:

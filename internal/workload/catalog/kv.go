@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// keyValue reads and writes registers. Its payloads are the value fields of [history.Op].
+// kvWorkload reads and writes registers. Its payloads are the value fields of [history.Op].
 var keyValue = Workload{
 	Name:     Default,
 	Ops:      []string{"get", "put", "cas", "append", "delete", string(Range)},
@@ -20,7 +20,7 @@ var keyValue = Workload{
 	Online:   func() OnlineChecker { return checker.NewOnline() },
 }
 
-// rangeQuery reads the load's next keys in the order of their names, which all begin with k.
+// rangeQuery reads up to ten keys in name order. All keys of a load begin with "k", so the range ends at "l".
 var rangeQuery = Query{End: "l", Limit: 10}.Data()
 
 func keyValueRequest(id int64, kind history.Kind, key string) history.Request {

@@ -18,7 +18,7 @@ func IsLease(kind history.Kind) bool {
 	return kind == Acquire || kind == Renew || kind == Release || kind == Inspect
 }
 
-// LeaseOf returns the payload of a request that this package made; that of an inspect is empty.
+// LeaseOf returns the payload of a lease request that this package made. The payload of an inspect is empty.
 func LeaseOf(req history.Request) LeaseRequest {
 	return LeaseRequest{Holder: payload.HolderOf(payload.Raw(req.Data)), TTLMS: payload.Raw(req.Data).Field("ttl_ms").Number(0)}
 }
@@ -54,7 +54,7 @@ var leaseWorkload = Workload{
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }
 
-// acquireUnusedKey acquires the first key beyond those of the load, as a holder that the load does not have.
+// acquireUnusedKey returns an acquire request for a key and a holder that the load itself does not use.
 func acquireUnusedKey(l plan.Load, _ int64) history.Request {
 	settings := Settings(l.Settings)
 	lease := LeaseRequest{

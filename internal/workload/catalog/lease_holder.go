@@ -16,34 +16,35 @@ import (
 )
 
 const (
-	// lockTick is the interval of the acquires. All holders of a lock share its ticks, so they race when it is free.
+	// lockTick is the interval between acquire attempts. All holders of a lock use the same ticks, so they race when it
+	// is free.
 	lockTick = 100 * time.Millisecond
-	// Every soloTick-th tick belongs to one holder, once a lock has not changed hands for so many ticks. A correct store
-	// may refuse all who race, but not a lone client.
+	// Once a lock has kept its owner for soloTickPeriod ticks, only one holder tries to acquire it at every
+	// soloTickPeriod-th tick. A correct store may refuse all racing clients, but not a single client.
 	soloTick = 4
-	// briefLeases is how many leases in a row last only half a tick, to repeat the race.
+	// briefLeases is the number of consecutive leases that last only half a tick, so that the holders race more often.
 	briefLeases = 5
-	// retryAfter is the pause after a renewal that failed.
+	// renewRetryPause is the pause after a renewal that failed.
 	retryAfter = 20 * time.Millisecond
-	// handoverWait bounds how long one holder waits for another.
+	// handoverTimeout limits how long one holder waits for another.
 	handoverWait = 2 * time.Second
 )
 
-// A contest coordinates the holders of one lock. It only steers the load: the checks rely on none of it.
+// A lockCoordinator coordinates the holders of one lock. It only shapes the load: no check relies on it.
 type contest struct {
 	key     string
 	holders int
-	offset  time.Duration // of its ticks
-	live    atomic.Value  // the name of the lease that a holder keeps alive, or ""
+	offset  time.Duration // shifts this lock's ticks against those of other locks
+	live    atomic.Value  // the name of the lease that a holder is renewing, or ""
 
 	mu                    sync.Mutex    // guards the fields below
 	quietFrom, quietUntil time.Duration // no holder acquires in this period
-	brief                 int           // brief leases before the next full one
-	abandoned             bool          // a lease was left to expire
+	brief                 int           // number of brief leases left before the next full-length one
+	abandoned             bool          // at least one lease was left to expire
 	yield                 bool          // the next holder whose lease expires leaves the lock to a successor
 }
 
-// quiet keeps the holders from acquiring in a period, in place of any earlier one.
+// pauseAcquires keeps the holders from acquiring in the given period, which replaces any earlier period.
 func (c *contest) quiet(from, until time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,7 +52,7 @@ func (c *contest) quiet(from, until time.Duration) {
 	c.quietUntil = until
 }
 
-// admits reports whether a holder acquires at a tick.
+// mayAcquire reports whether the holder with the given index tries to acquire the lock at a tick.
 func (c *contest) admits(seat int, at time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +63,7 @@ func (c *contest) admits(seat int, at time.Duration) bool {
 	return n%soloTick != 0 || at < c.quietUntil+soloTick*lockTick || n/soloTick%c.holders == seat
 }
 
-// A fate is how a lease is to end.
+// A leaseEnding is the planned way in which a lease ends.
 type fate int
 
 const (
@@ -71,8 +72,9 @@ const (
 	abandoned
 )
 
-// nextFate plans a new lease. The first full lease of a lock is abandoned, so that a short run has expiries too. The
-// successor of an abandoned lease is a full one, which is still held when the late requests arrive.
+// nextEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a short run
+// has expiries too. The successor of an abandoned lease has the full length, so it is still held when the previous
+// holder's late requests arrive.
 func (c *contest) nextFate(abandon, dice float64) fate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +90,8 @@ func (c *contest) nextFate(abandon, dice float64) fate {
 	return released
 }
 
-// yields alternates between a certain successor and a race for the expired lock.
+// shouldYield reports whether a holder whose lease has expired leaves the lock to another holder instead of racing for
+// it. The result alternates, and is always false for a single holder.
 func (c *contest) yields() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +104,7 @@ func (c *contest) yields() bool {
 type holder struct {
 	Session
 	lock     *contest
-	seat     int // among the holders of the lock
+	seat     int // the holder's index among the holders of the lock
 	name     string
 	acquires int
 	settings Settings
@@ -109,7 +112,7 @@ type holder struct {
 	random   *rand.Rand
 }
 
-// A grant is a lease as its holder knows it.
+// A grant is a holder's record of a lease that it was granted.
 type grant struct {
 	name    string
 	ttl     time.Duration
@@ -141,8 +144,8 @@ func holders(l plan.Load, runSeed uint64) (actors []Actor) {
 
 func (h *holder) run(ctx context.Context, s Session) {
 	h.Session = s
-	var expired *grant // is to be used once more, when a successor has the lock
-	yield := 0         // ticks for which it still leaves the free lock to that successor
+	var expired *grant // an expired lease that is used once more when a successor has the lock
+	yield := 0         // remaining ticks in which the free lock is left to that successor
 	for h.awaitTick(ctx) {
 		var g *grant
 		if expired == nil || yield <= 0 {
@@ -152,7 +155,8 @@ func (h *holder) run(ctx context.Context, s Session) {
 			if expired == nil {
 				continue
 			}
-			// A successor whose acquire timed out has no guarantee that an intruder could break.
+			// Wait for a successor that knows that it holds the lock. One whose acquire timed out has no guarantee that
+			// the expired lease could violate.
 			switch name, ok := h.inspect(ctx); {
 			case ok && name == "":
 				yield--
@@ -176,7 +180,7 @@ func (h *holder) run(ctx context.Context, s Session) {
 	}
 }
 
-// awaitTick sleeps until the holder's next turn, and reports whether the load still runs.
+// awaitTick sleeps until the next tick at which the holder may acquire, and reports whether the load is still running.
 func (h *holder) awaitTick(ctx context.Context) bool {
 	for {
 		at := (h.Now() + lockTick - h.lock.offset).Truncate(lockTick) + h.lock.offset
@@ -189,7 +193,7 @@ func (h *holder) awaitTick(ctx context.Context) bool {
 	}
 }
 
-// wait sleeps until a time, and reports whether the load still runs.
+// sleepUntil sleeps until the given time, and reports whether the load is still running.
 func (h *holder) wait(ctx context.Context, until time.Duration) bool {
 	return h.Sleep(ctx, until-h.Now()) && h.Stage() == Loading
 }
@@ -199,7 +203,7 @@ func (h *holder) request(kind history.Kind, g *grant) history.Request {
 	return history.Request{Kind: kind, Key: h.lock.key, Data: data}
 }
 
-// acquire returns a new lease, or nil.
+// acquire tries once to acquire the lock, and returns the new lease or nil.
 func (h *holder) acquire(ctx context.Context) *grant {
 	h.acquires++
 	g := &grant{name: fmt.Sprint(h.name, "-", h.acquires), ttl: h.settings.Duration("ttl")}
@@ -212,13 +216,14 @@ func (h *holder) acquire(ctx context.Context) *grant {
 	return g
 }
 
-// inspect returns the lease that holds the lock, or "".
+// inspect returns the name of the lease that holds the lock, or "" if it is free. ok is false if the request failed.
 func (h *holder) inspect(ctx context.Context) (name string, ok bool) {
 	op, rep := h.Do(ctx, inspectRequest(h.lock.key), h.timeout)
 	return payload.HolderOf(payload.Raw(rep.Data)), op.Outcome == history.OK
 }
 
-// hold keeps a lease for a while, and reports whether it is left to expire.
+// hold keeps a lease for a random time and then releases or abandons it. It reports whether the lease is left to
+// expire.
 func (h *holder) hold(ctx context.Context, g *grant) (left bool) {
 	mean := h.settings.Duration("hold")
 	length := mean/2 + time.Duration(h.random.Int64N(int64(mean)))
@@ -229,15 +234,15 @@ func (h *holder) hold(ctx context.Context, g *grant) (left bool) {
 	if !h.keepAlive(ctx, g, h.Now()+length) || end == abandoned {
 		return true
 	}
-	h.lock.quiet(0, h.Now()+handoverWait) // so that this holder is back for the race
+	h.lock.quiet(0, h.Now()+handoverWait) // so that this holder can join the next race for the lock
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
 	h.lock.quiet(0, h.Now())
 	return false
 }
 
-// keepAlive renews a lease until a time, and reports whether it got there. As client libraries do, it gives up once a
-// whole TTL has passed since it sent the last renewal that succeeded.
+// keepAlive renews a lease until the given time, and reports whether the lease was still held then. As client libraries
+// do, it gives up once a whole TTL has passed since it sent the last renewal that succeeded.
 func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) bool {
 	h.lock.live.Store(g.name)
 	defer h.lock.live.CompareAndSwap(g.name, "")
@@ -259,8 +264,8 @@ func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) b
 	return false
 }
 
-// outlive waits until a lease is seen to have ended, and renews it before a rival takes the lock. An earlier renewal
-// could rightly succeed. It reports whether the load still runs.
+// renewAfterExpiry waits until an inspect shows that a lease has ended, and then tries to renew it before another
+// holder takes the lock. An earlier renewal could legitimately succeed. It reports whether the load is still running.
 func (h *holder) outlive(ctx context.Context, g *grant) bool {
 	h.lock.quiet(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverWait)
 	defer func() { h.lock.quiet(0, h.Now()) }()
@@ -274,15 +279,15 @@ func (h *holder) outlive(ctx context.Context, g *grant) bool {
 	return false
 }
 
-// intrude acts as a client that wakes up from a long pause: it renews and releases its expired lease.
+// useExpiredLease renews and releases an expired lease, as a client would that wakes up from a long pause.
 func (h *holder) intrude(ctx context.Context, g *grant) {
 	h.Do(ctx, h.request(Renew, g), h.timeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
 }
 
-// finish waits until the lock is free, and takes it once more. So every run has an expiry, a grant and a fencing token
-// after its last fault. It outlasts the period in which the checks excuse a refusal.
+// finalAcquire waits until the lock is free and acquires it once more, so that every run has an expiry, a grant and a
+// fencing token after its last fault. It keeps trying for longer than the checks tolerate a refusal.
 func (h *holder) finish(ctx context.Context) {
 	h.timeout = max(h.timeout, time.Second)
 	tries := (2*h.settings.Duration("ttl") + handoverWait) / lockTick

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A lockService is an in-memory store with one defect, and the session of all its holders. It runs in simulated time.
+// A lockService is an in-memory lock store with one defect. It also acts as the session of all holders, and runs in
+// simulated time.
 type lockService struct {
 	Session
 	defect string
@@ -49,7 +50,7 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 	defer s.mu.Unlock()
 	reply := Encode(s.apply(req))
 	op.ID = int64(len(s.ops))
-	op.Return = int64(s.Now()) + op.ID%1000 // as with a real clock, no two replies tie
+	op.Return = int64(s.Now()) + op.ID%1000 // as with a real clock, no two replies have the same time
 	op.Data = history.Payload(req.Kind, req.Data, reply)
 	s.ops = append(s.ops, op)
 	return op, history.Reply{Data: reply}

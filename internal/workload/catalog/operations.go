@@ -24,7 +24,7 @@ const (
 	Delivery = history.Delivery
 )
 
-// Their payloads.
+// Payloads of the operations above.
 type (
 	Query        = payload.Query
 	Answer       = payload.Answer
@@ -38,11 +38,11 @@ type (
 	Message      = payload.Message
 )
 
-// Encode returns a request or reply as a payload.
+// Encode encodes a request or reply as a payload.
 func Encode(v any) history.Data { return payload.Encode(v) }
 
 // QueryOf returns the payload of a request that this package made.
 func QueryOf(req history.Request) (q Query) {
-	_ = json.Unmarshal([]byte(req.Data), &q) // it is empty or valid
+	_ = json.Unmarshal([]byte(req.Data), &q) // the payload is empty or valid JSON
 	return q
 }

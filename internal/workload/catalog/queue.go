@@ -59,14 +59,14 @@ func enqueueRequest(id int64, _ history.Kind, key string) history.Request {
 
 // PullOf returns the payload of a dequeue that this package made.
 func PullOf(req history.Request) (p payload.Pull) {
-	_ = json.Unmarshal([]byte(req.Data), &p) // it is valid
+	_ = json.Unmarshal([]byte(req.Data), &p) // this package encoded it, so it is valid
 	return p
 }
 
 // IDsOf returns the ids of an ack or nack, for a client whose ids are strings.
 func IDsOf(req history.Request) []string {
 	var r payload.Receipt
-	_ = json.Unmarshal([]byte(req.Data), &r) // it is valid
+	_ = json.Unmarshal([]byte(req.Data), &r) // this package encoded it, so it is valid
 	return r.IDs
 }
 
@@ -79,7 +79,8 @@ func pullFor(l plan.Load) payload.Pull {
 	}
 }
 
-// deliveriesOf returns the messages in the reply to a dequeue: those that need an ack, and those without an id.
+// deliveriesOf splits the messages in a dequeue reply into those that need an ack (held) and those without an id
+// (removed).
 func deliveriesOf(rep history.Reply) (held, removed []payload.Raw) {
 	for item := range payload.Raw(rep.Data).Field("messages").Items() {
 		if id := item.Field("id"); id == "null" || id.Text() == "" {
@@ -91,7 +92,8 @@ func deliveriesOf(rep history.Reply) (held, removed []payload.Raw) {
 	return held, removed
 }
 
-// receiptRequest returns the ack or nack of some messages. Each id keeps the JSON type that the client gave it.
+// receiptRequest returns the ack or nack request for the given messages. Each id keeps the JSON type that the client
+// gave it.
 func receiptRequest(kind history.Kind, key string, items []payload.Raw) history.Request {
 	var ids []string
 	for _, item := range items {

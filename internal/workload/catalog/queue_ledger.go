@@ -9,21 +9,24 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ledger tracks the messages that each queue still owes, so that a drain ends as soon as all have arrived. It decides
-// no verdict. The producers and consumers of a load share one; the zero value is empty.
+// A Ledger tracks the acknowledged messages that each queue has yet to deliver, so that a drain can end as soon as all
+// have arrived. No verdict depends on it. The producers and consumers of a load share one ledger; the zero value is
+// empty.
 type Ledger struct {
-	mu     sync.Mutex // guards the accounts and their fields
+	mu     sync.Mutex // guards queues and the fields of its values
 	queues map[string]*account
 }
 
+// A queueState is the part of a [Ledger] that belongs to one queue.
 type account struct {
-	// A message may be settled before its producer has the confirmation. No value is in both sets.
+	// outstanding holds the values whose enqueue was confirmed but that are not consumed yet. consumedEarly holds the
+	// values that were consumed before their producer got the confirmation. No value is in both sets.
 	owed, early map[string]bool
 	drain       payload.Drain
-	advanced    time.Duration // when an owed message was last settled
+	advanced    time.Duration // when an outstanding message was last consumed
 }
 
-// with calls f with a queue's account, under the lock.
+// withQueue calls f with a queue's state while it holds the lock.
 func (l *Ledger) with(key string, f func(*account)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +39,7 @@ func (l *Ledger) with(key string, f func(*account)) {
 	f(l.queues[key])
 }
 
-// Confirm takes a scheduled operation that succeeded, and ignores all but enqueues.
+// Confirm adds the message of a successful enqueue to the ledger. It ignores other operations.
 func (l *Ledger) Confirm(op *history.Op) {
 	if op.Kind != history.Enqueue {
 		return
@@ -49,7 +52,7 @@ func (l *Ledger) Confirm(op *history.Op) {
 	})
 }
 
-// settle notes that a queue no longer owes some delivered messages.
+// markConsumed records that the given messages of a queue were consumed.
 func (l *Ledger) settle(key string, items []payload.Raw, now time.Duration) {
 	l.with(key, func(a *account) {
 		for _, item := range items {

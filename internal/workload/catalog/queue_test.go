@@ -14,7 +14,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// A broker is a store, its load of 5 s and one worker's session, in virtual time.
+// A broker simulates a queue store, a load of 5 s and one worker's session, in virtual time.
 type broker struct {
 	Session
 	checker.Checker
@@ -42,7 +42,7 @@ func (b *broker) Sleep(_ context.Context, d time.Duration) bool {
 	return true
 }
 
-// Stage also runs the load.
+// Stage returns the current stage. During the load it also enqueues one message on each queue.
 func (b *broker) Stage() Stage {
 	if b.now > 5*time.Second {
 		return Draining
@@ -97,7 +97,7 @@ func TestADrainLastsAsLongAsItsProofNeeds(t *testing.T) {
 	for _, tt := range []struct {
 		quirks  string
 		want    checker.Verdict
-		seconds float64 // of virtual time, at most
+		seconds float64 // upper bound on the virtual time of the run
 	}{
 		{"", checker.OK, 8},
 		{"uncounted", checker.OK, 8},

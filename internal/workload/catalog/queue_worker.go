@@ -19,27 +19,28 @@ type worker struct {
 	ledger  *Ledger
 	pull    payload.Pull
 	timeout time.Duration
-	nack    float64 // share of deliveries
+	nack    float64 // share of deliveries that are held and then nacked
 	rng     *rand.Rand
 
-	holds []hold // oldest first
-	held  int    // messages in holds
+	holds []hold // batches that wait for their nack, oldest first
+	held  int    // total number of messages in heldBatches
 
-	crashAt time.Duration // from then on, the worker abandons what it holds
+	crashAt time.Duration // time of the next simulated crash, which abandons the held messages
 }
 
-// A hold is the part of a batch that a worker will return. Until then the store must keep it, through any fault, which
-// tests a queue that is otherwise nearly empty.
+// A heldBatch is the part of a delivery that a worker will nack later. Until then the store must keep these messages
+// through any fault, which tests the durability of a queue that is otherwise nearly empty.
 type hold struct {
 	key   string
 	items []payload.Raw
 	until time.Duration
 }
 
-// When a worker crashes. The workers take turns, so that the others can receive what one has abandoned.
+// Timing of the workers' simulated crashes. The crashes are staggered, so that other workers can receive the abandoned
+// messages.
 const (
 	firstCrash    = time.Second
-	crashInterval = 5 // ack timeouts
+	crashInterval = 5 // time between two crashes of a worker, in ack timeouts
 )
 
 func workers(l plan.Load, seedOf uint64) (actors []Actor) {
@@ -51,7 +52,8 @@ func workers(l plan.Load, seedOf uint64) (actors []Actor) {
 		if consumers > 0 {
 			live = queuesOf(i, count, max(l.Keys-settings.Count("backlogs"), 1))
 		}
-		// A worker drains its own queues too, because its client may hold prefetched messages of theirs.
+		// A worker also drains the queues that it consumed during the load, because its client may hold prefetched
+		// messages from them.
 		all := slices.Concat(live, queuesOf(i, count, l.Keys))
 		slices.Sort(all)
 		all = slices.Compact(all)
@@ -68,7 +70,8 @@ func workers(l plan.Load, seedOf uint64) (actors []Actor) {
 	return actors
 }
 
-// queuesOf returns the share of worker i. Each queue has a worker, and each worker a queue.
+// queuesOf returns the queues that are assigned to worker i. Each queue has at least one worker, and each worker at
+// least one queue.
 func queuesOf(i, workers, queues int) (keys []string) {
 	for n := i; n < max(workers, queues); n += workers {
 		keys = append(keys, "k"+strconv.Itoa(n%queues))
@@ -93,8 +96,8 @@ func (w *worker) consume(ctx context.Context, keys []string) {
 	}
 }
 
-// crash drops the connection without an ack or a nack for the held messages, if that is due. The store must deliver
-// them again by itself, which is what acknowledgements are for.
+// crashIfDue simulates a crash: it drops the connection without an ack or a nack for the held messages. The store must
+// then redeliver them by itself.
 func (w *worker) crash(ctx context.Context) {
 	if len(w.holds) == 0 || w.Now() < w.crashAt || w.Stage() != Loading || w.Reconnect(ctx) != nil {
 		return
@@ -104,14 +107,14 @@ func (w *worker) crash(ctx context.Context) {
 	w.crashAt = w.Now() + crashInterval*w.ackTimeout()
 }
 
-// drain takes messages from each queue until it owes none, is proven empty, or has stalled.
+// drain consumes each queue until it has no outstanding message, is proven empty, or has stalled.
 func (w *worker) drain(ctx context.Context, keys []string) {
 	w.pull.Drain = true
 	w.pull.WaitMS = min(w.pull.WaitMS, fetchEvery.Milliseconds())
 	w.timeout = max(w.timeout, 2*time.Second)
 	w.nack = 0
 	began := w.Now()
-	// A late redelivery restarts the proof, so the patience allows for two ack timeouts.
+	// A late redelivery restarts the proof that the queue is empty, so the timeout includes two ack timeouts.
 	patience := payload.StallAfter + 2*w.ackTimeout() + briefWait
 	for len(keys) > 0 && ctx.Err() == nil {
 		next := w.Now() + 2*fetchEvery
@@ -122,7 +125,7 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 			}
 			w.ledger.with(key, func(a *account) {
 				idle := w.Now() - max(began, a.advanced)
-				// What follows the last owed message may be a phantom, so the worker reads on for a moment.
+				// A phantom message may follow the last outstanding one, so the worker keeps reading for a moment.
 				settled := len(a.owed) == 0 && (taken == 0 || idle > time.Second)
 				done = settled || a.drain.Covers(0) || idle > patience
 			})
@@ -132,7 +135,7 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 	}
 }
 
-// take dequeues a batch, acknowledges or holds each message, and returns their number.
+// consumeBatch dequeues a batch, acknowledges or holds each message, and returns the number of messages.
 func (w *worker) take(ctx context.Context, key string) int {
 	w.release(ctx)
 	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.pull)})
@@ -165,7 +168,8 @@ func (w *worker) take(ctx context.Context, key string) int {
 	return len(held) + len(removed)
 }
 
-// release returns the held messages that are due, and all in the drain. It leaves most of a client's prefetch free.
+// nackDue nacks the held messages that are due, or all of them during the drain. It also nacks early to keep most of
+// the client's prefetch capacity free.
 func (w *worker) release(ctx context.Context) {
 	for len(w.holds) > 0 && (w.pull.Drain || w.holds[0].until <= w.Now() || w.held > w.pull.Max/4) {
 		h := w.holds[0]

@@ -15,13 +15,13 @@ type Form int
 
 // Forms of a setting.
 const (
-	Count    Form = iota // from Least to Most
-	Duration             // from Least to Most nanoseconds
-	Percent              // from 0% to 100%
-	Word                 // one of Words
+	Count    Form = iota // an integer from Least to Most
+	Duration             // a duration from Least to Most nanoseconds
+	Percent              // a percentage from 0% to 100%
+	Word                 // one of the strings in Words
 )
 
-// A Setting is a field of a scenario's workload that only some kinds have.
+// A Setting is a field of a scenario's workload section that only some workloads have.
 type Setting struct {
 	Name, Doc   string
 	Form        Form
@@ -59,7 +59,7 @@ func (s Setting) Canonical(text string) (string, error) {
 	return format(v), err
 }
 
-// Settings are the validated values of a workload's settings, as in a plan. A missing one reads as zero.
+// Settings holds the validated values of a workload's settings, as a plan stores them. A missing setting reads as zero.
 type Settings map[string]string
 
 // Count returns a setting of the form [Count].

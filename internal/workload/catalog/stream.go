@@ -53,17 +53,18 @@ func consumePublished(publish history.Request, reply history.Reply) history.Requ
 const (
 	batchMessages = 500
 	batchBytes    = 1 << 20
-	fetchEvery    = 10 * time.Millisecond  // unless the last batch was full
-	fetchWait     = 100 * time.Millisecond // at most; see [Fetch.WaitMS]
+	fetchEvery    = 10 * time.Millisecond  // there is no pause after a full batch
+	fetchWait     = 100 * time.Millisecond // upper limit of [Fetch.WaitMS]
 	markerTries   = 20
 	markerPause   = 250 * time.Millisecond
-	markerWithin  = 6 * time.Second // after which a consumer tries each marker only once
-	// briefWait replaces [payload.StallAfter] where a longer wait proves nothing: without a marker, or after a stall.
+	markerWithin  = 6 * time.Second // after this time, a consumer tries each marker only once
+	// shortStallTimeout replaces [payload.StallAfter] where a longer wait would prove nothing: without a marker, or
+	// after a stall.
 	briefWait = 4 * time.Second
 )
 
-// A consumer follows one stream during the load, and then up to a marker. Then it reads that stream from its start, and
-// its share of those that no consumer follows.
+// A consumer follows one stream during the load, and afterwards up to a marker. Then it rereads that stream from the
+// start, along with its share of the streams that no consumer follows.
 type consumer struct {
 	Session
 	load    plan.Load
@@ -74,7 +75,7 @@ type consumer struct {
 // A marker is the acknowledged message that ends a read. Its arrival proves that the replica is up to date.
 type marker struct {
 	key    int
-	value  string // "" if the stream acknowledged none
+	value  string // "" if the stream did not acknowledge a marker
 	offset int64  // MaxInt64 if unknown
 }
 
@@ -92,7 +93,7 @@ func consumers(l plan.Load, _ uint64) (actors []Actor) {
 					c.Sleep(ctx, fetchWait)
 				}
 			}
-			// All markers come first, so that the lags of the streams do not add up.
+			// Publish all markers first, so that the lags of the streams do not add up.
 			var markers []marker
 			until := c.Now() + markerWithin
 			for read := i; read < max(l.Keys, count); read += count {
@@ -111,7 +112,7 @@ func consumers(l plan.Load, _ uint64) (actors []Actor) {
 
 func (c *consumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
 
-// mark publishes the marker of the final read with a number.
+// publishMarker publishes the marker for the final read with the given index. It retries until the time until.
 func (c *consumer) mark(ctx context.Context, read int, until time.Duration) marker {
 	key := read % c.load.Keys
 	for try := 0; try < markerTries && ctx.Err() == nil; try++ {
@@ -127,8 +128,8 @@ func (c *consumer) mark(ctx context.Context, read int, until time.Duration) mark
 	return marker{key: key, offset: math.MaxInt64}
 }
 
-// readTo reads from an offset until it has received or passed a marker, or makes no more progress. A consumer is past
-// its marker from the start if the stream has lost its tail and reuses offsets.
+// readToMarker reads from an offset until it has received or passed a marker, or makes no more progress. A consumer is
+// already past its marker at the start if the stream has lost its tail and reuses offsets.
 func (c *consumer) readTo(ctx context.Context, end marker, from int64, phase string) {
 	patience := payload.StallAfter
 	if c.stalled || end.value == "" {
@@ -150,7 +151,7 @@ func (c *consumer) readTo(ctx context.Context, end marker, from int64, phase str
 	}
 }
 
-// fetch reads the next batch, advances from past it and pauses unless the batch was full.
+// fetch reads the next batch and advances *from past it. It then pauses unless the batch was full.
 func (c *consumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
 ) (op history.Op, messages []payload.Raw) {

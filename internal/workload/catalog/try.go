@@ -8,28 +8,29 @@ import (
 	"brownout/internal/plan"
 )
 
-// probeID is the first id of the operations that no history records. A store that deduplicates has not seen their
-// values, and the id fits a 32-bit column.
+// probeID is the first id of the operations that are not recorded in the history. Their values differ from those of the
+// load, which matters for a store that deduplicates. The id fits a 32-bit column.
 const probeID = 2_000_000_000
 
-// FirstKey is a key of every load.
+// FirstKey is the first key of the key space, which every load has.
 const FirstKey = "k0"
 
 // A Send repeats a request until it succeeds with a reply whose value or payload contains want. After it has given up
 // once, it sends nothing and returns the zero reply.
 type Send func(req history.Request, want string) history.Reply
 
-// Probe returns the nth request outside the history. Unlike one of Stream, a cas is ready to send.
+// Probe returns the nth request that is not recorded in the history. Unlike Stream, it sets the expected value of a
+// cas, so the request is ready to send.
 func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
 	req := w.Stream(probeID+int64(n), kind, key)
 	if kind == history.CAS {
-		req.Expect = "v0" // no operation writes it
+		req.Expect = "v0" // no operation writes this value
 	}
 	return req
 }
 
-// ProbeKinds returns the operations that show whether a store serves a load: the load's first read and first write,
-// as far as it has them, or all requests of an HTTP load.
+// ProbeKinds returns the operations that show whether a store serves a load: the load's first read and first write, if
+// it has them, or all requests of an HTTP load.
 func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 	for _, name := range l.Kinds() {
 		kind := history.Kind(name)
@@ -83,7 +84,7 @@ func acquireAndRelease(l plan.Load, send Send) {
 	const holder = "h0-1"
 	lease := Encode(LeaseRequest{Holder: holder, TTLMS: Settings(l.Settings).Duration("ttl").Milliseconds()})
 	send(history.Request{Kind: Acquire, Key: FirstKey, Data: lease}, `"acquired":true`)
-	// The lease may expire at any time, so any reply to the rest is correct.
+	// The lease may expire at any time, so any reply to the remaining requests is correct.
 	send(inspectRequest(FirstKey), "")
 	send(history.Request{Kind: Renew, Key: FirstKey, Data: lease}, "")
 	send(history.Request{Kind: Release, Key: FirstKey, Data: lease}, "")

@@ -25,7 +25,8 @@ const (
 	Serializable    = "serializable"
 )
 
-// maxSteps makes an appended value readable: 172 comes from step 2, counted from 0, of operation 17.
+// maxSteps limits the steps of a transaction. With 10, an appended value is easy to read: 172 comes from step 2,
+// counted from 0, of operation 17.
 const maxSteps = 10
 
 var txnWorkload = Workload{
@@ -60,11 +61,11 @@ var txnWorkload = Workload{
 // StepsOf returns the steps of a transaction that this package made.
 func StepsOf(req history.Request) []payload.Step {
 	var t payload.Transaction
-	_ = json.Unmarshal([]byte(req.Data), &t) // it is valid
+	_ = json.Unmarshal([]byte(req.Data), &t) // this package encoded it, so it is valid
 	return t.Steps
 }
 
-// txnRequest gives each append the value that belongs to the operation id.
+// txnRequest returns the request for a transaction. It sets the value of each append from id and the index of the step.
 func txnRequest(id int64, key string, steps []payload.Step) history.Request {
 	kind := history.Query
 	for i := range steps {
@@ -83,7 +84,7 @@ func listName(key string, n int64) string { return key + "-" + strconv.FormatInt
 type txnSource struct {
 	random        *rand.Rand
 	steps, length int
-	appends       map[string]int // planned so far, by key
+	appends       map[string]int // number of appends planned so far for each key
 }
 
 func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
@@ -97,12 +98,13 @@ func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
 	return s.next
 }
 
-// below avoids the methods of [rand.Rand] whose results may change with the Go release.
+// randBelow returns a random number in [0, n). It avoids the methods of [rand.Rand] whose results may change with the
+// Go release.
 func (s *txnSource) below(n int) int { return int(s.random.Uint64() % uint64(n)) }
 
 func (s *txnSource) next(d Draw) history.Request {
 	steps := make([]payload.Step, 2+s.below(s.steps-1))
-	certain := s.below(len(steps)) // this step appends, so that a transact is never read-only
+	certain := s.below(len(steps)) // this step always appends, so that a transact is never read-only
 	var written []string
 	for i := range steps {
 		key := d.Key
@@ -116,8 +118,8 @@ func (s *txnSource) next(d Draw) history.Request {
 			s.appends[key]++
 		}
 	}
-	// All transactions take their write locks in one order. PostgreSQL looks for a deadlock only after a second, so
-	// each one would stall the load like a fault.
+	// Sort the appends, so that all transactions take their write locks in the same order. PostgreSQL detects a
+	// deadlock only after a second, so each deadlock would stall the load like a fault.
 	slices.Sort(written)
 	for i := range steps {
 		if steps[i].Op == payload.StepAppend {
@@ -128,7 +130,7 @@ func (s *txnSource) next(d Draw) history.Request {
 	return txnRequest(d.ID, d.Key, steps)
 }
 
-// singleStep returns a probe, on a list that no load uses.
+// singleStepProbe returns a probe transaction with one step, on a list that no load uses.
 func singleStep(id int64, kind history.Kind, key string) history.Request {
 	const probesEach = 1024
 	step := payload.Step{Op: payload.StepRead, Key: listName(key+"-probe", id/probesEach)}

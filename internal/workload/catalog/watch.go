@@ -15,7 +15,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// watch writes keys while watchers follow their changes.
+// watchWorkload writes keys while watchers follow their changes.
 var watch = Workload{
 	Name:       "watch",
 	Ops:        []string{"get", "put", "delete", string(Range), string(Txn), string(Compact)},
@@ -61,7 +61,7 @@ var watch = Workload{
 	Marker:   watchMarker,
 }
 
-// setting returns the name of the setting that counts the watchers of a role.
+// watcherSettingName returns the name of the setting that holds the number of watchers with a role.
 func setting(r payload.Role) string {
 	if r == payload.Live {
 		return "watchers"
@@ -73,11 +73,11 @@ func watchers(r payload.Role, count, doc string) Setting {
 	return Setting{Name: setting(r), Most: 1000, Default: count, Doc: doc}
 }
 
-// watchPrefix begins all keys of a load.
+// watchPrefix is the common prefix of all keys of a load.
 const watchPrefix = "k"
 
-// watchRequest is [keyValueRequest] with real deletes. A txn also puts one of two companions of its key, and deletes
-// the other.
+// watchRequest is like [keyValueRequest], but a delete removes the key instead of writing a tombstone. A txn also puts
+// one of the two companion keys key/a and key/b, and deletes the other.
 func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	req := history.Request{Kind: kind, Key: key}
 	switch kind {
@@ -92,10 +92,11 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	return req
 }
 
-// markerPrefix begins the value of each marker. No operation's id has these digits and three more.
+// markerPrefix is the start of each marker's value, and is followed by three digits. No operation has an id that gives
+// such a value.
 const markerPrefix = "v400000000"
 
-// watchMarker puts a key beyond those of the load, so that it replaces no event.
+// watchMarker returns the marker write. It puts a key that the load does not use, so that it replaces no event.
 func watchMarker(l plan.Load, try int) history.Request {
 	value := fmt.Sprintf("%s%03d", markerPrefix, try)
 	return history.Request{Kind: history.Put, Key: watchPrefix + strconv.Itoa(l.Keys), Value: value}
@@ -118,13 +119,13 @@ func watchActors(l plan.Load, seedOf uint64) (all []Actor) {
 	return all
 }
 
-// Times of a watcher.
+// Timing of a watcher.
 const (
 	pollWait   = 100 * time.Millisecond
 	retryPause = 50 * time.Millisecond
 )
 
-// stallReads is how many responses a slow watcher reads in a stall.
+// readsPerStall is the number of responses that a slow watcher reads during one stall period.
 const stallReads = 10
 
 // A watcher is an [Actor] with one watch at a time.
@@ -135,14 +136,14 @@ type watcher struct {
 	random  *rand.Rand
 	s       Session
 
-	node        int           // counts the nodes that it has used
-	first, next int64         // the first revision of the load, and the next one that it needs
-	asked       time.Duration // for progress
+	node        int           // selects the pinned node, modulo the number of nodes
+	first, next int64         // the first revision of the load, and the next revision that the watcher needs
+	asked       time.Duration // when the watcher last requested a progress notification
 
-	// While it drains:
-	done     bool          // it has the marker, or has given up
-	stalled  bool          // it has replaced a watch that made no progress
-	advanced time.Duration // when next last rose or the drain began; 0 before the drain
+	// The fields below are used during the drain.
+	done     bool          // the watcher has received the marker, or has given up
+	stalled  bool          // the watcher has replaced a watch that made no progress
+	advanced time.Duration // when next last increased or the drain began; 0 before the drain
 }
 
 func (w *watcher) run(ctx context.Context, s Session) {
@@ -150,7 +151,7 @@ func (w *watcher) run(ctx context.Context, s Session) {
 	w.move(0)
 	current, ok := w.revision(ctx)
 	if !ok || s.Stage() == Draining {
-		return // it has no position from which to reach the marker
+		return // without a start revision, the watcher cannot follow the events up to the marker
 	}
 	w.first = current + 1
 	w.next = w.first
@@ -173,7 +174,7 @@ func (w *watcher) run(ctx context.Context, s Session) {
 	}
 }
 
-// jump chooses the start of a past or future watch.
+// chooseStartRevision chooses the revision at which the next watch of a past or future watcher starts.
 func (w *watcher) jump(ctx context.Context) {
 	if w.role != payload.Past && w.role != payload.Future {
 		return
@@ -188,7 +189,7 @@ func (w *watcher) jump(ctx context.Context) {
 	}
 }
 
-// move pins the watcher to a later node.
+// switchNode pins the watcher to the node that is the given number of positions after its current one.
 func (w *watcher) move(by int) {
 	w.node += by
 	if nodes := w.s.Nodes(); len(nodes) > 0 {
@@ -196,7 +197,8 @@ func (w *watcher) move(by int) {
 	}
 }
 
-// revision returns the store's current revision, from the first node that answers. During the drain it asks only one.
+// currentRevision returns the store's current revision, from the first node that replies. During the drain it asks only
+// one node.
 func (w *watcher) revision(ctx context.Context) (current int64, ok bool) {
 	for {
 		if op, rep := w.s.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
@@ -209,7 +211,7 @@ func (w *watcher) revision(ctx context.Context) (current int64, ok bool) {
 	}
 }
 
-// answerOf returns a reply's payload. The checker reports a malformed one.
+// answerOf decodes a reply's payload. It ignores errors, because the checker reports a malformed payload.
 func answerOf(rep history.Reply) (a Answer) {
 	_ = json.Unmarshal([]byte(rep.Data), &a)
 	return a
@@ -227,8 +229,9 @@ func (w *watcher) draining(ctx context.Context) bool {
 	return w.advanced > 0
 }
 
-// overdue reports whether a request at a time came so long after the last progress, and after since, that the drain
-// ends. The watch that replaces a stalled one only has to fetch an old marker, so it gets half the time.
+// drainTimedOut reports whether a request sent at the time at comes too long after both the last progress and since, so
+// that the drain must end. The watch that replaces a stalled one only has to fetch an old marker, so it gets half the
+// time.
 func (w *watcher) overdue(at, since time.Duration) bool {
 	patience := payload.StallAfter
 	if w.stalled {
@@ -237,7 +240,7 @@ func (w *watcher) overdue(at, since time.Duration) bool {
 	return w.advanced > 0 && at >= max(w.advanced, since)+patience
 }
 
-// advance moves the watcher past a response.
+// advance updates the watcher's position from a response, and detects the marker.
 func (w *watcher) advance(a Answer) {
 	next := max(w.next, a.Progress+1, a.Compacted)
 	for _, e := range a.Events {
@@ -256,7 +259,7 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	stall := w.set.Duration("stall")
 	opened := s.Now()
 	stalled := opened
-	waiting := w.role == payload.Future // for its first event
+	waiting := w.role == payload.Future // a future watch is not reopened before its first event
 	for ctx.Err() == nil && !w.done {
 		draining := w.draining(ctx)
 		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stalled+stall {
@@ -272,7 +275,8 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 		case !ok || a.Closed != "" || a.Compacted > 0:
 			return a.Compacted > 0
 		case w.overdue(began, opened):
-			// The history now shows the silence. If a fault excuses it, the next watch must deliver the rest.
+			// The history now has evidence of the stall. If a fault explains the stall, the next watch must deliver the
+			// remaining events.
 			w.done = w.done || w.stalled
 			w.stalled = true
 			w.advanced = s.Now()
@@ -287,7 +291,8 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	return false
 }
 
-// poll takes the next response, and records it unless it is empty and not needed as proof of a silence.
+// poll reads the next response and records it. An empty response is recorded only if recordEmpty is set, as evidence of
+// a stall.
 func (w *watcher) poll(ctx context.Context, proof bool) (a Answer, ok bool) {
 	q := Query{WaitMS: pollWait.Milliseconds()}
 	began := w.s.Now()
@@ -299,7 +304,7 @@ func (w *watcher) poll(ctx context.Context, proof bool) (a Answer, ok bool) {
 	a = answerOf(rep)
 	ok = op.Outcome == history.OK
 	if ok && !proof && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
-		w.s.Sleep(ctx, began+pollWait/10-w.s.Now()) // in case the client does not wait
+		w.s.Sleep(ctx, began+pollWait/10-w.s.Now()) // avoids a busy loop if the client returns without waiting
 		return a, true
 	}
 	op.Data = history.Payload(Poll, "", rep.Data)
