@@ -22,7 +22,7 @@ const Default = "kv"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
-	keyValue, watch, leaseWorkload, streamWorkload, queueWorkload, txnWorkload, httpWorkload,
+	kvWorkload, watchWorkload, leaseWorkload, streamWorkload, queueWorkload, txnWorkload, httpWorkload,
 }
 
 // A Workload defines the operations, settings and actors of one kind of load. It is one row of [Workloads].

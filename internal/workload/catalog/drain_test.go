@@ -91,7 +91,7 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	return op, history.Reply{Outcome: history.OK, Data: data}
 }
 
-func TestActorsWaitOutALagAndProveAStall(t *testing.T) {
+func TestActorsTolerateLagAndDetectStall(t *testing.T) {
 	for _, setting := range []string{"watchers", "slow_watchers", "past_watchers", "future_watchers", "consumers"} {
 		for _, s := range []simulation{{}, {lag: 25 * time.Second}, {lag: time.Hour}, {stalls: true}} {
 			s.load = plan.Load{Keys: 1, Settings: map[string]string{

@@ -9,7 +9,7 @@ import (
 )
 
 // kvWorkload reads and writes registers. Its payloads are the value fields of [history.Op].
-var keyValue = Workload{
+var kvWorkload = Workload{
 	Name:     Default,
 	Ops:      []string{"get", "put", "cas", "append", "delete", string(Range)},
 	Optional: []string{string(Range)},

@@ -49,7 +49,7 @@ var leaseWorkload = Workload{
 	First:     acquireUnusedKey,
 	ReadFirst: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
 	Exchange:  acquireAndRelease,
-	Actors:    holders,
+	Actors:    leaseActors,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }

@@ -21,119 +21,119 @@ const (
 	lockTick = 100 * time.Millisecond
 	// Once a lock has kept its owner for soloTickPeriod ticks, only one holder tries to acquire it at every
 	// soloTickPeriod-th tick. A correct store may refuse all racing clients, but not a single client.
-	soloTick = 4
+	soloTickPeriod = 4
 	// briefLeases is the number of consecutive leases that last only half a tick, so that the holders race more often.
 	briefLeases = 5
 	// renewRetryPause is the pause after a renewal that failed.
-	retryAfter = 20 * time.Millisecond
+	renewRetryPause = 20 * time.Millisecond
 	// handoverTimeout limits how long one holder waits for another.
-	handoverWait = 2 * time.Second
+	handoverTimeout = 2 * time.Second
 )
 
 // A lockCoordinator coordinates the holders of one lock. It only shapes the load: no check relies on it.
-type contest struct {
-	key     string
-	holders int
-	offset  time.Duration // shifts this lock's ticks against those of other locks
-	live    atomic.Value  // the name of the lease that a holder is renewing, or ""
+type lockCoordinator struct {
+	key        string
+	holders    int
+	tickOffset time.Duration // shifts this lock's ticks against those of other locks
+	liveLease  atomic.Value  // the name of the lease that a holder is renewing, or ""
 
 	mu                    sync.Mutex    // guards the fields below
-	quietFrom, quietUntil time.Duration // no holder acquires in this period
-	brief                 int           // number of brief leases left before the next full-length one
-	abandoned             bool          // at least one lease was left to expire
-	yield                 bool          // the next holder whose lease expires leaves the lock to a successor
+	pauseFrom, pauseUntil time.Duration // no holder acquires in this period
+	briefLeasesLeft       int           // number of brief leases left before the next full-length one
+	anyAbandoned          bool          // at least one lease was left to expire
+	yieldNext             bool          // the next holder whose lease expires leaves the lock to a successor
 }
 
 // pauseAcquires keeps the holders from acquiring in the given period, which replaces any earlier period.
-func (c *contest) quiet(from, until time.Duration) {
+func (c *lockCoordinator) pauseAcquires(from, until time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.quietFrom = from
-	c.quietUntil = until
+	c.pauseFrom = from
+	c.pauseUntil = until
 }
 
 // mayAcquire reports whether the holder with the given index tries to acquire the lock at a tick.
-func (c *contest) admits(seat int, at time.Duration) bool {
+func (c *lockCoordinator) mayAcquire(index int, at time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if at >= c.quietFrom && at < c.quietUntil {
+	if at >= c.pauseFrom && at < c.pauseUntil {
 		return false
 	}
 	n := int(at / lockTick)
-	return n%soloTick != 0 || at < c.quietUntil+soloTick*lockTick || n/soloTick%c.holders == seat
+	return n%soloTickPeriod != 0 || at < c.pauseUntil+soloTickPeriod*lockTick || n/soloTickPeriod%c.holders == index
 }
 
 // A leaseEnding is the planned way in which a lease ends.
-type fate int
+type leaseEnding int
 
 const (
-	releasedAtOnce fate = iota
-	released
-	abandoned
+	endByEarlyRelease leaseEnding = iota
+	endByRelease
+	endByExpiry
 )
 
 // nextEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a short run
 // has expiries too. The successor of an abandoned lease has the full length, so it is still held when the previous
 // holder's late requests arrive.
-func (c *contest) nextFate(abandon, dice float64) fate {
+func (c *lockCoordinator) nextEnding(abandonShare, random float64) leaseEnding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.brief > 0:
-		c.brief--
-		return releasedAtOnce
-	case dice < abandon, abandon > 0 && !c.abandoned:
-		c.abandoned = true
-		return abandoned
+	case c.briefLeasesLeft > 0:
+		c.briefLeasesLeft--
+		return endByEarlyRelease
+	case random < abandonShare, abandonShare > 0 && !c.anyAbandoned:
+		c.anyAbandoned = true
+		return endByExpiry
 	}
-	c.brief = briefLeases
-	return released
+	c.briefLeasesLeft = briefLeases
+	return endByRelease
 }
 
 // shouldYield reports whether a holder whose lease has expired leaves the lock to another holder instead of racing for
 // it. The result alternates, and is always false for a single holder.
-func (c *contest) yields() bool {
+func (c *lockCoordinator) shouldYield() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.yield = !c.yield
-	return !c.yield && c.holders > 1
+	c.yieldNext = !c.yieldNext
+	return !c.yieldNext && c.holders > 1
 }
 
 // A holder competes for one lock. It renews and releases only the last lease that it was granted, since clients keep
 // the state of no other.
 type holder struct {
 	Session
-	lock     *contest
-	seat     int // the holder's index among the holders of the lock
-	name     string
-	acquires int
-	settings Settings
-	timeout  time.Duration
-	random   *rand.Rand
+	lock         *lockCoordinator
+	index        int // the holder's index among the holders of the lock
+	name         string
+	acquireCount int
+	settings     Settings
+	timeout      time.Duration
+	random       *rand.Rand
 }
 
 // A grant is a holder's record of a lease that it was granted.
 type grant struct {
-	name    string
-	ttl     time.Duration
-	renewed time.Duration // when its last acknowledged acquire or renewal was sent
+	name      string
+	ttl       time.Duration
+	renewedAt time.Duration // when its last acknowledged acquire or renewal was sent
 }
 
-func (g *grant) expiry() time.Duration { return g.renewed + g.ttl }
+func (g *grant) expiry() time.Duration { return g.renewedAt + g.ttl }
 
-func holders(l plan.Load, runSeed uint64) (actors []Actor) {
-	locks := map[int]*contest{}
+func leaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
+	locks := map[int]*lockCoordinator{}
 	for i := range Settings(l.Settings).Count("holders") {
 		n := i / 2 % l.Keys
 		if locks[n] == nil {
-			locks[n] = &contest{
-				key: "k" + strconv.Itoa(n), offset: lockTick / 4 * time.Duration(n%4), brief: briefLeases,
-				yield: n%2 == 0,
+			locks[n] = &lockCoordinator{
+				key: "k" + strconv.Itoa(n), tickOffset: lockTick / 4 * time.Duration(n%4), briefLeasesLeft: briefLeases,
+				yieldNext: n%2 == 0,
 			}
 		}
 		name := fmt.Sprint("h", i)
 		h := &holder{
-			lock: locks[n], seat: locks[n].holders, name: name, settings: l.Settings, timeout: l.Timeout,
+			lock: locks[n], index: locks[n].holders, name: name, settings: l.Settings, timeout: l.Timeout,
 			random: seed.Stream(runSeed, "holder "+name),
 		}
 		locks[n].holders++
@@ -145,10 +145,10 @@ func holders(l plan.Load, runSeed uint64) (actors []Actor) {
 func (h *holder) run(ctx context.Context, s Session) {
 	h.Session = s
 	var expired *grant // an expired lease that is used once more when a successor has the lock
-	yield := 0         // remaining ticks in which the free lock is left to that successor
+	yieldTicks := 0    // remaining ticks in which the free lock is left to that successor
 	for h.awaitTick(ctx) {
 		var g *grant
-		if expired == nil || yield <= 0 {
+		if expired == nil || yieldTicks <= 0 {
 			g = h.acquire(ctx)
 		}
 		if g == nil {
@@ -159,42 +159,42 @@ func (h *holder) run(ctx context.Context, s Session) {
 			// the expired lease could violate.
 			switch name, ok := h.inspect(ctx); {
 			case ok && name == "":
-				yield--
-			case ok && name == h.lock.live.Load():
-				h.intrude(ctx, expired)
+				yieldTicks--
+			case ok && name == h.lock.liveLease.Load():
+				h.useExpiredLease(ctx, expired)
 				expired = nil
 			}
 			continue
 		}
 		expired = nil
-		yield = 0
-		if h.hold(ctx, g) && h.outlive(ctx, g) {
+		yieldTicks = 0
+		if h.hold(ctx, g) && h.renewAfterExpiry(ctx, g) {
 			expired = g
-			if h.lock.yields() {
-				yield = 2 * soloTick
+			if h.lock.shouldYield() {
+				yieldTicks = 2 * soloTickPeriod
 			}
 		}
 	}
-	if h.seat == 0 {
-		h.finish(ctx)
+	if h.index == 0 {
+		h.finalAcquire(ctx)
 	}
 }
 
 // awaitTick sleeps until the next tick at which the holder may acquire, and reports whether the load is still running.
 func (h *holder) awaitTick(ctx context.Context) bool {
 	for {
-		at := (h.Now() + lockTick - h.lock.offset).Truncate(lockTick) + h.lock.offset
-		if !h.wait(ctx, at) {
+		at := (h.Now() + lockTick - h.lock.tickOffset).Truncate(lockTick) + h.lock.tickOffset
+		if !h.sleepUntil(ctx, at) {
 			return false
 		}
-		if h.lock.admits(h.seat, at) {
+		if h.lock.mayAcquire(h.index, at) {
 			return true
 		}
 	}
 }
 
 // sleepUntil sleeps until the given time, and reports whether the load is still running.
-func (h *holder) wait(ctx context.Context, until time.Duration) bool {
+func (h *holder) sleepUntil(ctx context.Context, until time.Duration) bool {
 	return h.Sleep(ctx, until-h.Now()) && h.Stage() == Loading
 }
 
@@ -205,14 +205,14 @@ func (h *holder) request(kind history.Kind, g *grant) history.Request {
 
 // acquire tries once to acquire the lock, and returns the new lease or nil.
 func (h *holder) acquire(ctx context.Context) *grant {
-	h.acquires++
-	g := &grant{name: fmt.Sprint(h.name, "-", h.acquires), ttl: h.settings.Duration("ttl")}
+	h.acquireCount++
+	g := &grant{name: fmt.Sprint(h.name, "-", h.acquireCount), ttl: h.settings.Duration("ttl")}
 	op, rep := h.Do(ctx, h.request(Acquire, g), h.timeout)
 	if op.Outcome != history.OK || payload.Raw(rep.Data).Field("acquired") != "true" {
 		return nil
 	}
 	g.ttl = payload.GrantedTTL(payload.Raw(op.Data))
-	g.renewed = time.Duration(op.Call)
+	g.renewedAt = time.Duration(op.Call)
 	return g
 }
 
@@ -224,41 +224,41 @@ func (h *holder) inspect(ctx context.Context) (name string, ok bool) {
 
 // hold keeps a lease for a random time and then releases or abandons it. It reports whether the lease is left to
 // expire.
-func (h *holder) hold(ctx context.Context, g *grant) (left bool) {
+func (h *holder) hold(ctx context.Context, g *grant) (leftToExpire bool) {
 	mean := h.settings.Duration("hold")
 	length := mean/2 + time.Duration(h.random.Int64N(int64(mean)))
-	end := h.lock.nextFate(h.settings.Share("abandon"), h.random.Float64())
-	if end == releasedAtOnce {
+	end := h.lock.nextEnding(h.settings.Share("abandon"), h.random.Float64())
+	if end == endByEarlyRelease {
 		length = min(length, lockTick/2)
 	}
-	if !h.keepAlive(ctx, g, h.Now()+length) || end == abandoned {
+	if !h.keepAlive(ctx, g, h.Now()+length) || end == endByExpiry {
 		return true
 	}
-	h.lock.quiet(0, h.Now()+handoverWait) // so that this holder can join the next race for the lock
+	h.lock.pauseAcquires(0, h.Now()+handoverTimeout) // so that this holder can join the next race for the lock
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
-	h.lock.quiet(0, h.Now())
+	h.lock.pauseAcquires(0, h.Now())
 	return false
 }
 
 // keepAlive renews a lease until the given time, and reports whether the lease was still held then. As client libraries
 // do, it gives up once a whole TTL has passed since it sent the last renewal that succeeded.
 func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) bool {
-	h.lock.live.Store(g.name)
-	defer h.lock.live.CompareAndSwap(g.name, "")
-	next := g.renewed + g.ttl/3
-	for h.wait(ctx, min(next, until)) && h.Now() < g.expiry() {
+	h.lock.liveLease.Store(g.name)
+	defer h.lock.liveLease.CompareAndSwap(g.name, "")
+	next := g.renewedAt + g.ttl/3
+	for h.sleepUntil(ctx, min(next, until)) && h.Now() < g.expiry() {
 		if h.Now() >= until {
 			return true
 		}
 		switch op, rep := h.Do(ctx, h.request(Renew, g), min(h.timeout, g.ttl/4)); {
 		case op.Outcome != history.OK:
-			next = h.Now() + retryAfter
+			next = h.Now() + renewRetryPause
 		case payload.Raw(rep.Data).Field("held") != "true" || h.Now() >= g.expiry():
 			return false
 		default:
-			g.renewed = time.Duration(op.Call)
-			next = g.renewed + g.ttl/3
+			g.renewedAt = time.Duration(op.Call)
+			next = g.renewedAt + g.ttl/3
 		}
 	}
 	return false
@@ -266,10 +266,10 @@ func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) b
 
 // renewAfterExpiry waits until an inspect shows that a lease has ended, and then tries to renew it before another
 // holder takes the lock. An earlier renewal could legitimately succeed. It reports whether the load is still running.
-func (h *holder) outlive(ctx context.Context, g *grant) bool {
-	h.lock.quiet(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverWait)
-	defer func() { h.lock.quiet(0, h.Now()) }()
-	for h.wait(ctx, h.Now()+lockTick) {
+func (h *holder) renewAfterExpiry(ctx context.Context, g *grant) bool {
+	h.lock.pauseAcquires(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverTimeout)
+	defer func() { h.lock.pauseAcquires(0, h.Now()) }()
+	for h.sleepUntil(ctx, h.Now()+lockTick) {
 		if name, ok := h.inspect(ctx); ok && name != g.name {
 			h.Do(ctx, h.request(Renew, g), h.timeout)
 			h.inspect(ctx)
@@ -280,7 +280,7 @@ func (h *holder) outlive(ctx context.Context, g *grant) bool {
 }
 
 // useExpiredLease renews and releases an expired lease, as a client would that wakes up from a long pause.
-func (h *holder) intrude(ctx context.Context, g *grant) {
+func (h *holder) useExpiredLease(ctx context.Context, g *grant) {
 	h.Do(ctx, h.request(Renew, g), h.timeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
@@ -288,9 +288,9 @@ func (h *holder) intrude(ctx context.Context, g *grant) {
 
 // finalAcquire waits until the lock is free and acquires it once more, so that every run has an expiry, a grant and a
 // fencing token after its last fault. It keeps trying for longer than the checks tolerate a refusal.
-func (h *holder) finish(ctx context.Context) {
+func (h *holder) finalAcquire(ctx context.Context) {
 	h.timeout = max(h.timeout, time.Second)
-	tries := (2*h.settings.Duration("ttl") + handoverWait) / lockTick
+	tries := (2*h.settings.Duration("ttl") + handoverTimeout) / lockTick
 	for tries > 0 && h.Sleep(ctx, lockTick) {
 		if name, ok := h.inspect(ctx); !ok || name != "" {
 			continue

@@ -79,7 +79,7 @@ func (s *lockService) holder(key string) string {
 func (s *lockService) apply(req history.Request) any {
 	holder := s.holder(req.Key)
 	last := s.locks[req.Key].name
-	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewed: s.Now()}
+	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewedAt: s.Now()}
 	switch req.Kind {
 	case Acquire:
 		if holder != "" || s.defect == "wedges" && s.restarted || s.defect == "blocks after expiry" && last != "" {
@@ -109,7 +109,7 @@ func (s *lockService) apply(req history.Request) any {
 	}
 }
 
-func TestDefaultHoldersExposeBrokenLocks(t *testing.T) {
+func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 	for defect, want := range map[string]string{
 		"none":                "",
 		"never expires":       "expires",
@@ -146,7 +146,7 @@ func holdLocks(t *testing.T, defect string, runSeed uint64) []checker.Finding {
 	s := &lockService{defect: defect, zero: time.Now(), locks: map[string]grant{}}
 	load := plan.Load{Keys: int(leaseWorkload.Keys), Settings: leaseWorkload.WithDefaults(nil)}
 	var running sync.WaitGroup
-	for _, actor := range holders(load, runSeed) {
+	for _, actor := range leaseActors(load, runSeed) {
 		running.Go(func() { actor(ctx, s) })
 	}
 	running.Wait()

@@ -50,7 +50,7 @@ var queueWorkload = Workload{
 	Stream:   enqueueRequest,
 	First:    func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
 	Exchange: enqueueAndDequeue,
-	Actors:   workers,
+	Actors:   queueActors,
 }
 
 func enqueueRequest(id int64, _ history.Kind, key string) history.Request {
@@ -73,8 +73,8 @@ func IDsOf(req history.Request) []string {
 // pullFor returns the payload of a load's dequeues.
 func pullFor(l plan.Load) payload.Pull {
 	return payload.Pull{
-		Max:          min(max(batchBytes/max(l.ValueSize, 1), 1), 100),
-		WaitMS:       max(min(fetchWait, l.Timeout/4).Milliseconds(), 1),
+		Max:          min(max(maxBatchBytes/max(l.ValueSize, 1), 1), 100),
+		WaitMS:       max(min(maxFetchWait, l.Timeout/4).Milliseconds(), 1),
 		AckTimeoutMS: Settings(l.Settings).Duration("ack_timeout").Milliseconds(),
 	}
 }

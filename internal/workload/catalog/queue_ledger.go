@@ -14,27 +14,27 @@ import (
 // empty.
 type Ledger struct {
 	mu     sync.Mutex // guards queues and the fields of its values
-	queues map[string]*account
+	queues map[string]*queueState
 }
 
 // A queueState is the part of a [Ledger] that belongs to one queue.
-type account struct {
+type queueState struct {
 	// outstanding holds the values whose enqueue was confirmed but that are not consumed yet. consumedEarly holds the
 	// values that were consumed before their producer got the confirmation. No value is in both sets.
-	owed, early map[string]bool
-	drain       payload.Drain
-	advanced    time.Duration // when an outstanding message was last consumed
+	outstanding, consumedEarly map[string]bool
+	drain                      payload.Drain
+	lastProgress               time.Duration // when an outstanding message was last consumed
 }
 
 // withQueue calls f with a queue's state while it holds the lock.
-func (l *Ledger) with(key string, f func(*account)) {
+func (l *Ledger) withQueue(key string, f func(*queueState)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.queues == nil {
-		l.queues = map[string]*account{}
+		l.queues = map[string]*queueState{}
 	}
 	if l.queues[key] == nil {
-		l.queues[key] = &account{owed: map[string]bool{}, early: map[string]bool{}}
+		l.queues[key] = &queueState{outstanding: map[string]bool{}, consumedEarly: map[string]bool{}}
 	}
 	f(l.queues[key])
 }
@@ -44,24 +44,24 @@ func (l *Ledger) Confirm(op *history.Op) {
 	if op.Kind != history.Enqueue {
 		return
 	}
-	l.with(op.Key, func(a *account) {
-		if !a.early[*op.Value] {
-			a.owed[*op.Value] = true
+	l.withQueue(op.Key, func(a *queueState) {
+		if !a.consumedEarly[*op.Value] {
+			a.outstanding[*op.Value] = true
 		}
-		delete(a.early, *op.Value)
+		delete(a.consumedEarly, *op.Value)
 	})
 }
 
 // markConsumed records that the given messages of a queue were consumed.
-func (l *Ledger) settle(key string, items []payload.Raw, now time.Duration) {
-	l.with(key, func(a *account) {
+func (l *Ledger) markConsumed(key string, items []payload.Raw, now time.Duration) {
+	l.withQueue(key, func(a *queueState) {
 		for _, item := range items {
 			value := item.Field("value").Text()
-			if a.owed[value] {
-				delete(a.owed, value)
-				a.advanced = now
+			if a.outstanding[value] {
+				delete(a.outstanding, value)
+				a.lastProgress = now
 			} else {
-				a.early[strings.Clone(value)] = true
+				a.consumedEarly[strings.Clone(value)] = true
 			}
 		}
 	})

@@ -18,19 +18,19 @@ import (
 type broker struct {
 	Session
 	checker.Checker
-	quirks string
-	keys   []string
-	ledger Ledger
-	now    time.Duration
-	jobs   []job
+	quirks   string
+	keys     []string
+	ledger   Ledger
+	now      time.Duration
+	messages []queuedMessage
 }
 
-type job struct {
+type queuedMessage struct {
 	key, value string
 	due        time.Duration
 }
 
-func (b *broker) has(quirk string) bool           { return strings.Contains(b.quirks, quirk) }
+func (b *broker) hasQuirk(quirk string) bool      { return strings.Contains(b.quirks, quirk) }
 func (b *broker) Record(op *history.Op)           { b.Add(op) }
 func (b *broker) Reconnect(context.Context) error { return nil }
 
@@ -63,37 +63,37 @@ func (b *broker) Send(_ context.Context, req history.Request, _ time.Duration) (
 	switch {
 	case req.Kind == history.Enqueue:
 		op.Value = &req.Value
-		j := job{req.Key, req.Value, 0}
-		if b.has("lags") {
+		j := queuedMessage{req.Key, req.Value, 0}
+		if b.hasQuirk("lags") {
 			j.due = b.now + 25*time.Second
 		}
-		if op.ID > 0 || !b.has("drops") {
-			b.jobs = append(b.jobs, j)
+		if op.ID > 0 || !b.hasQuirk("drops") {
+			b.messages = append(b.messages, j)
 		}
 	case req.Kind == history.Dequeue:
 		rep.Data = Encode(b.dequeue(req.Key, PullOf(req)))
-	case req.Kind == history.Ack && !b.has("ignores-acks"), b.has("nack-deletes"):
+	case req.Kind == history.Ack && !b.hasQuirk("ignores-acks"), b.hasQuirk("nack-deletes"):
 		ids := IDsOf(req)
-		b.jobs = slices.DeleteFunc(b.jobs, func(j job) bool { return slices.Contains(ids, j.value) })
+		b.messages = slices.DeleteFunc(b.messages, func(j queuedMessage) bool { return slices.Contains(ids, j.value) })
 	}
 	op.Data = history.Payload(req.Kind, req.Data, rep.Data)
 	return op, rep
 }
 
 func (b *broker) dequeue(key string, p payload.Pull) (batch payload.Pulled) {
-	for i, j := range b.jobs {
-		if j.key == key && j.due <= b.now && len(batch.Messages) < p.Max && !b.has("wedged") {
-			b.jobs[i].due = b.now + time.Duration(p.AckTimeoutMS)*time.Millisecond
+	for i, j := range b.messages {
+		if j.key == key && j.due <= b.now && len(batch.Messages) < p.Max && !b.hasQuirk("wedged") {
+			b.messages[i].due = b.now + time.Duration(p.AckTimeoutMS)*time.Millisecond
 			batch.Messages = append(batch.Messages, payload.Item{ID: j.value, Value: j.value})
 		}
 	}
-	if !b.has("uncounted") {
-		batch.Empty = new(!slices.ContainsFunc(b.jobs, func(j job) bool { return j.key == key }))
+	if !b.hasQuirk("uncounted") {
+		batch.Empty = new(!slices.ContainsFunc(b.messages, func(j queuedMessage) bool { return j.key == key }))
 	}
 	return batch
 }
 
-func TestADrainLastsAsLongAsItsProofNeeds(t *testing.T) {
+func TestQueueDrainReachesVerdictInBoundedTime(t *testing.T) {
 	for _, tt := range []struct {
 		quirks  string
 		want    checker.Verdict
@@ -111,7 +111,7 @@ func TestADrainLastsAsLongAsItsProofNeeds(t *testing.T) {
 		for _, keys := range []int{1, 3} {
 			b := &broker{Checker: queue.New(), quirks: tt.quirks, keys: queuesOf(0, 1, keys)}
 			settings := queueWorkload.WithDefaults(map[string]string{"consumers": "1"})
-			workers(plan.Load{Keys: keys, Timeout: time.Second, Settings: settings}, 1)[0](t.Context(), b)
+			queueActors(plan.Load{Keys: keys, Timeout: time.Second, Settings: settings}, 1)[0](t.Context(), b)
 			findings, err := b.Findings(t.Context(), checker.Options{})
 			if err != nil || findings[0].Verdict != tt.want || b.now.Seconds() > tt.seconds {
 				t.Errorf("%q, %d queues: after %v: %+v, %v; want %s", tt.quirks, keys, b.now, findings, err, tt.want)

@@ -16,34 +16,34 @@ import (
 // A worker is one of the competing consumers. It records each delivery before it acknowledges it.
 type worker struct {
 	Session
-	ledger  *Ledger
-	pull    payload.Pull
-	timeout time.Duration
-	nack    float64 // share of deliveries that are held and then nacked
-	rng     *rand.Rand
+	ledger    *Ledger
+	pull      payload.Pull
+	timeout   time.Duration
+	nackShare float64 // share of deliveries that are held and then nacked
+	rng       *rand.Rand
 
-	holds []hold // batches that wait for their nack, oldest first
-	held  int    // total number of messages in heldBatches
+	heldBatches []heldBatch // batches that wait for their nack, oldest first
+	heldCount   int         // total number of messages in heldBatches
 
 	crashAt time.Duration // time of the next simulated crash, which abandons the held messages
 }
 
 // A heldBatch is the part of a delivery that a worker will nack later. Until then the store must keep these messages
 // through any fault, which tests the durability of a queue that is otherwise nearly empty.
-type hold struct {
-	key   string
-	items []payload.Raw
-	until time.Duration
+type heldBatch struct {
+	key    string
+	items  []payload.Raw
+	nackAt time.Duration
 }
 
 // Timing of the workers' simulated crashes. The crashes are staggered, so that other workers can receive the abandoned
 // messages.
 const (
-	firstCrash    = time.Second
-	crashInterval = 5 // time between two crashes of a worker, in ack timeouts
+	firstCrashDelay     = time.Second
+	ackTimeoutsPerCrash = 5 // time between two crashes of a worker, in ack timeouts
 )
 
-func workers(l plan.Load, seedOf uint64) (actors []Actor) {
+func queueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 	settings := Settings(l.Settings)
 	consumers := settings.Count("consumers")
 	count := max(consumers, 1)
@@ -59,10 +59,10 @@ func workers(l plan.Load, seedOf uint64) (actors []Actor) {
 		all = slices.Compact(all)
 		actors = append(actors, func(ctx context.Context, s Session) {
 			w := &worker{
-				Session: s, ledger: s.Ledger(), pull: pullFor(l), timeout: l.Timeout, nack: settings.Share("nack"),
-				rng: seed.Stream(seedOf, "nack"+strconv.Itoa(i)),
+				Session: s, ledger: s.Ledger(), pull: pullFor(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
+				rng: seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
 			}
-			w.crashAt = s.Now() + firstCrash + time.Duration(i)*w.ackTimeout()
+			w.crashAt = s.Now() + firstCrashDelay + time.Duration(i)*w.ackTimeout()
 			w.consume(ctx, live)
 			w.drain(ctx, all)
 		})
@@ -85,49 +85,49 @@ func (w *worker) consume(ctx context.Context, keys []string) {
 		w.pull.WaitMS = 1
 	}
 	for w.Stage() != Draining && ctx.Err() == nil {
-		next := w.Now() + fetchEvery
+		next := w.Now() + fetchInterval
 		for _, key := range keys {
-			if w.Stage() != Draining && w.take(ctx, key) >= w.pull.Max {
+			if w.Stage() != Draining && w.consumeBatch(ctx, key) >= w.pull.Max {
 				next = 0
 			}
 		}
-		w.crash(ctx)
+		w.crashIfDue(ctx)
 		w.Sleep(ctx, next-w.Now())
 	}
 }
 
 // crashIfDue simulates a crash: it drops the connection without an ack or a nack for the held messages. The store must
 // then redeliver them by itself.
-func (w *worker) crash(ctx context.Context) {
-	if len(w.holds) == 0 || w.Now() < w.crashAt || w.Stage() != Loading || w.Reconnect(ctx) != nil {
+func (w *worker) crashIfDue(ctx context.Context) {
+	if len(w.heldBatches) == 0 || w.Now() < w.crashAt || w.Stage() != Loading || w.Reconnect(ctx) != nil {
 		return
 	}
-	w.holds = nil
-	w.held = 0
-	w.crashAt = w.Now() + crashInterval*w.ackTimeout()
+	w.heldBatches = nil
+	w.heldCount = 0
+	w.crashAt = w.Now() + ackTimeoutsPerCrash*w.ackTimeout()
 }
 
 // drain consumes each queue until it has no outstanding message, is proven empty, or has stalled.
 func (w *worker) drain(ctx context.Context, keys []string) {
 	w.pull.Drain = true
-	w.pull.WaitMS = min(w.pull.WaitMS, fetchEvery.Milliseconds())
+	w.pull.WaitMS = min(w.pull.WaitMS, fetchInterval.Milliseconds())
 	w.timeout = max(w.timeout, 2*time.Second)
-	w.nack = 0
+	w.nackShare = 0
 	began := w.Now()
 	// A late redelivery restarts the proof that the queue is empty, so the timeout includes two ack timeouts.
-	patience := payload.StallAfter + 2*w.ackTimeout() + briefWait
+	idleTimeout := payload.StallAfter + 2*w.ackTimeout() + shortStallTimeout
 	for len(keys) > 0 && ctx.Err() == nil {
-		next := w.Now() + 2*fetchEvery
+		next := w.Now() + 2*fetchInterval
 		keys = slices.DeleteFunc(keys, func(key string) (done bool) {
-			taken := w.take(ctx, key)
+			taken := w.consumeBatch(ctx, key)
 			if taken > 0 {
 				next = 0
 			}
-			w.ledger.with(key, func(a *account) {
-				idle := w.Now() - max(began, a.advanced)
+			w.ledger.withQueue(key, func(a *queueState) {
+				idle := w.Now() - max(began, a.lastProgress)
 				// A phantom message may follow the last outstanding one, so the worker keeps reading for a moment.
-				settled := len(a.owed) == 0 && (taken == 0 || idle > time.Second)
-				done = settled || a.drain.Covers(0) || idle > patience
+				settled := len(a.outstanding) == 0 && (taken == 0 || idle > time.Second)
+				done = settled || a.drain.Covers(0) || idle > idleTimeout
 			})
 			return done
 		})
@@ -136,33 +136,33 @@ func (w *worker) drain(ctx context.Context, keys []string) {
 }
 
 // consumeBatch dequeues a batch, acknowledges or holds each message, and returns the number of messages.
-func (w *worker) take(ctx context.Context, key string) int {
-	w.release(ctx)
+func (w *worker) consumeBatch(ctx context.Context, key string) int {
+	w.nackDue(ctx)
 	op, rep := w.do(ctx, history.Request{Kind: history.Dequeue, Key: key, Data: Encode(w.pull)})
 	if w.pull.Drain {
-		w.ledger.with(key, func(a *account) { a.drain.Add(&op) })
+		w.ledger.withQueue(key, func(a *queueState) { a.drain.Add(&op) })
 	}
 	if op.Outcome != history.OK {
 		return 0
 	}
 	held, removed := deliveriesOf(rep)
-	w.ledger.settle(key, removed, w.Now())
+	w.ledger.markConsumed(key, removed, w.Now())
 	var acks, nacks []payload.Raw
 	for _, item := range held {
-		if w.rng.Float64() < w.nack {
+		if w.rng.Float64() < w.nackShare {
 			nacks = append(nacks, item)
 		} else {
 			acks = append(acks, item)
 		}
 	}
 	if nacks != nil {
-		w.holds = append(w.holds, hold{key, nacks, w.Now() + w.ackTimeout()/2})
-		w.held += len(nacks)
+		w.heldBatches = append(w.heldBatches, heldBatch{key, nacks, w.Now() + w.ackTimeout()/2})
+		w.heldCount += len(nacks)
 	}
 	if acks != nil {
 		ack, _ := w.do(ctx, receiptRequest(history.Ack, key, acks))
 		if ack.Outcome != history.Fail || w.pull.Drain {
-			w.ledger.settle(key, acks, w.Now())
+			w.ledger.markConsumed(key, acks, w.Now())
 		}
 	}
 	return len(held) + len(removed)
@@ -170,11 +170,11 @@ func (w *worker) take(ctx context.Context, key string) int {
 
 // nackDue nacks the held messages that are due, or all of them during the drain. It also nacks early to keep most of
 // the client's prefetch capacity free.
-func (w *worker) release(ctx context.Context) {
-	for len(w.holds) > 0 && (w.pull.Drain || w.holds[0].until <= w.Now() || w.held > w.pull.Max/4) {
-		h := w.holds[0]
-		w.holds = w.holds[1:]
-		w.held -= len(h.items)
+func (w *worker) nackDue(ctx context.Context) {
+	for len(w.heldBatches) > 0 && (w.pull.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.pull.Max/4) {
+		h := w.heldBatches[0]
+		w.heldBatches = w.heldBatches[1:]
+		w.heldCount -= len(h.items)
 		w.do(ctx, receiptRequest(history.Nack, h.key, h.items))
 	}
 }

@@ -35,7 +35,7 @@ var streamWorkload = Workload{
 	First:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
 	ReadFirst: consumePublished,
 	Exchange:  publishAndConsume,
-	Actors:    consumers,
+	Actors:    streamActors,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {
@@ -45,31 +45,31 @@ func publishRequest(id int64, _ history.Kind, key string) history.Request {
 // consumePublished returns the consume that starts at a message which was just published.
 func consumePublished(publish history.Request, reply history.Reply) history.Request {
 	offset := payload.Raw(reply.Data).Field("offset").Number(0)
-	fetch := Fetch{From: offset, Max: batchMessages, WaitMS: fetchWait.Milliseconds()}
+	fetch := Fetch{From: offset, Max: maxBatchMessages, WaitMS: maxFetchWait.Milliseconds()}
 	return history.Request{Kind: Consume, Key: publish.Key, Data: Encode(fetch)}
 }
 
 // Limits of a consumer.
 const (
-	batchMessages = 500
-	batchBytes    = 1 << 20
-	fetchEvery    = 10 * time.Millisecond  // there is no pause after a full batch
-	fetchWait     = 100 * time.Millisecond // upper limit of [Fetch.WaitMS]
-	markerTries   = 20
-	markerPause   = 250 * time.Millisecond
-	markerWithin  = 6 * time.Second // after this time, a consumer tries each marker only once
+	maxBatchMessages  = 500
+	maxBatchBytes     = 1 << 20
+	fetchInterval     = 10 * time.Millisecond  // there is no pause after a full batch
+	maxFetchWait      = 100 * time.Millisecond // upper limit of [Fetch.WaitMS]
+	maxMarkerAttempts = 20
+	markerRetryPause  = 250 * time.Millisecond
+	markerTimeout     = 6 * time.Second // after this time, a consumer tries each marker only once
 	// shortStallTimeout replaces [payload.StallAfter] where a longer wait would prove nothing: without a marker, or
 	// after a stall.
-	briefWait = 4 * time.Second
+	shortStallTimeout = 4 * time.Second
 )
 
 // A consumer follows one stream during the load, and afterwards up to a marker. Then it rereads that stream from the
 // start, along with its share of the streams that no consumer follows.
 type consumer struct {
 	Session
-	load    plan.Load
-	batch   int
-	stalled bool
+	load      plan.Load
+	batchSize int
+	stalled   bool
 }
 
 // A marker is the acknowledged message that ends a read. Its arrival proves that the replica is up to date.
@@ -79,31 +79,31 @@ type marker struct {
 	offset int64  // MaxInt64 if unknown
 }
 
-func consumers(l plan.Load, _ uint64) (actors []Actor) {
+func streamActors(l plan.Load, _ uint64) (actors []Actor) {
 	followers := Settings(l.Settings).Count("consumers")
 	count := max(followers, 1)
 	for i := range count {
 		actors = append(actors, func(ctx context.Context, s Session) {
-			c := &consumer{Session: s, load: l, batch: min(max(batchBytes/max(l.ValueSize, 1), 1), batchMessages)}
+			c := &consumer{Session: s, load: l, batchSize: min(max(maxBatchBytes/max(l.ValueSize, 1), 1), maxBatchMessages)}
 			var from int64
 			for c.Stage() != Draining && ctx.Err() == nil {
 				if followers > 0 {
 					c.fetch(ctx, i%l.Keys, &from, history.Background, l.Timeout)
 				} else {
-					c.Sleep(ctx, fetchWait)
+					c.Sleep(ctx, maxFetchWait)
 				}
 			}
 			// Publish all markers first, so that the lags of the streams do not add up.
 			var markers []marker
-			until := c.Now() + markerWithin
+			until := c.Now() + markerTimeout
 			for read := i; read < max(l.Keys, count); read += count {
-				markers = append(markers, c.mark(ctx, read, until))
+				markers = append(markers, c.publishMarker(ctx, read, until))
 			}
 			if followers > 0 {
-				c.readTo(ctx, markers[0], from, history.Background)
+				c.readToMarker(ctx, markers[0], from, history.Background)
 			}
 			for _, m := range markers {
-				c.readTo(ctx, m, 0, history.Final)
+				c.readToMarker(ctx, m, 0, history.Final)
 			}
 		})
 	}
@@ -113,38 +113,38 @@ func consumers(l plan.Load, _ uint64) (actors []Actor) {
 func (c *consumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
 
 // publishMarker publishes the marker for the final read with the given index. It retries until the time until.
-func (c *consumer) mark(ctx context.Context, read int, until time.Duration) marker {
+func (c *consumer) publishMarker(ctx context.Context, read int, until time.Duration) marker {
 	key := read % c.load.Keys
-	for try := 0; try < markerTries && ctx.Err() == nil; try++ {
-		req := publishRequest(history.Preloaded+int64(read*markerTries+try), Publish, "k"+strconv.Itoa(key))
+	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
+		req := publishRequest(history.Preloaded+int64(read*maxMarkerAttempts+try), Publish, "k"+strconv.Itoa(key))
 		if op, rep := c.do(ctx, req, history.Final, c.finalTimeout()); op.Outcome == history.OK {
 			return marker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
 		}
 		if c.Now() >= until {
 			break
 		}
-		c.Sleep(ctx, markerPause)
+		c.Sleep(ctx, markerRetryPause)
 	}
 	return marker{key: key, offset: math.MaxInt64}
 }
 
 // readToMarker reads from an offset until it has received or passed a marker, or makes no more progress. A consumer is
 // already past its marker at the start if the stream has lost its tail and reuses offsets.
-func (c *consumer) readTo(ctx context.Context, end marker, from int64, phase string) {
-	patience := payload.StallAfter
+func (c *consumer) readToMarker(ctx context.Context, end marker, from int64, phase string) {
+	stallTimeout := payload.StallAfter
 	if c.stalled || end.value == "" {
-		patience = briefWait
+		stallTimeout = shortStallTimeout
 	}
 	isEnd := func(m payload.Raw) bool { return end.value != "" && m.Field("value").Text() == end.value }
-	for advanced := time.Duration(0); ctx.Err() == nil; {
+	for lastProgress := time.Duration(0); ctx.Err() == nil; {
 		before := from
 		op, messages := c.fetch(ctx, end.key, &from, phase, c.finalTimeout())
 		switch {
 		case from > end.offset || slices.ContainsFunc(messages, isEnd):
 			return
-		case from > before || advanced == 0:
-			advanced = time.Duration(op.Return)
-		case time.Duration(op.Call) >= advanced+patience:
+		case from > before || lastProgress == 0:
+			lastProgress = time.Duration(op.Return)
+		case time.Duration(op.Call) >= lastProgress+stallTimeout:
 			c.stalled = c.stalled || end.value != ""
 			return
 		}
@@ -155,7 +155,7 @@ func (c *consumer) readTo(ctx context.Context, end marker, from int64, phase str
 func (c *consumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
 ) (op history.Op, messages []payload.Raw) {
-	fetch := Fetch{From: *from, Max: c.batch, WaitMS: max(min(fetchWait, timeout/4).Milliseconds(), 1)}
+	fetch := Fetch{From: *from, Max: c.batchSize, WaitMS: max(min(maxFetchWait, timeout/4).Milliseconds(), 1)}
 	req := history.Request{Kind: Consume, Key: "k" + strconv.Itoa(key), Data: Encode(fetch)}
 	op, rep := c.do(ctx, req, phase, timeout)
 	if op.Outcome == history.OK {
@@ -163,8 +163,8 @@ func (c *consumer) fetch(
 			messages, *from = append(messages, m), max(*from, m.Field("offset").Number(-1)+1)
 		}
 	}
-	if len(messages) < c.batch || *from == fetch.From {
-		c.Sleep(ctx, time.Duration(op.Call)+fetchEvery-c.Now())
+	if len(messages) < c.batchSize || *from == fetch.From {
+		c.Sleep(ctx, time.Duration(op.Call)+fetchInterval-c.Now())
 	}
 	return op, messages
 }

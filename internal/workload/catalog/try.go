@@ -34,8 +34,8 @@ func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
 func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 	for _, name := range l.Kinds() {
 		kind := history.Kind(name)
-		alike := func(k history.Kind) bool { return k.IsRead() == kind.IsRead() }
-		if !l.Source().Keyed || !slices.ContainsFunc(kinds, alike) {
+		sameAccess := func(k history.Kind) bool { return k.IsRead() == kind.IsRead() }
+		if !l.Source().Keyed || !slices.ContainsFunc(kinds, sameAccess) {
 			kinds = append(kinds, kind)
 		}
 	}
@@ -45,16 +45,16 @@ func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 // Try sends each operation of a load and of its actors once, and reads back what it writes.
 func (w Workload) Try(l plan.Load, send Send) {
 	var sent []history.Kind
-	noting := func(req history.Request, want string) history.Reply {
+	sendAndTrack := func(req history.Request, want string) history.Reply {
 		sent = append(sent, req.Kind)
 		return send(req, want)
 	}
 	if w.Exchange != nil {
-		w.Exchange(l, noting)
+		w.Exchange(l, sendAndTrack)
 	}
 	for _, name := range l.Kinds() {
 		if kind := history.Kind(name); !slices.Contains(sent, kind) {
-			noting(w.Probe(len(sent), kind, FirstKey), "")
+			sendAndTrack(w.Probe(len(sent), kind, FirstKey), "")
 		}
 	}
 }

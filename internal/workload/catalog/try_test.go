@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestTrySendsTheLoadsOperationsAndKeys(t *testing.T) {
+func TestTrySendsEachOperationOfTheLoad(t *testing.T) {
 	for _, tt := range []struct{ workload, mix, want string }{
 		{"kv", "get put cas", "put get cas"},
 		{"kv", "get append", "append get"},

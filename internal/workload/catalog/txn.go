@@ -50,7 +50,7 @@ var txnWorkload = Workload{
 			Doc: "planned appends after which a key continues with a new list",
 		},
 	},
-	Stream:   singleStep,
+	Stream:   singleStepProbe,
 	Compose:  newTxnSource,
 	Retry:    func(req history.Request, id int64) history.Request { return txnRequest(id, req.Key, StepsOf(req)) },
 	Writes:   appendedLists,
@@ -100,11 +100,11 @@ func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
 
 // randBelow returns a random number in [0, n). It avoids the methods of [rand.Rand] whose results may change with the
 // Go release.
-func (s *txnSource) below(n int) int { return int(s.random.Uint64() % uint64(n)) }
+func (s *txnSource) randBelow(n int) int { return int(s.random.Uint64() % uint64(n)) }
 
 func (s *txnSource) next(d Draw) history.Request {
-	steps := make([]payload.Step, 2+s.below(s.steps-1))
-	certain := s.below(len(steps)) // this step always appends, so that a transact is never read-only
+	steps := make([]payload.Step, 2+s.randBelow(s.steps-1))
+	appendStep := s.randBelow(len(steps)) // this step always appends, so that a transact is never read-only
 	var written []string
 	for i := range steps {
 		key := d.Key
@@ -112,7 +112,7 @@ func (s *txnSource) next(d Draw) history.Request {
 			key = d.More()
 		}
 		steps[i] = payload.Step{Op: payload.StepRead, Key: listName(key, int64(s.appends[key]/s.length))}
-		if d.Kind == history.Transact && (i == certain || s.below(4) == 0) {
+		if d.Kind == history.Transact && (i == appendStep || s.randBelow(4) == 0) {
 			steps[i].Op = payload.StepAppend
 			written = append(written, steps[i].Key)
 			s.appends[key]++
@@ -131,9 +131,9 @@ func (s *txnSource) next(d Draw) history.Request {
 }
 
 // singleStepProbe returns a probe transaction with one step, on a list that no load uses.
-func singleStep(id int64, kind history.Kind, key string) history.Request {
-	const probesEach = 1024
-	step := payload.Step{Op: payload.StepRead, Key: listName(key+"-probe", id/probesEach)}
+func singleStepProbe(id int64, kind history.Kind, key string) history.Request {
+	const probesPerList = 1024
+	step := payload.Step{Op: payload.StepRead, Key: listName(key+"-probe", id/probesPerList)}
 	if kind == history.Transact {
 		step.Op = payload.StepAppend
 		step.Value = id
@@ -155,6 +155,6 @@ func appendedLists(req history.Request) (lists []string) {
 }
 
 func appendAndRead(_ plan.Load, send Send) {
-	send(singleStep(probeID, history.Transact, FirstKey), "")
-	send(singleStep(probeID, history.Query, FirstKey), strconv.Itoa(probeID))
+	send(singleStepProbe(probeID, history.Transact, FirstKey), "")
+	send(singleStepProbe(probeID, history.Query, FirstKey), strconv.Itoa(probeID))
 }
