@@ -19,7 +19,7 @@ type request struct {
 	err             string
 	node            string
 	client          int
-	mean            bool // derived from an interval summary
-	untimed         bool // derived from a summary that has no mean latency
-	beside          bool // a round trip on the link that only supplements the summaries with its latency
+	fromSummary     bool // derived from an interval summary
+	noLatency       bool // derived from a summary that has no mean latency
+	supplementary   bool // a round trip on the link that only supplements the summaries with its latency
 }

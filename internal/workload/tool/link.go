@@ -13,57 +13,57 @@ import (
 const (
 	// replyIdleTimeout is how long a node must send nothing for its reply to count as complete, if the client sends no
 	// further request.
-	replyEnds = 250 * time.Millisecond
+	replyIdleTimeout = 250 * time.Millisecond
 	// promptCloseWindow is how soon after its last data a client closes a connection if it expects no reply.
-	hangUp = 20 * time.Millisecond
+	promptCloseWindow = 20 * time.Millisecond
 	// maxCloseMessageSize is the size up to which a message may merely announce a close, as in PostgreSQL and MySQL.
-	goodbyeSize = 8
+	maxCloseMessageSize = 8
 	// deadConnTimeout is how long a closed or never established connection is tracked.
-	forgetAfter = 3 * time.Minute
+	deadConnTimeout = 3 * time.Minute
 )
 
 // A linkTracker infers requests from the alternating directions of TCP traffic, without knowing the protocol. A request
 // begins with the client's first new byte. It ends with the node's last new byte before the client's next request.
-type link struct {
+type linkTracker struct {
 	nodes   map[netip.Addr]string
 	timeout time.Duration // a request that is unanswered for longer at the end counts as an error
 	emit    func(request)
 
 	conns       map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
-	opened      int
+	connCount   int
 	multiplexed bool
 }
 
 // A conn is the tracked state of one TCP connection from the tool to a node.
 type conn struct {
-	number      int
-	node        string
-	isn         uint32
-	opened      time.Duration
-	established bool
-	setup       time.Duration // duration of the handshake; added to the first request
-	closed      bool          // the client has closed its side, but may still read a reply
-	replies     int
+	number        int
+	node          string
+	isn           uint32
+	openedAt      time.Duration
+	established   bool
+	handshakeTime time.Duration // duration of the handshake; added to the first request
+	closed        bool          // the client has closed its side, but may still read a reply
+	replies       int
 
-	sent     uint32 // sequence number of the next new byte from the client
-	received uint32 // sequence number of the next new byte from the node
-	acked    uint32 // highest acknowledgement number from the client
-	gap      uint32 // end of the latest gap in the node's bytes; the gap is open while acked is before it
+	clientSeq uint32 // sequence number of the next new byte from the client
+	nodeSeq   uint32 // sequence number of the next new byte from the node
+	acked     uint32 // highest acknowledgement number from the client
+	gapEnd    uint32 // end of the latest gap in the node's bytes; the gap is open while acked is before it
 
-	pending  bool // a request is in progress
-	answered bool
-	turn     request
-	size     int // size of the current request in bytes
-	reader   replyReader
-	lastSent time.Duration // when the client last sent new bytes
+	pending     bool // a request is in progress
+	answered    bool
+	current     request
+	requestSize int // size of the current request in bytes
+	reader      replyReader
+	lastSent    time.Duration // when the client last sent new bytes
 }
 
-func newLink(nodes map[netip.Addr]string, timeout time.Duration, emit func(request)) *link {
-	return &link{nodes: nodes, timeout: timeout, emit: emit, conns: map[[2]netip.AddrPort]*conn{}}
+func newLinkTracker(nodes map[netip.Addr]string, timeout time.Duration, emit func(request)) *linkTracker {
+	return &linkTracker{nodes: nodes, timeout: timeout, emit: emit, conns: map[[2]netip.AddrPort]*conn{}}
 }
 
 // add processes the next captured segment. out is true for a segment from the client.
-func (l *link) add(s segment, out bool) {
+func (l *linkTracker) add(s segment, out bool) {
 	key := [2]netip.AddrPort{s.src, s.dst}
 	if !out {
 		key = [2]netip.AddrPort{s.dst, s.src}
@@ -77,8 +77,8 @@ func (l *link) add(s segment, out bool) {
 		if c != nil {
 			l.abandon(c, s.at)
 		}
-		l.conns[key] = &conn{number: l.opened, node: node, isn: s.seq, sent: s.seq + 1, opened: s.at}
-		l.opened++
+		l.conns[key] = &conn{number: l.connCount, node: node, isn: s.seq, clientSeq: s.seq + 1, openedAt: s.at}
+		l.connCount++
 	case c == nil:
 	case out && l.fromClient(c, s), !out && l.fromNode(c, s):
 		delete(l.conns, key)
@@ -86,7 +86,7 @@ func (l *link) add(s segment, out bool) {
 }
 
 // fromClient processes a segment from the client, and reports whether the connection has ended.
-func (l *link) fromClient(c *conn, s segment) (over bool) {
+func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 { // the client gave up before the node's SYN arrived
 			l.abandon(c, s.at)
@@ -94,20 +94,20 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 		}
 		c.establish(s.at, s.ack) // the capture missed the node's SYN
 	}
-	if s.flags&ack != 0 && after(s.ack, c.acked) {
+	if s.flags&ack != 0 && seqAfter(s.ack, c.acked) {
 		c.acked = s.ack
 	}
-	if after(c.acked, c.received) { // the capture missed a part of the reply, so its end is unknown
-		c.received = c.acked
+	if seqAfter(c.acked, c.nodeSeq) { // the capture missed a part of the reply, so its end is unknown
+		c.nodeSeq = c.acked
 		c.pending = false
 	}
-	if end := s.seq + uint32(s.size); s.size > 0 && after(end, c.sent) {
-		c.sent = end
-		l.sendData(c, s)
+	if end := s.seq + uint32(s.size); s.size > 0 && seqAfter(end, c.clientSeq) {
+		c.clientSeq = end
+		l.addRequestData(c, s)
 	}
 	if s.flags&(fin|rst) != 0 && !c.closed {
-		unanswered := c.pending && !c.answered && s.at-c.lastSent > hangUp
-		if unanswered || c.partlyAnswered() && s.at-c.turn.done > replyEnds {
+		unanswered := c.pending && !c.answered && s.at-c.lastSent > promptCloseWindow
+		if unanswered || c.partlyAnswered() && s.at-c.current.done > replyIdleTimeout {
 			l.fail(c, s.at, "the tool closed the connection before a reply")
 		}
 		c.closed = true
@@ -120,16 +120,16 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 
 func (c *conn) establish(at time.Duration, next uint32) {
 	c.established = true
-	c.setup = at - c.opened
-	c.received = next
+	c.handshakeTime = at - c.openedAt
+	c.nodeSeq = next
 	c.acked = next
-	c.gap = next
-	c.reader = replyReader{fresh: true, next: next}
+	c.gapEnd = next
+	c.reader = replyReader{atReplyStart: true, next: next}
 }
 
 // addRequestData processes new bytes from the client. They start a new request unless the current one is still
 // unanswered.
-func (l *link) sendData(c *conn, s segment) {
+func (l *linkTracker) addRequestData(c *conn, s segment) {
 	if c.pending && c.answered {
 		l.finish(c)
 	}
@@ -138,53 +138,53 @@ func (l *link) sendData(c *conn, s segment) {
 			return
 		}
 		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
-		c.turn = request{due: s.at - c.setup, call: s.at, outcome: history.OK, node: c.node, client: c.number}
+		c.current = request{due: s.at - c.handshakeTime, call: s.at, outcome: history.OK, node: c.node, client: c.number}
 		c.pending = true
 		c.answered = false
-		c.size = 0
-		c.setup = 0
-		c.reader.request(s.head, c.received, c.acked)
+		c.requestSize = 0
+		c.handshakeTime = 0
+		c.reader.startRequest(s.head, c.nodeSeq, c.acked)
 	}
-	c.size += s.size
+	c.requestSize += s.size
 	c.lastSent = s.at
 }
 
 // fromNode processes a segment from the node, and reports whether the connection has ended.
-func (l *link) fromNode(c *conn, s segment) (over bool) {
+func (l *linkTracker) fromNode(c *conn, s segment) (over bool) {
 	if !c.established {
 		if s.flags&rst != 0 {
-			l.notConnected(c, s.at, "connection refused")
+			l.emitConnectFailure(c, s.at, "connection refused")
 		} else if s.flags&syn != 0 {
 			c.establish(s.at, s.seq+1)
 		}
 		return s.flags&rst != 0
 	}
 	end := s.seq + uint32(s.size)
-	fillsGap := after(c.gap, c.acked) && after(c.gap, s.seq) && after(end, c.acked)
-	if s.size > 0 && (after(end, c.received) || fillsGap) {
-		if after(s.seq, c.received) {
-			c.gap = s.seq
+	fillsGap := seqAfter(c.gapEnd, c.acked) && seqAfter(c.gapEnd, s.seq) && seqAfter(end, c.acked)
+	if s.size > 0 && (seqAfter(end, c.nodeSeq) || fillsGap) {
+		if seqAfter(s.seq, c.nodeSeq) {
+			c.gapEnd = s.seq
 		}
-		if after(end, c.received) {
-			c.received = end
+		if seqAfter(end, c.nodeSeq) {
+			c.nodeSeq = end
 		}
 		c.answered = true
-		c.turn.done = s.at
+		c.current.done = s.at
 		if failure := c.reader.add(s); failure != "" {
 			l.errorReply(c, s.at, failure)
 		}
 	}
-	if s.flags&rst == 0 && (s.flags&fin == 0 || after(end, c.received) || after(c.gap, c.acked)) {
+	if s.flags&rst == 0 && (s.flags&fin == 0 || seqAfter(end, c.nodeSeq) || seqAfter(c.gapEnd, c.acked)) {
 		return false
 	}
-	goodbye := c.closed || c.size <= goodbyeSize && c.replies > 0 && s.at-c.lastSent <= hangUp
+	expectedClose := c.closed || c.requestSize <= maxCloseMessageSize && c.replies > 0 && s.at-c.lastSent <= promptCloseWindow
 	switch {
 	case !c.pending:
 	case c.partlyAnswered():
 		l.fail(c, s.at, "the connection ended in the middle of a reply")
 	case c.answered:
 		l.finish(c)
-	case goodbye:
+	case expectedClose:
 	case s.flags&rst != 0:
 		l.fail(c, s.at, "connection reset before a reply")
 	default:
@@ -195,11 +195,11 @@ func (l *link) fromNode(c *conn, s segment) (over bool) {
 
 // errorReply marks the request in progress as failed. If there is none, the error is recorded as a separate request:
 // the node has refused a new connection, or has answered a pipelined request late.
-func (l *link) errorReply(c *conn, at time.Duration, why string) {
+func (l *linkTracker) errorReply(c *conn, at time.Duration, why string) {
 	switch {
 	case c.pending:
-		c.turn.outcome = history.Fail
-		c.turn.err = cmp.Or(c.turn.err, why)
+		c.current.outcome = history.Fail
+		c.current.err = cmp.Or(c.current.err, why)
 	case !c.closed:
 		l.emit(request{due: at, call: at, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number})
 	}
@@ -207,53 +207,53 @@ func (l *link) errorReply(c *conn, at time.Duration, why string) {
 
 // partlyAnswered reports whether the client waits for the rest of a reply that has no error so far.
 func (c *conn) partlyAnswered() bool {
-	return c.pending && c.answered && !c.closed && c.turn.err == "" && c.reader.incomplete()
+	return c.pending && c.answered && !c.closed && c.current.err == "" && c.reader.incomplete()
 }
 
-func (l *link) finish(c *conn) {
+func (l *linkTracker) finish(c *conn) {
 	c.pending = false
 	c.replies++
-	l.emit(c.turn)
+	l.emit(c.current)
 }
 
 // fail ends a request that was sent and not answered, with an unknown outcome.
-func (l *link) fail(c *conn, at time.Duration, why string) {
+func (l *linkTracker) fail(c *conn, at time.Duration, why string) {
 	c.pending = false
-	c.turn.done = at
-	c.turn.outcome = history.Unknown
-	c.turn.err = why
-	l.emit(c.turn)
+	c.current.done = at
+	c.current.outcome = history.Unknown
+	c.current.err = why
+	l.emit(c.current)
 }
 
-func (l *link) notConnected(c *conn, at time.Duration, why string) {
+func (l *linkTracker) emitConnectFailure(c *conn, at time.Duration, why string) {
 	l.emit(request{
-		due: c.opened, call: c.opened, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number,
+		due: c.openedAt, call: c.openedAt, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number,
 	})
 }
 
 // abandon emits the last request of a connection that is no longer observed. An unanswered request that has not reached
 // the timeout is left out.
-func (l *link) abandon(c *conn, at time.Duration) {
+func (l *linkTracker) abandon(c *conn, at time.Duration) {
 	switch {
-	case !c.established && at-c.opened > l.timeout:
-		l.notConnected(c, c.opened+l.timeout, "connection timed out")
+	case !c.established && at-c.openedAt > l.timeout:
+		l.emitConnectFailure(c, c.openedAt+l.timeout, "connection timed out")
 	case c.pending && c.answered && !c.partlyAnswered():
 		l.finish(c)
-	case c.pending && !c.closed && at-c.turn.call > l.timeout:
+	case c.pending && !c.closed && at-c.current.call > l.timeout:
 		l.fail(c, at, "no reply")
 	}
 }
 
 // expire emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it ends
 // every connection.
-func (l *link) expire(now time.Duration, all bool) {
+func (l *linkTracker) expire(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {
-		return all || (c.closed || !c.established) && now-max(c.opened, c.lastSent) > forgetAfter
+		return all || (c.closed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout
 	}
 	for key, c := range l.conns {
-		silent := c.pending && c.answered && now-c.turn.done > replyEnds
-		if dead(c) || silent && !after(c.gap, c.acked) && !c.partlyAnswered() {
+		silent := c.pending && c.answered && now-c.current.done > replyIdleTimeout
+		if dead(c) || silent && !seqAfter(c.gapEnd, c.acked) && !c.partlyAnswered() {
 			due = append(due, key)
 		}
 	}

@@ -21,7 +21,7 @@ var (
 // "ms direction flags offset acked payload": > is from the client, and offsets count from the first byte of data.
 func replay(t *testing.T, script string) (got []string) {
 	t.Helper()
-	l := newLink(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) {
+	l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) {
 		got = append(got, strings.TrimSpace(fmt.Sprintln(
 			r.due.Milliseconds(), r.call.Milliseconds(), r.done.Milliseconds(), r.outcome, r.err)))
 	})
@@ -102,7 +102,7 @@ func TestLinkMatchesRepliesToRequests(t *testing.T) {
 }
 
 // truncatedFrame returns an IPv4 frame with 1000 bytes of payload, of which two were captured.
-func frame() []byte {
+func truncatedFrame() []byte {
 	b := make([]byte, 14+20+20)
 	b[12], b[14], b[14+9], b[34+12], b[34+13] = 8, 0x45, 6, 5<<4, ack
 	binary.BigEndian.PutUint16(b[16:], 1040)
@@ -114,14 +114,14 @@ func frame() []byte {
 }
 
 func TestParseTruncatedFrame(t *testing.T) {
-	s, ok := parseFrame(frame())
+	s, ok := parseFrame(truncatedFrame())
 	if !ok || s.src != clientAddr || s.dst != nodeAddr || s.size != 1000 || string(s.head) != "hi" || s.flags != ack {
 		t.Errorf("%+v, %v", s, ok)
 	}
 }
 
 func FuzzParseFrame(f *testing.F) {
-	f.Add(frame())
+	f.Add(truncatedFrame())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if s, ok := parseFrame(b); ok && len(s.head) > s.size {
 			t.Errorf("%d bytes captured of %d", len(s.head), s.size)

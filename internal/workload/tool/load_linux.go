@@ -25,25 +25,25 @@ import (
 )
 
 const (
-	pollEvery     = 10 * time.Millisecond
-	quietEvery    = 50 * time.Millisecond // used while the tool works and sends few packets
-	quietPackets  = 50                    // a poll with fewer packets counts as quiet
-	progressEvery = 500 * time.Millisecond
+	pollInterval      = 10 * time.Millisecond
+	quietPollInterval = 50 * time.Millisecond // used while the tool works and sends few packets
+	quietPacketLimit  = 50                    // a poll with fewer packets counts as quiet
+	progressInterval  = 500 * time.Millisecond
 
 	// a process counts as working once it has run this long and a request has succeeded
-	worksAfter = 500 * time.Millisecond
-	startTries = 6                // processes that may fail before the timeline starts
-	startIn    = 30 * time.Second // limits the wait for the first successful request
+	minWorkingTime   = 500 * time.Millisecond
+	maxStartAttempts = 6                // processes that may fail before the timeline starts
+	startTimeout     = 30 * time.Second // limits the wait for the first successful request
 
-	leastBackoff = 100 * time.Millisecond
-	mostBackoff  = time.Second
-	stopGrace    = time.Second
-	lastSummary  = 15 * time.Second // limits the wait for the summary that covers the end of the timeline
+	minBackoff         = 100 * time.Millisecond
+	maxBackoff         = time.Second
+	stopGrace          = time.Second
+	lastSummaryTimeout = 15 * time.Second // limits the wait for the summary that covers the end of the timeline
 
-	leastGap   = 100 * time.Millisecond // shorter restarts are not recorded as stalls
-	mostGaps   = 5000
-	mostExits  = 20 // limits the events for exits with code 0; the report counts all exits
-	linkDevice = "eth0"
+	minRestartGap      = 100 * time.Millisecond // shorter restarts are not recorded as stalls
+	maxRestartGaps     = 5000
+	maxCleanExitEvents = 20 // limits the events for exits with code 0; the report counts all exits
+	linkDevice         = "eth0"
 )
 
 // Options describes how to run a load tool.
@@ -73,29 +73,29 @@ type Load struct {
 	parser *parser // nil if the output is ignored
 	log    *boundedLog
 	socket *capture.Socket // nil once the tool's output supplies the latency of each request
-	link   *link
+	link   *linkTracker
 	cancel context.CancelFunc
-	works  chan struct{} // closed when the tool first counts as working
+	ready  chan struct{} // closed when the tool first counts as working
 	done   chan struct{} // closed when the tool has stopped and failure is set
 	finish func() error
 
-	meter    // its mutex also guards the fields below
-	failure  error
-	report   run.Tool
-	gaps     []run.Still
-	progress workload.Progress
-	process  *process // nil between an exit and the restart
-	usedCPU  time.Duration
+	meter       // its mutex also guards the fields below
+	failure     error
+	report      run.Tool
+	restartGaps []run.Still
+	progress    workload.Progress
+	process     *process // nil between an exit and the restart
+	usedCPU     time.Duration
 
 	// Only the supervising goroutine uses the fields below.
-	masked    *secret.Writer // masks secrets and writes to log
+	maskedLog *secret.Writer // masks secrets and writes to log
 	tail      *Tail
 	lines     *lineWriter
-	started   time.Duration
+	startedAt time.Duration
 	restartAt time.Duration
-	gapFrom   time.Duration // time of an exit that the target did not cause; 0 if there is none
+	gapStart  time.Duration // time of an exit that the target did not cause; 0 if there is none
 	backoff   time.Duration
-	tries     int
+	exitCount int
 	working   bool
 	paused    bool
 }
@@ -103,7 +103,7 @@ type Load struct {
 // Start starts the tool and returns once it completes requests, so that its start-up is not part of the timeline. If it
 // never does, the error is a [*FailedError]. The caller must call [Load.Finish] unless the load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
-	l := &Load{Options: o, origin: time.Now(), works: make(chan struct{}), done: make(chan struct{})}
+	l := &Load{Options: o, origin: time.Now(), ready: make(chan struct{}), done: make(chan struct{})}
 	l.path = filepath.Join(o.Dir, run.SpoolFile)
 	l.source = run.FromLink
 	l.zero = never
@@ -119,13 +119,13 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	if err := l.open(); err != nil {
 		return nil, err
 	}
-	l.link = newLink(o.Nodes, o.Load.Timeout, func(r request) { l.add(run.FromLink, r) })
+	l.link = newLinkTracker(o.Nodes, o.Load.Timeout, func(r request) { l.add(run.FromLink, r) })
 	l.finish = sync.OnceValue(l.writeHistory)
 	var running context.Context
 	running, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go l.supervise(running)
 	select {
-	case <-l.works:
+	case <-l.ready:
 		return l, nil
 	case <-l.done:
 		return l, l.failure
@@ -140,7 +140,7 @@ func (l *Load) open() error {
 		return err
 	}
 	l.log = &boundedLog{w: file}
-	l.masked = secret.NewWriter(l.log)
+	l.maskedLog = secret.NewWriter(l.log)
 	if l.socket, err = capture.Open(l.Shell.NetNS, linkDevice); err != nil {
 		return errors.Join(err, file.Close())
 	}
@@ -158,10 +158,10 @@ func (l *Load) now() time.Duration { return time.Since(l.origin) }
 // supervise polls the link and restarts the tool until the timeline or ctx ends.
 func (l *Load) supervise(ctx context.Context) {
 	defer close(l.done)
-	often := time.Tick(pollEvery)
-	seldom := beat.New(quietEvery, 0)
-	defer seldom.Stop()
-	tick := often
+	fastTick := time.Tick(pollInterval)
+	slowTicker := beat.New(quietPollInterval, 0)
+	defer slowTicker.Stop()
+	tick := fastTick
 	var err error
 	for reported, over := l.now(), false; err == nil && !over; {
 		select {
@@ -173,13 +173,13 @@ func (l *Load) supervise(ctx context.Context) {
 		l.mu.Lock()
 		packets := l.report.Packets
 		now := l.now()
-		if err = l.readLink(); err == nil && now-reported >= progressEvery {
-			reported, err = now, l.tally(now)
+		if err = l.readLink(); err == nil && now-reported >= progressInterval {
+			reported, err = now, l.updateProgress(now)
 		}
-		over = l.over(now)
-		tick = often
-		if l.working && l.process != nil && l.Load.Turns == nil && l.report.Packets-packets < quietPackets {
-			tick = seldom.C
+		over = l.isFinished(now)
+		tick = fastTick
+		if l.working && l.process != nil && l.Load.Turns == nil && l.report.Packets-packets < quietPacketLimit {
+			tick = slowTicker.C
 		}
 		l.mu.Unlock()
 		if err == nil && !over {
@@ -203,8 +203,8 @@ func (l *Load) supervise(ctx context.Context) {
 }
 
 // isFinished reports whether the timeline has ended and the tool has printed the summary that covers its end.
-func (l *Load) over(now time.Duration) bool {
-	return now >= l.end && (l.summed >= l.end || l.process == nil || now-l.end >= min(2*l.interval(), lastSummary))
+func (l *Load) isFinished(now time.Duration) bool {
+	return now >= l.end && (l.lastSummaryAt >= l.end || l.process == nil || now-l.end >= min(2*l.medianInterval(), lastSummaryTimeout))
 }
 
 func (l *Load) readLink() error {
@@ -231,7 +231,7 @@ func (l *Load) closeLink() {
 }
 
 // updateProgress updates the live metrics and flushes the spool.
-func (l *Load) tally(now time.Duration) error {
+func (l *Load) updateProgress(now time.Duration) error {
 	l.link.expire(now, false)
 	l.progress = l.live.Turn()
 	l.progress.OK = l.counts.OK
@@ -255,7 +255,7 @@ func (l *Load) keepRunning(now time.Duration) error {
 	select {
 	case <-l.process.done:
 		l.lines.flush()
-		return l.exited()
+		return l.handleExit()
 	default:
 	}
 	l.mu.Lock()
@@ -269,15 +269,15 @@ func (l *Load) keepRunning(now time.Duration) error {
 		}
 	}
 	switch {
-	case l.succeeded > 0 && now-l.started >= worksAfter:
-		l.worked()
-	case !l.working && now > startIn:
-		return l.neverWorked(fmt.Sprintf("completed no request within %v", startIn))
+	case l.succeeded > 0 && now-l.startedAt >= minWorkingTime:
+		l.markWorking()
+	case !l.working && now > startTimeout:
+		return l.startupError(fmt.Sprintf("completed no request within %v", startTimeout))
 	}
 	return nil
 }
 
-func (l *Load) neverWorked(why string) error {
+func (l *Load) startupError(why string) error {
 	if l.lastError != "" {
 		why += " (last error: " + l.lastError + ")"
 	}
@@ -286,16 +286,16 @@ func (l *Load) neverWorked(why string) error {
 
 // markWorking records that the current process completes requests. It also records the gap since a clean exit as a
 // stall.
-func (l *Load) worked() {
+func (l *Load) markWorking() {
 	if !l.working {
-		close(l.works)
+		close(l.ready)
 	}
-	if l.gapFrom > l.zero && l.firstCall-l.gapFrom >= leastGap && len(l.gaps) < mostGaps {
-		l.gaps = append(l.gaps, run.Still{Start: int64(l.gapFrom - l.zero), End: int64(l.firstCall - l.zero)})
+	if l.gapStart > l.zero && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
+		l.restartGaps = append(l.restartGaps, run.Still{Start: int64(l.gapStart - l.zero), End: int64(l.firstCall - l.zero)})
 	}
 	l.working = true
 	l.backoff = 0
-	l.gapFrom = 0
+	l.gapStart = 0
 }
 
 func (l *Load) launch(now time.Duration) error {
@@ -307,26 +307,26 @@ func (l *Load) launch(now time.Duration) error {
 	l.mu.Unlock()
 	c := l.Command(left)
 	l.tail = &Tail{}
-	l.lines = &lineWriter{line: func([]byte) {}}
-	l.started = now
+	l.lines = &lineWriter{onLine: func([]byte) {}}
+	l.startedAt = now
 	l.paused = false
 	if l.parser != nil {
 		l.parser.restart(now)
-		l.lines.line = func(text []byte) { l.line(l.parser, text, l.now()) }
+		l.lines.onLine = func(text []byte) { l.addLine(l.parser, text, l.now()) }
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.succeeded = 0
 	l.report.Command = cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
 	var err error
-	if l.process, err = l.Shell.start(c, io.MultiWriter(l.masked, l.tail, l.lines), true); err != nil {
+	if l.process, err = l.Shell.start(c, io.MultiWriter(l.maskedLog, l.tail, l.lines), true); err != nil {
 		return fmt.Errorf("start the load tool: %w", err)
 	}
 	return nil
 }
 
 // handleExit records an early exit and schedules the restart. A tool that finished its work is restarted at once.
-func (l *Load) exited() error {
+func (l *Load) handleExit() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.readLink(); err != nil {
@@ -338,18 +338,18 @@ func (l *Load) exited() error {
 	l.usedCPU += l.process.cpuTime()
 	l.process = nil
 	if code == 0 && l.succeeded > 0 {
-		l.worked()
-		l.gapFrom = now
+		l.markWorking()
+		l.gapStart = now
 	} else {
-		l.backoff = min(max(2*l.backoff, leastBackoff), mostBackoff)
+		l.backoff = min(max(2*l.backoff, minBackoff), maxBackoff)
 	}
 	l.restartAt = now + l.backoff
-	l.tries++
-	if !l.working && l.tries == startTries {
+	l.exitCount++
+	if !l.working && l.exitCount == maxStartAttempts {
 		if code == 0 {
-			return l.neverWorked(fmt.Sprintf("exited %d times without completing a request to a node", l.tries))
+			return l.startupError(fmt.Sprintf("exited %d times without completing a request to a node", l.exitCount))
 		}
-		return l.neverWorked(fmt.Sprintf("failed %d times in a row, with exit code %d", l.tries, code))
+		return l.startupError(fmt.Sprintf("failed %d times in a row, with exit code %d", l.exitCount, code))
 	}
 	if now < l.zero || now >= l.end {
 		return nil
@@ -361,7 +361,7 @@ func (l *Load) exited() error {
 		l.report.Failures++
 		d.Output = l.tail.String()
 	}
-	if code != 0 || l.report.Restarts-l.report.Failures <= mostExits {
+	if code != 0 || l.report.Restarts-l.report.Failures <= maxCleanExitEvents {
 		l.Emit(run.Event{Type: run.ToolExited, Text: text, Data: run.Pack(d)})
 	}
 	return nil
@@ -378,11 +378,11 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.report.Multiplexed = l.link.multiplexed
-	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.describe(l.report))})
+	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.completeReport(l.report))})
 	r := l.counts
 	r.Offered = r.Sent
-	r.Still = append([]run.Still{}, l.gaps...)
-	r.StillLeast = int64(leastGap)
+	r.Still = append([]run.Still{}, l.restartGaps...)
+	r.StillLeast = int64(minRestartGap)
 	return r, cmp.Or(l.failure, l.flush())
 }
 
@@ -425,7 +425,7 @@ func (l *Load) Finish(context.Context) error { return l.finish() }
 func (l *Load) writeHistory() error {
 	l.cancel()
 	<-l.done
-	err := errors.Join(l.err, l.masked.Flush(), l.log.Close())
+	err := errors.Join(l.err, l.maskedLog.Flush(), l.log.Close())
 	if l.spool != nil {
 		err = errors.Join(err, l.spool.close())
 	}

@@ -13,10 +13,10 @@ import (
 
 // Bounds of a command's output.
 const (
-	logHead     = 4 << 20  // bytes kept from the start
-	logTail     = 64 << 10 // bytes kept from the end
-	longestLine = 64 << 10
-	tailLines   = 10
+	logHeadSize   = 4 << 20  // bytes kept from the start
+	logTailSize   = 64 << 10 // bytes kept from the end
+	maxLineLength = 64 << 10
+	tailLines     = 10
 )
 
 // A Tail is a writer that keeps the end of its input.
@@ -24,8 +24,8 @@ type Tail struct{ b []byte }
 
 func (t *Tail) Write(b []byte) (int, error) {
 	t.b = append(t.b, b...)
-	if len(t.b) > 2*logTail {
-		t.b = append(t.b[:0], t.b[len(t.b)-logTail:]...)
+	if len(t.b) > 2*logTailSize {
+		t.b = append(t.b[:0], t.b[len(t.b)-logTailSize:]...)
 	}
 	return len(b), nil
 }
@@ -33,7 +33,7 @@ func (t *Tail) Write(b []byte) (int, error) {
 // String returns the last lines that are not blank, each of bounded length.
 func (t *Tail) String() string {
 	var lines []string
-	text := secret.Mask(string(plain(t.b)))
+	text := secret.Mask(string(stripColours(t.b)))
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		line = strings.TrimSpace(line)
 		if line != "" {
@@ -46,7 +46,7 @@ func (t *Tail) String() string {
 var controlSequence = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`) })
 
 // stripColours removes the terminal escape sequences, such as colours, from a tool's output.
-func plain(b []byte) []byte {
+func stripColours(b []byte) []byte {
 	if bytes.IndexByte(b, 0x1b) < 0 {
 		return b
 	}
@@ -62,7 +62,7 @@ type boundedLog struct {
 }
 
 func (l *boundedLog) Write(b []byte) (int, error) {
-	n := min(max(logHead-l.size, 0), len(b))
+	n := min(max(logHeadSize-l.size, 0), len(b))
 	l.size += len(b)
 	if n > 0 {
 		_, _ = l.w.Write(b[:n])
@@ -72,7 +72,7 @@ func (l *boundedLog) Write(b []byte) (int, error) {
 }
 
 func (l *boundedLog) Close() error {
-	if omitted := l.size - logHead - len(l.tail.b); omitted > 0 {
+	if omitted := l.size - logHeadSize - len(l.tail.b); omitted > 0 {
 		fmt.Fprintf(l.w, "\n[brownout: %d bytes omitted]\n", omitted)
 	}
 	_, _ = l.w.Write(l.tail.b)
@@ -81,7 +81,7 @@ func (l *boundedLog) Close() error {
 
 // A lineWriter calls line for each line of its input. A carriage return ends a line, too; a long line is cut.
 type lineWriter struct {
-	line    func([]byte)
+	onLine  func([]byte)
 	partial []byte
 }
 
@@ -91,7 +91,7 @@ func (w *lineWriter) Write(b []byte) (int, error) {
 		if end < 0 {
 			end = len(rest)
 		}
-		w.partial = append(w.partial, rest[:min(end, longestLine-len(w.partial))]...)
+		w.partial = append(w.partial, rest[:min(end, maxLineLength-len(w.partial))]...)
 		if end == len(rest) {
 			break
 		}
@@ -103,7 +103,7 @@ func (w *lineWriter) Write(b []byte) (int, error) {
 
 func (w *lineWriter) flush() {
 	if len(w.partial) > 0 {
-		w.line(plain(w.partial))
+		w.onLine(stripColours(w.partial))
 	}
 	w.partial = w.partial[:0]
 }

@@ -25,15 +25,15 @@ type meter struct {
 	source    run.Source
 	zero, end time.Duration // start and end of the timeline; both are never until it starts
 
-	counts    run.LoadData
-	live      workload.Meter
-	intervals []time.Duration
-	summed    time.Duration // when the latest summary arrived
+	counts        run.LoadData
+	live          workload.Meter
+	intervals     []time.Duration
+	lastSummaryAt time.Duration // when the latest summary arrived
 
-	trips    int64         // number of round trips on the link since the latest summary
-	tripTime time.Duration // total duration of those round trips
-	tripMean time.Duration // mean round trip in the latest interval that had any; 0 before that
-	linkMean bool          // a summary used meanRoundTrip as its latency
+	roundTrips    int64         // number of round trips on the link since the latest summary
+	roundTripTime time.Duration // total duration of those round trips
+	meanRoundTrip time.Duration // mean round trip in the latest interval that had any; 0 before that
+	usedLinkMean  bool          // a summary used meanRoundTrip as its latency
 
 	succeeded int           // successful requests of the current process, also outside the timeline
 	firstCall time.Duration // call time of the first of those requests
@@ -43,8 +43,8 @@ type meter struct {
 // add records a request; the caller holds the lock.
 func (m *meter) add(source run.Source, r request) {
 	if source == run.FromLink {
-		m.trips++
-		m.tripTime += r.done - r.due
+		m.roundTrips++
+		m.roundTripTime += r.done - r.due
 	}
 	if r.outcome != history.OK {
 		m.lastError = r.err
@@ -58,17 +58,17 @@ func (m *meter) add(source run.Source, r request) {
 		return
 	}
 	if m.source == run.FromLink {
-		m.use(source)
+		m.switchSource(source)
 	}
-	r.beside = source == run.FromLink && m.source == run.FromIntervals
-	if source != m.source && !r.beside || m.err != nil {
+	r.supplementary = source == run.FromLink && m.source == run.FromIntervals
+	if source != m.source && !r.supplementary || m.err != nil {
 		return
 	}
 	r.due -= m.zero
 	r.call -= m.zero
 	r.done -= m.zero
 	m.spool.add(r)
-	if r.beside {
+	if r.supplementary {
 		return
 	}
 	m.live.Add(r.outcome == history.OK, int64(r.done-r.due))
@@ -85,7 +85,7 @@ func (m *meter) add(source run.Source, r request) {
 
 // switchSource switches from the link to the tool's output. The round trips recorded so far are kept only if the output
 // consists of summaries.
-func (m *meter) use(source run.Source) {
+func (m *meter) switchSource(source run.Source) {
 	if source == m.source || m.err != nil {
 		return
 	}
@@ -98,53 +98,53 @@ func (m *meter) use(source run.Source) {
 	}
 	m.spool, m.err = createSpool(m.path)
 	if m.err == nil && source == run.FromIntervals {
-		m.err = old.copyBeside(m.spool)
+		m.err = old.copyAsSupplementary(m.spool)
 	}
 }
 
 // addLine parses one line of output and records its requests.
-func (m *meter) line(p *parser, text []byte, at time.Duration) {
+func (m *meter) addLine(p *parser, text []byte, at time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	// A summary that first appears after the end covers the whole run, and is less informative than the link.
 	final := at >= m.end && m.source == run.FromLink
-	if m.trips > 0 {
-		m.tripMean = m.tripTime / time.Duration(m.trips)
+	if m.roundTrips > 0 {
+		m.meanRoundTrip = m.roundTripTime / time.Duration(m.roundTrips)
 	}
 	interval := p.parse(text, at, time.Now(), func(r request) {
 		switch {
-		case !r.mean:
+		case !r.fromSummary:
 			m.add(run.FromRequests, r)
 		case final:
-		case !r.untimed:
+		case !r.noLatency:
 			m.add(run.FromIntervals, r)
-		case m.tripMean > 0:
-			m.linkMean = true
-			r.due = r.done - m.tripMean
+		case m.meanRoundTrip > 0:
+			m.usedLinkMean = true
+			r.due = r.done - m.meanRoundTrip
 			r.call = r.due
 			m.add(run.FromIntervals, r)
 		}
 	})
 	if interval > 0 {
 		m.intervals = append(m.intervals, interval)
-		m.summed = at
-		m.trips = 0
-		m.tripTime = 0
+		m.lastSummaryAt = at
+		m.roundTrips = 0
+		m.roundTripTime = 0
 	}
 }
 
 // maxDroppedShare is the share of packets that the capture may drop before the link's percentiles are omitted from a
 // report of summaries.
-const maxUncaptured = 0.001
+const maxDroppedShare = 0.001
 
 // completeReport adds the sources of the measurements to the report t of a capture.
-func (m *meter) describe(t run.Tool) run.Tool {
+func (m *meter) completeReport(t run.Tool) run.Tool {
 	t.Source = m.source
-	t.Interval = int64(m.interval())
+	t.Interval = int64(m.medianInterval())
 	if m.source == run.FromIntervals {
-		intact := !t.Multiplexed && float64(t.Dropped) <= maxUncaptured*float64(t.Packets+t.Dropped)
-		t.LinkMean = m.linkMean
-		t.LinkLatency = m.linkMean || m.tripMean > 0 && intact
+		intact := !t.Multiplexed && float64(t.Dropped) <= maxDroppedShare*float64(t.Packets+t.Dropped)
+		t.LinkMean = m.usedLinkMean
+		t.LinkLatency = m.usedLinkMean || m.meanRoundTrip > 0 && intact
 	}
 	if m.source != run.FromLink && !t.LinkLatency { // no measurement depends on the capture
 		t.Packets = 0
@@ -154,8 +154,8 @@ func (m *meter) describe(t run.Tool) run.Tool {
 	return t
 }
 
-// interval returns the median length of the summaries' intervals, or 0.
-func (m *meter) interval() time.Duration {
+// medianInterval returns the median length of the summaries' intervals, or 0.
+func (m *meter) medianInterval() time.Duration {
 	if m.source != run.FromIntervals {
 		return 0
 	}

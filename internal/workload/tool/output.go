@@ -42,8 +42,8 @@ var latencyUnits = []struct {
 
 // Limits on the numbers in a line of output, which comes from the user's tool.
 const (
-	longestLatency = 24 * time.Hour
-	highestRate    = 2e6
+	maxLatency = 24 * time.Hour
+	maxRate    = 2e6
 )
 
 // A parser turns a tool's lines into requests.
@@ -55,10 +55,10 @@ type parser struct {
 	trustsOK   bool // the ok field overrides the status, because the tool has already judged it
 	countsOnly bool // the tool's summaries have no latency
 
-	since   time.Duration // when the previous summary arrived, or the tool started
-	elapsed float64       // elapsed_s of the previous summary
-	number  int           // number of the previous summary, which is the client number of its requests
-	carry   float64       // fraction of a request that rounding left over
+	intervalStart time.Duration // when the previous summary arrived, or the tool started
+	elapsed       float64       // elapsed_s of the previous summary
+	summaryNumber int           // number of the previous summary, which is the client number of its requests
+	carry         float64       // fraction of a request that rounding left over
 }
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
@@ -108,7 +108,7 @@ func newParser(o plan.Output) (*parser, error) {
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
 // nonMeanLabel matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
-var notMean = sync.OnceValue(func() *regexp.Regexp {
+var nonMeanLabel = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
@@ -119,7 +119,7 @@ const labelField = "label"
 
 // restart prepares for the output of a new process.
 func (p *parser) restart(at time.Duration) {
-	p.since = at
+	p.intervalStart = at
 	p.elapsed = 0
 	p.carry = 0
 }
@@ -147,7 +147,7 @@ func (p *parser) fields(line []byte) map[string]string {
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.UseNumber()
-	if dec.Decode(&object) != nil || !p.selects(object) {
+	if dec.Decode(&object) != nil || !p.hasMeasurements(object) {
 		return nil
 	}
 	for name, path := range p.keys {
@@ -161,8 +161,8 @@ func (p *parser) fields(line []byte) map[string]string {
 	return out
 }
 
-// selects reports whether a JSON line has measurements.
-func (p *parser) selects(object map[string]any) bool {
+// hasMeasurements reports whether a JSON line has measurements.
+func (p *parser) hasMeasurements(object map[string]any) bool {
 	for path, want := range p.where {
 		if fmt.Sprint(valueAt(object, path)) != want {
 			return false
@@ -184,24 +184,24 @@ func valueAt(v any, path string) any {
 	return v
 }
 
-func number(text string) (float64, bool) {
+func parseNonNegative(text string) (float64, bool) {
 	v, err := strconv.ParseFloat(text, 64)
 	return v, err == nil && v >= 0 && !math.IsInf(v, 0)
 }
 
 func latencyOf(f map[string]string) (time.Duration, bool) {
 	for _, u := range latencyUnits {
-		if v, ok := number(f[u.name]); ok {
-			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(longestLatency)
+		if v, ok := parseNonNegative(f[u.name]); ok {
+			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(maxLatency)
 		}
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(f["latency"], " ", ""))
-	return d, err == nil && d >= 0 && d <= longestLatency
+	return d, err == nil && d >= 0 && d <= maxLatency
 }
 
 // parseTimestamp parses RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
-func timestamp(text string) (time.Time, bool) {
-	v, ok := number(text)
+func parseTimestamp(text string) (time.Time, bool) {
+	v, ok := parseNonNegative(text)
 	if !ok {
 		t, err := time.Parse(time.RFC3339Nano, text)
 		return t, err == nil
@@ -215,7 +215,7 @@ func timestamp(text string) (time.Time, bool) {
 }
 
 // failureReason returns why a request failed, or "" if it succeeded.
-func failure(f map[string]string) string {
+func failureReason(f map[string]string) string {
 	status, err := strconv.Atoi(f["status"])
 	switch {
 	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
@@ -224,7 +224,7 @@ func failure(f map[string]string) string {
 		return "status " + f["status"]
 	case f["ok"] == "false" || f["ok"] == "0":
 		return "the tool reported a failure"
-	case err == nil && (status == 0 || errorStatus(status)):
+	case err == nil && (status == 0 || isErrorStatus(status)):
 		return "status " + f["status"]
 	}
 	return ""
@@ -235,20 +235,20 @@ func failure(f map[string]string) string {
 func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.fields(line)
 	if f["rate"] != "" || f["count"] != "" {
-		return p.summary(f, at, emit)
+		return p.parseSummary(f, at, emit)
 	}
-	latency, timed := latencyOf(f)
+	latency, hasLatency := latencyOf(f)
 	if p.trustsOK && f["ok"] == "true" {
 		delete(f, "status")
 	}
-	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
+	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
 	// an ordinary JSON log line may also have an error field
-	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) {
+	if !hasLatency && (r.err == "" || f["ok"] == "" && p.regex == nil) {
 		return 0
 	}
-	if t, ok := timestamp(f["end"]); ok {
+	if t, ok := parseTimestamp(f["end"]); ok {
 		r.done = at - max(now.Sub(t), 0)
-	} else if t, ok := timestamp(f["start"]); ok {
+	} else if t, ok := parseTimestamp(f["start"]); ok {
 		r.done = at - max(now.Sub(t)-latency, 0)
 	}
 	if r.err != "" {
@@ -262,39 +262,39 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 
 // parseSummary emits the requests of a summary line, spread evenly over its interval and each with the mean latency. It
 // returns the interval's length, or 0 if the line is invalid.
-func (p *parser) summary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
-	mean, timed := latencyOf(f)
-	untimed := p.countsOnly || notMean().MatchString(f[labelField])
-	if untimed {
+func (p *parser) parseSummary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
+	mean, hasLatency := latencyOf(f)
+	noLatency := p.countsOnly || nonMeanLabel().MatchString(f[labelField])
+	if noLatency {
 		mean = 0
 	}
-	length := at - p.since
-	elapsed, clocked := number(f["elapsed_s"])
-	if clocked && elapsed > p.elapsed && elapsed-p.elapsed < longestLatency.Seconds() {
+	length := at - p.intervalStart
+	elapsed, hasElapsed := parseNonNegative(f["elapsed_s"])
+	if hasElapsed && elapsed > p.elapsed && elapsed-p.elapsed < maxLatency.Seconds() {
 		length = time.Duration((elapsed - p.elapsed) * float64(time.Second))
 	}
-	count, ok := number(f["count"])
-	if rate, rated := number(f["rate"]); rated && !ok {
+	count, ok := parseNonNegative(f["count"])
+	if rate, hasRate := parseNonNegative(f["rate"]); hasRate && !ok {
 		count = rate * length.Seconds()
 		ok = true
 	}
 	var failed float64
 	for name, times := range map[string]float64{"errors": 1, "skipped": 1, "error_rate": length.Seconds()} {
-		if n, ok := number(f[name]); ok {
+		if n, ok := parseNonNegative(f[name]); ok {
 			failed += n * times
 		}
 	}
-	if !ok || !timed && !untimed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
+	if !ok || !hasLatency && !noLatency && count > 0 || count+failed > maxRate*max(min(length, at-p.intervalStart).Seconds(), 1) {
 		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)
-	p.since = at
+	p.intervalStart = at
 	p.elapsed = elapsed
 	p.carry = fraction
-	p.number++
+	p.summaryNumber++
 	spread := func(n float64, r request) {
-		r.client = p.number
-		r.untimed = untimed
+		r.client = p.summaryNumber
+		r.noLatency = noLatency
 		for i := 0.5; i < n; i++ {
 			r.done = at - length + time.Duration(i/n*float64(length))
 			r.due = r.done - mean
@@ -302,7 +302,7 @@ func (p *parser) summary(f map[string]string, at time.Duration, emit func(reques
 			emit(r)
 		}
 	}
-	spread(whole, request{outcome: history.OK, mean: true})
-	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", mean: true})
+	spread(whole, request{outcome: history.OK, fromSummary: true})
+	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", fromSummary: true})
 	return max(length, 1)
 }

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestLinesBecomeRequests(t *testing.T) {
+func TestParserConvertsOutputLinesToRequests(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 10, 0, time.UTC)
 	progress := plan.Output{Regex: `(?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>[\d.]+) ms`}
 	for _, tt := range []struct {
@@ -80,8 +80,8 @@ func TestPlaceholders(t *testing.T) {
 
 func TestLinesEndAtCarriageReturns(t *testing.T) {
 	var got []string
-	w := &lineWriter{line: func(b []byte) { got = append(got, string(b[:min(len(b), 5)])) }}
-	for _, part := range []string{"a\r\x1b[1mb", "c\x1b[0m\r\n", strings.Repeat("x", 3*longestLine), "\nd"} {
+	w := &lineWriter{onLine: func(b []byte) { got = append(got, string(b[:min(len(b), 5)])) }}
+	for _, part := range []string{"a\r\x1b[1mb", "c\x1b[0m\r\n", strings.Repeat("x", 3*maxLineLength), "\nd"} {
 		fmt.Fprint(w, part)
 	}
 	w.flush()
@@ -94,14 +94,14 @@ type nopCloser struct{ io.Writer }
 
 func (nopCloser) Close() error { return nil }
 
-func TestLogKeepsStartAndEnd(t *testing.T) {
+func TestBoundedLogKeepsStartAndEndOfOutput(t *testing.T) {
 	var b bytes.Buffer
 	l := &boundedLog{w: nopCloser{&b}}
-	fmt.Fprint(l, "first", strings.Repeat(".", 2*logHead))
+	fmt.Fprint(l, "first", strings.Repeat(".", 2*logHeadSize))
 	fmt.Fprint(l, "last")
 	l.Close()
 	s := b.String()
-	if len(s) > logHead+3*logTail || !strings.HasPrefix(s, "first") || !strings.HasSuffix(s, "last") ||
+	if len(s) > logHeadSize+3*logTailSize || !strings.HasPrefix(s, "first") || !strings.HasSuffix(s, "last") ||
 		!strings.Contains(s, "bytes omitted") {
 		t.Errorf("%d bytes: %.10s … %s", len(s), s, s[len(s)-10:])
 	}

@@ -67,4 +67,4 @@ func parseFrame(b []byte) (s segment, ok bool) {
 }
 
 // seqAfter reports whether TCP sequence number a comes after b, allowing for wraparound.
-func after(a, b uint32) bool { return int32(a-b) > 0 }
+func seqAfter(a, b uint32) bool { return int32(a-b) > 0 }

@@ -18,23 +18,23 @@ type Values struct {
 
 // durationMarginSeconds is added to {duration}, so that a tool runs past the end of the timeline despite its start-up
 // time.
-const margin = 2
+const durationMarginSeconds = 2
 
-var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
+var placeholderPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
 
 func (v Values) table() map[string]string {
 	port := strconv.Itoa(v.Port)
 	return map[string]string{
 		"leader": v.LeaderIP, "leader.ip": v.LeaderIP, "leader.name": v.Leader, "leader.port": port,
 		"leader.addr": net.JoinHostPort(v.LeaderIP, port), "port": port,
-		"duration": strconv.Itoa(int((max(v.Left, 0)+time.Second-1)/time.Second) + margin),
+		"duration": strconv.Itoa(int((max(v.Left, 0)+time.Second-1)/time.Second) + durationMarginSeconds),
 	}
 }
 
 // Expand replaces the placeholders of v, and leaves all others for the target to expand. It escapes curl's %{name}.
 func (v Values) Expand(text string) string {
 	table := v.table()
-	return placeholder().ReplaceAllStringFunc(text, func(m string) string {
+	return placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '%' && m[2] != '{' {
 			return "%{" + m[1:] + "}"
 		}

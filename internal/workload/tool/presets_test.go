@@ -14,7 +14,7 @@ import (
 )
 
 // The files are the output of pgbench 15, sysbench 1.0.20 and k6 1.2.3.
-func TestRecordedOutputOfNamedTools(t *testing.T) {
+func TestPresetsParseRecordedToolOutput(t *testing.T) {
 	for _, tt := range []struct {
 		tool, file string
 		ok, failed int
@@ -56,21 +56,21 @@ func TestRecordedOutputOfNamedTools(t *testing.T) {
 	}
 }
 
-func TestAPercentileIsNoMean(t *testing.T) {
+func TestParserDoesNotTreatPercentileAsMeanLatency(t *testing.T) {
 	for label, untimed := range map[string]bool{
 		"lat (ms,95%): ": true, "p99=": true, "p(95)=": true, "99.9th percentile: ": true, "p50_ms ": true, "max ": true,
 		"lat ": false, "p99=7 avg=": false, "cpu 95%, latency ": false, "admin ": false,
 	} {
 		p, _ := newParser(plan.Output{Regex: `n=(?P<count>\d) .*(?P<latency_ms>\d)$`})
 		var got []bool
-		p.parse([]byte("n=1 "+label+"5"), time.Second, time.Now(), func(r request) { got = append(got, r.untimed) })
+		p.parse([]byte("n=1 "+label+"5"), time.Second, time.Now(), func(r request) { got = append(got, r.noLatency) })
 		if len(got) != 1 || got[0] != untimed {
 			t.Errorf("%q: untimed %v", label, got)
 		}
 	}
 }
 
-func TestRoundTripsAreRecordedBesideSummaries(t *testing.T) {
+func TestMeterRecordsLinkRoundTripsInAdditionToSummaries(t *testing.T) {
 	dir := t.TempDir()
 	m := &meter{path: filepath.Join(dir, "spool"), source: run.FromLink, end: never}
 	if m.spool, m.err = createSpool(m.path); m.err != nil {
@@ -80,7 +80,7 @@ func TestRoundTripsAreRecordedBesideSummaries(t *testing.T) {
 	for i := range time.Duration(2) {
 		at := i * time.Second
 		m.add(run.FromLink, request{due: at, call: at, done: at + 7 + i, outcome: history.OK})
-		m.line(p, fmt.Appendf(nil, "[ %ds ] thds: 1 tps: 1.00 lat (ms,95%%): 9.00", i+1), at+time.Second)
+		m.addLine(p, fmt.Appendf(nil, "[ %ds ] thds: 1 tps: 1.00 lat (ms,95%%): 9.00", i+1), at+time.Second)
 	}
 	if err := m.spool.close(); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestRoundTripsAreRecordedBesideSummaries(t *testing.T) {
 	if want := "request/background 7;interval_mean/ 7;request/background 8;interval_mean/ 8;"; got != want || err != nil {
 		t.Errorf("history %q, %v; want %q", got, err, want)
 	}
-	if report := m.describe(run.Tool{}); !report.LinkLatency || !report.LinkMean || m.counts.OK != 2 {
+	if report := m.completeReport(run.Tool{}); !report.LinkLatency || !report.LinkMean || m.counts.OK != 2 {
 		t.Errorf("report %+v of %d requests", report, m.counts.OK)
 	}
 }

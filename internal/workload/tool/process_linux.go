@@ -60,8 +60,8 @@ type process struct {
 	done    chan struct{} // closed when the command has exited and all its output is written
 	code    int
 
-	mu   sync.Mutex
-	used time.Duration // CPU time as last read
+	mu      sync.Mutex
+	usedCPU time.Duration // CPU time as last read
 }
 
 // start starts a command. If terminal is set, its output goes through a pseudo-terminal, which makes C programs flush
@@ -71,11 +71,11 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	if err != nil {
 		return nil, err
 	}
-	theirs, control, err := os.Pipe()
+	childEnd, control, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer theirs.Close()
+	defer childEnd.Close()
 	r, w, err := outputPair(terminal)
 	if err != nil {
 		return nil, errors.Join(err, control.Close())
@@ -84,7 +84,7 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	cmd := exec.Command(s.Exe, slices.Concat([]string{Helper, s.Hosts, s.Dir}, c.Argv)...)
 	cmd.Stdout = w
 	cmd.Stderr = w
-	cmd.ExtraFiles = []*os.File{theirs}
+	cmd.ExtraFiles = []*os.File{childEnd}
 	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxy),
 		[]string{"PYTHONUNBUFFERED=1", "TERM=dumb", "NO_COLOR=1", "PAGER=cat"}, c.Env,
 		[]string{undo.RunEnv + "=" + owner.String()})
@@ -100,7 +100,7 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 		_ = cmd.Wait() // cmd.ProcessState has the exit status
 		control.Close()
 		p.code = exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
-		p.raise(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
+		p.updateCPUTime(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
 	}()
 	return p, nil
 }
@@ -159,7 +159,7 @@ func (p *process) cpuTime() (sum time.Duration) {
 	dir := fmt.Sprintf("/proc/%d/root/proc/", p.cmd.Process.Pid)
 	// Until the init process has mounted its own /proc, the directory is the host's.
 	if b, _ := os.ReadFile(dir + "1/cmdline"); !strings.Contains(string(b), "\x00"+Helper+"\x00") {
-		return p.raise(0)
+		return p.updateCPUTime(0)
 	}
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
@@ -170,15 +170,15 @@ func (p *process) cpuTime() (sum time.Duration) {
 			}
 		}
 	}
-	return p.raise(sum)
+	return p.updateCPUTime(sum)
 }
 
 // updateCPUTime records a reading of the CPU time, and returns the highest reading so far.
-func (p *process) raise(used time.Duration) time.Duration {
+func (p *process) updateCPUTime(used time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.used = max(p.used, used)
-	return p.used
+	p.usedCPU = max(p.usedCPU, used)
+	return p.usedCPU
 }
 
 // Exec runs a command to its end and returns its exit code and last lines. If ctx ends first, the command is killed and

@@ -17,9 +17,9 @@ type protocol interface {
 
 // A message is a part of a reply.
 type message struct {
-	size    int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
-	failure string // the error text, if the message is an error
-	more    bool   // more messages of the same reply must follow
+	size      int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
+	failure   string // the error text, if the message is an error
+	needsMore bool   // more messages of the same reply must follow
 }
 
 var malformed = message{size: -1}
@@ -45,7 +45,7 @@ func protocolOfReply(b []byte) func() protocol {
 		return func() protocol { return resp{} }
 	case hasPrefix(b, "STORED\r", "END\r", "VALUE ", "VA ", "HD\r", "EN\r"), hasPrefix(b, memcachedErrors...):
 		return func() protocol { return memcachedText{} }
-	case len(b) >= memcachedHeader && b[0] == 0x81 && b[5] == 0 && b[6] == 0 && b[8] == 0:
+	case len(b) >= memcachedHeaderSize && b[0] == 0x81 && b[5] == 0 && b[6] == 0 && b[8] == 0:
 		return func() protocol { return memcachedBinary{} }
 	case len(b) > 8 && int(binary.LittleEndian.Uint32(b)) == len(b)-4 && (b[4] == 10 || b[4] == 0xff):
 		return func() protocol { return mysql{} }
@@ -92,7 +92,7 @@ func (postgres) read(b []byte) message {
 		return malformed
 	}
 	// Rows, notices and the steps of a statement never end a reply, because ReadyForQuery follows them.
-	m := message{size: 1 + int(length), more: strings.IndexByte("12TDCN", b[0]) >= 0}
+	m := message{size: 1 + int(length), needsMore: strings.IndexByte("12TDCN", b[0]) >= 0}
 	if b[0] == 'E' {
 		_, text, _ := bytes.Cut(b[5:min(len(b), m.size)], []byte("\x00M"))
 		text, _, _ = bytes.Cut(text, []byte{0})
@@ -160,7 +160,7 @@ func (memcachedText) read(b []byte) message {
 	return m
 }
 
-const memcachedHeader = 24
+const memcachedHeaderSize = 24
 
 type memcachedBinary struct{}
 
@@ -168,10 +168,10 @@ func (memcachedBinary) read(b []byte) message {
 	if b[0] != 0x81 {
 		return malformed
 	}
-	if len(b) < memcachedHeader {
+	if len(b) < memcachedHeaderSize {
 		return message{}
 	}
-	m := message{size: memcachedHeader + int(binary.BigEndian.Uint32(b[8:]))}
+	m := message{size: memcachedHeaderSize + int(binary.BigEndian.Uint32(b[8:]))}
 	const ok, notFound, exists, notStored, authContinue = 0, 1, 2, 5, 0x21
 	switch status := binary.BigEndian.Uint16(b[6:]); status {
 	case ok, notFound, exists, notStored, authContinue:
@@ -183,7 +183,7 @@ func (memcachedBinary) read(b []byte) message {
 
 // isErrorStatus reports whether an HTTP status is an error. 404, 409 and 412 are not, because a missing key and a
 // failed compare-and-set are normal replies.
-func errorStatus(status int) bool {
+func isErrorStatus(status int) bool {
 	return status >= 400 && status != 404 && status != 409 && status != 412
 }
 
@@ -198,7 +198,7 @@ type http1 struct {
 
 func (h *http1) read(b []byte) message {
 	line, size := firstLine(b)
-	m := message{size: size, more: true}
+	m := message{size: size, needsMore: true}
 	switch {
 	case h.status == 0:
 		return h.statusLine(line, m)
@@ -214,7 +214,7 @@ func (h *http1) read(b []byte) message {
 	case h.status == 101: // Switching Protocols: the remaining bytes are not HTTP
 		return malformed
 	case h.bodyless || h.status < 200 || h.status == 204 || h.status == 304:
-		m.more = h.status < 200
+		m.needsMore = h.status < 200
 		h.status = 0
 	case h.chunked:
 		h.inChunks = true
@@ -234,7 +234,7 @@ func (h *http1) statusLine(line []byte, m message) message {
 		return m
 	}
 	status, _ := strconv.Atoi(string(line[9:12]))
-	if errorStatus(status) {
+	if isErrorStatus(status) {
 		m.failure = errorText(line)
 	}
 	if m.size > 0 {

@@ -11,48 +11,50 @@ import (
 	"brownout/internal/plan"
 )
 
-func pg(kind, body string) string {
+func pgMessage(kind, body string) string {
 	return string(binary.BigEndian.AppendUint32([]byte(kind), uint32(4+len(body)))) + body
 }
 
-func my(seq byte, body string) string { return string([]byte{byte(len(body)), 0, 0, seq}) + body }
+func mysqlPacket(seq byte, body string) string {
+	return string([]byte{byte(len(body)), 0, 0, seq}) + body
+}
 
 const (
-	pgStartup = "\x00\x00\x00\x09\x00\x03\x00\x00\x00"
-	httpOK    = "HTTP/1.1 200 OK\r\nContent-Length: 14\r\n\r\nHTTP/1.1 500\r\n"
-	chunked   = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\ne\r\nHTTP/1.1 500\r\n\r\n0\r\n\r\n"
+	pgStartup   = "\x00\x00\x00\x09\x00\x03\x00\x00\x00"
+	httpOK      = "HTTP/1.1 200 OK\r\nContent-Length: 14\r\n\r\nHTTP/1.1 500\r\n"
+	httpChunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\ne\r\nHTTP/1.1 500\r\n\r\n0\r\n\r\n"
 )
 
 var (
-	pgError = pg("E", "SERROR\x00Mread-only\x00\x00")
-	pgReady = pg("Z", "I")
-	binOK   = "\x81" + strings.Repeat("\x00", 23)
+	pgError           = pgMessage("E", "SERROR\x00Mread-only\x00\x00")
+	pgReady           = pgMessage("Z", "I")
+	memcachedBinaryOK = "\x81" + strings.Repeat("\x00", 23)
 )
 
 // In each case the reader recognizes the protocol from request or first, and must then find the error in reply.
 var replyCases = []struct{ name, request, first, reply, want string }{
-	{"prepared statement", pgStartup, pgReady, pg("2", "") + pg("n", "") + pgError + pgReady, "read-only"},
-	{"error after rows", pgStartup, pgReady, pg("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
-	{"error as a row", pgStartup, pgReady, pg("D", pgError) + pgReady, ""},
+	{"prepared statement", pgStartup, pgReady, pgMessage("2", "") + pgMessage("n", "") + pgError + pgReady, "read-only"},
+	{"error after rows", pgStartup, pgReady, pgMessage("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
+	{"error as a row", pgStartup, pgReady, pgMessage("D", pgError) + pgReady, ""},
 	{"RESP pipeline", "*1", "+OK\r\n", "$-1\r\n$1\r\na\r\n-OOM full\r\n:1\r\n", "-OOM full"},
 	{"RESP transaction", "*1", "+OK\r\n", "*2\r\n:-1\r\n-WRONGTYPE\r\n", "-WRONGTYPE"},
 	{"RESP value", "*1", "+OK\r\n", "$6\r\n-ERR x\r\n", ""},
 	{"RESP inline", "PING", "+PONG\r\n", "-BUSY\r\n", "-BUSY"},
-	{"HTTP bodies", "GET", httpOK, chunked + httpOK + "HTTP/1.1 404 No\r\n\r\n", ""},
-	{"HTTP pipeline", "GET", httpOK, chunked + httpOK + "HTTP/1.1 429 Busy\r\n\r\n", "429"},
+	{"HTTP bodies", "GET", httpOK, httpChunked + httpOK + "HTTP/1.1 404 No\r\n\r\n", ""},
+	{"HTTP pipeline", "GET", httpOK, httpChunked + httpOK + "HTTP/1.1 429 Busy\r\n\r\n", "429"},
 	{"HTTP continue", "PUT", httpOK, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 503 No\r\n\r\n", "503"},
 	{"HTTP HEAD", "HEAD /", "HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n", "HTTP/1.1 503 No\r\n\r\n", "503"},
 	{"memcached value", "get", "END\r\n", "VALUE k 0 5\r\nERROR\r\nEND\r\n", ""},
 	{"memcached pipeline", "set", "END\r\n", "STORED\r\nCLIENT_ERROR bad\r\n", "CLIENT_ERROR"},
-	{"memcached binary", "\x80", binOK, binOK + binOK[:7] + "\x82" + binOK[8:], "0x82"},
-	{"MySQL after rows", "", my(0, "\x0a8.0.1"), my(1, "\x01") + my(2, "\xff\x25\x05#70100"), "1317"},
-	{"MySQL row", "", my(0, "\x0a8.0.1"), my(1, "\x09\xff\x25\x05#70100"), ""},
+	{"memcached binary", "\x80", memcachedBinaryOK, memcachedBinaryOK + memcachedBinaryOK[:7] + "\x82" + memcachedBinaryOK[8:], "0x82"},
+	{"MySQL after rows", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x01") + mysqlPacket(2, "\xff\x25\x05#70100"), "1317"},
+	{"MySQL row", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x09\xff\x25\x05#70100"), ""},
 }
 
 // readSplitReply reads a reply as two segments, which arrive twice and in the wrong order.
-func readCut(request, first, reply string, cut int) (failure string, incomplete bool) {
+func readSplitReply(request, first, reply string, cut int) (failure string, incomplete bool) {
 	var r replyReader
-	r.request([]byte(request), 0, 0)
+	r.startRequest([]byte(request), 0, 0)
 	add := func(at int, data string) {
 		failure += r.add(segment{seq: uint32(at), size: len(data), head: []byte(data)})
 	}
@@ -67,7 +69,7 @@ func readCut(request, first, reply string, cut int) (failure string, incomplete 
 func TestErrorRepliesAtEverySegmentBoundary(t *testing.T) {
 	for _, tt := range replyCases {
 		for cut := range len(tt.reply) {
-			got, incomplete := readCut(tt.request, tt.first, tt.reply, cut)
+			got, incomplete := readSplitReply(tt.request, tt.first, tt.reply, cut)
 			if (got == "") != (tt.want == "") || incomplete || cut == 0 && !strings.Contains(got, tt.want) {
 				t.Errorf("%s, cut at %d: %q (incomplete: %v), want %q", tt.name, cut, got, incomplete, tt.want)
 			}
@@ -81,18 +83,18 @@ func FuzzSegmentsHideNoErrorReply(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, i uint8, reply string, cut uint8) {
 		tt := replyCases[int(i)%len(replyCases)]
-		whole, _ := readCut(tt.request, tt.first, reply, 0)
-		parts, _ := readCut(tt.request, tt.first, reply, min(int(cut), len(reply)))
+		whole, _ := readSplitReply(tt.request, tt.first, reply, 0)
+		parts, _ := readSplitReply(tt.request, tt.first, reply, min(int(cut), len(reply)))
 		if whole != "" && parts == "" {
 			t.Errorf("the cut hides %q", whole)
 		}
 	})
 }
 
-func TestTheStartOfAReplyIsNoSuccess(t *testing.T) {
+func TestPartialReplyDoesNotCountAsSuccess(t *testing.T) {
 	for rest, want := range map[string]history.Outcome{pgReady: history.OK, pgError: history.Fail, "": history.Unknown} {
 		var got []request
-		l := newLink(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) { got = append(got, r) })
+		l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) { got = append(got, r) })
 		reply := func(at time.Duration, seq uint32, flags byte, data string) {
 			l.expire(at, false)
 			l.add(segment{at, nodeAddr, clientAddr, seq, 0, flags, len(data), []byte(data)}, false)
@@ -100,7 +102,7 @@ func TestTheStartOfAReplyIsNoSuccess(t *testing.T) {
 		l.add(segment{src: clientAddr, dst: nodeAddr, flags: syn}, true)
 		reply(0, 0, syn|ack, "")
 		l.add(segment{0, clientAddr, nodeAddr, 1, 1, ack, len(pgStartup), []byte(pgStartup)}, true)
-		reply(time.Millisecond, 1, ack, pg("N", ""))
+		reply(time.Millisecond, 1, ack, pgMessage("N", ""))
 		reply(time.Second, 6, fin, rest)
 		if len(got) != 1 || got[0].outcome != want || got[0].done != time.Second {
 			t.Errorf("%q: %+v, want one request that is %s after 1s", rest, got, want)
@@ -108,7 +110,7 @@ func TestTheStartOfAReplyIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestOneOfK6sSamplesIsTheRequest(t *testing.T) {
+func TestParserSelectsOneK6SamplePerRequest(t *testing.T) {
 	const lines = `{"type":"Point","metric":"http_reqs","data":{"value":1}}
 {"type":"Point","metric":"http_req_duration","data":{"value":7}}
 {"type":"Point","metric":"iteration_duration","data":{"value":9}}`

@@ -13,7 +13,7 @@ import (
 )
 
 // maxLogs limits the number of logs in a spool, and so its memory.
-const mostLogs = 10_000
+const maxLogs = 10_000
 
 // A spool records requests in any order. A [history.Log] needs ascending call times, so each request goes to the log
 // whose last call is the latest before its own. That takes about as many logs as there are concurrent requests.
@@ -26,7 +26,7 @@ type spool struct {
 
 type spoolLog struct {
 	*history.Log
-	last int64
+	lastCall int64
 }
 
 // createSpool creates an empty spool, in place of any earlier one.
@@ -46,26 +46,26 @@ func (s *spool) add(r request) {
 		Error: secret.Mask(r.err),
 		Due:   int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(history.ToolRequest, "", ""),
 	}
-	if r.mean {
+	if r.fromSummary {
 		op.Kind = history.IntervalMean
 	}
-	if r.beside {
+	if r.supplementary {
 		op.Phase = history.Background
 	}
-	i := sort.Search(len(s.logs), func(i int) bool { return s.logs[i].last > op.Call }) - 1
-	if i < 0 && len(s.logs) < mostLogs {
+	i := sort.Search(len(s.logs), func(i int) bool { return s.logs[i].lastCall > op.Call }) - 1
+	if i < 0 && len(s.logs) < maxLogs {
 		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
 	}
 	log := &s.logs[max(i, 0)]
 	// if maxLogs is reached, this delays the call, which affects only the service time
-	log.last = max(log.last, op.Call)
-	op.Call = log.last
-	op.Return = max(int64(r.done), log.last)
+	log.lastCall = max(log.lastCall, op.Call)
+	op.Call = log.lastCall
+	op.Return = max(int64(r.done), log.lastCall)
 	log.Add(&op)
 }
 
 // copyAsSupplementary copies the requests of s to another spool, as round trips that supplement that spool's summaries.
-func (s *spool) copyBeside(to *spool) error {
+func (s *spool) copyAsSupplementary(to *spool) error {
 	if err := s.rec.End(); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *spool) copyBeside(to *spool) error {
 		}
 		to.add(request{
 			due: time.Duration(op.Due), call: time.Duration(op.Call), done: time.Duration(op.Return),
-			outcome: op.Outcome, err: op.Error, node: op.Node, client: op.Client, beside: true,
+			outcome: op.Outcome, err: op.Error, node: op.Node, client: op.Client, supplementary: true,
 		})
 	}
 	return nil

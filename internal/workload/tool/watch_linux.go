@@ -27,13 +27,13 @@ func Watch(
 	if err := socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err != nil {
 		return err
 	}
-	l := newLink(nodes, watchTimeout, func(r request) {
+	l := newLinkTracker(nodes, watchTimeout, func(r request) {
 		record(history.Op{
 			Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node,
 			Due: int64(r.due), Call: int64(r.call), Return: int64(r.done),
 		})
 	})
-	for tick := time.Tick(pollEvery); ctx.Err() == nil; <-tick {
+	for tick := time.Tick(pollInterval); ctx.Err() == nil; <-tick {
 		offset := now() - time.Duration(time.Now().UnixNano())
 		err := socket.Read(func(f capture.Frame) {
 			if s, ok := parseFrame(f.Data); ok {
