@@ -117,7 +117,7 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 	restart := func(after time.Duration) func(*crashingStore, *audit) {
 		return func(s *crashingStore, a *audit) {
 			s.runAfter(crash, func() { s.down = true })
-			// writes are already waiting by then
+			// The notice arrives when writes are already waiting for the store.
 			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(Notice{Loss: true, Faulty: true}) })
 			s.runAfter(crash+after, func() { s.down = false })
 		}
@@ -140,7 +140,7 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 		}},
 		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *audit) {
 			restart(300*time.Millisecond)(s, a)
-			// reads are stale during the restart and during the final reads
+			// Reads are stale during the restart and during the final reads.
 			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
 				s.runAfter(from, func() { s.staleCopy = maps.Clone(s.values) })
 				s.runAfter(from+1500*time.Millisecond, func() { s.staleCopy = nil })

@@ -166,7 +166,7 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 		if p.workload.Writes != nil {
 			key = p.workload.Writes(write)[0]
 		}
-		// these two change nothing on an absent key, so look for another kind
+		// A cas or a delete changes nothing on an absent key, so use one only if the load has no other write.
 		if kind != history.CAS && kind != history.Delete {
 			break
 		}

@@ -367,7 +367,8 @@ func (g *Generator) Progress() Progress {
 // Health reports how the store served the operations between the run times since and now. Tracking starts with the
 // first call that has a new value of since.
 func (g *Generator) Health(ctx context.Context, since, now time.Duration) Health {
-	a, _ := g.roundTrip(ctx, controlCall{Verb: "health", Since: since, End: now}) // Run reports a generator that has exited
+	// Ignore the error: Run reports it if the generator has exited.
+	a, _ := g.roundTrip(ctx, controlCall{Verb: "health", Since: since, End: now})
 	return a.Health
 }
 

@@ -49,7 +49,7 @@ type pool struct {
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
 	written          keyBitmap
-	multiKeyWrites   sync.Map // multiKeyWrites is the set of keys written by multi-key requests; see [catalog.Workload.Writes].
+	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.Writes]
 	inDoubtKeys      sync.Map // the subset written by a request with an unknown outcome
 	ledger           catalog.Ledger
 	audit            *audit

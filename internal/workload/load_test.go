@@ -25,8 +25,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A memStore is an in-memory target. If before is set, it runs first for each request and may delay the request or
-// supply its reply.
+// A store is an in-memory target. If before is set, it runs first for each request and may delay the request or supply
+// its reply.
 type store struct {
 	mu     sync.Mutex
 	values map[string]string

@@ -38,7 +38,7 @@ func (g *Generator) answerLeaderQuery(leaderOf LeaderOf, node string, queryID in
 	if a.Leader, err = leaderOf(ctx, node); err != nil {
 		a.Error = err.Error()
 	}
-	// an error means that the generator has already exited
+	// An error means that the generator has already exited.
 	_, _, _ = g.send(controlCall{Verb: "role", Question: queryID, Role: &a})
 }
 

@@ -122,7 +122,7 @@ func TestStreamHasConfiguredDistribution(t *testing.T) {
 			if mean := last / n; math.Abs(mean*l.Rate/1e9-1) > 4.5/math.Sqrt(n) {
 				t.Errorf("mean gap = %v ns, want %v", mean, 1e9/l.Rate)
 			}
-			// for an exponential gap g with mean 1, g² has mean 2 and variance 20
+			// For an exponential gap g with mean 1, g² has mean 2 and variance 20.
 			if m2 := square / n; math.Abs(m2-2) > 4.5*math.Sqrt(20.0/n) {
 				t.Errorf("second moment of the gaps = %v, want 2", m2)
 			}
