@@ -304,7 +304,7 @@ func (w *watcher) poll(ctx context.Context, recordEmpty bool) (a Answer, ok bool
 	a = answerOf(rep)
 	ok = op.Outcome == history.OK
 	if ok && !recordEmpty && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
-		w.session.Sleep(ctx, began+pollWait/10-w.session.Now()) // avoids a busy loop if the client returns without waiting
+		w.session.Sleep(ctx, began+pollWait/10-w.session.Now()) // the client may return without waiting
 		return a, true
 	}
 	op.Data = history.Payload(Poll, "", rep.Data)
