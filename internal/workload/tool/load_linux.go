@@ -30,7 +30,7 @@ const (
 	quietPacketLimit  = 50                    // a poll with fewer packets counts as quiet
 	progressInterval  = 500 * time.Millisecond
 
-	// a process counts as working once it has run this long and a request has succeeded
+	// A process counts as working once it has run for minWorkingTime and a request has succeeded.
 	minWorkingTime   = 500 * time.Millisecond
 	maxStartAttempts = 6                // processes that may fail before the timeline starts
 	startTimeout     = 30 * time.Second // limits the wait for the first successful request

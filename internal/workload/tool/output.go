@@ -242,7 +242,7 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 		delete(f, "status")
 	}
 	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
-	// an ordinary JSON log line may also have an error field
+	// An ordinary JSON log line may also have an error field, so that field alone does not make a request.
 	if !hasLatency && (r.err == "" || f["ok"] == "" && p.regex == nil) {
 		return 0
 	}

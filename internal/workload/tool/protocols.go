@@ -41,7 +41,7 @@ func protocolOfReply(b []byte) func() protocol {
 	case hasPrefix(b, "HTTP/1."):
 		return func() protocol { return &http1{} }
 	case hasPrefix(b, "+OK\r", "+PONG\r", "-ERR ", "-LOADING ", "-READONLY ", "-NOAUTH ", "-DENIED "):
-		// replies to RESP inline commands
+		// These are replies to RESP inline commands.
 		return func() protocol { return resp{} }
 	case hasPrefix(b, "STORED\r", "END\r", "VALUE ", "VA ", "HD\r", "EN\r"), hasPrefix(b, memcachedErrors...):
 		return func() protocol { return memcachedText{} }

@@ -57,7 +57,7 @@ func (s *spool) add(r request) {
 		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
 	}
 	log := &s.logs[max(i, 0)]
-	// if maxLogs is reached, this delays the call, which affects only the service time
+	// If maxLogs is reached, this may delay the call time, which affects only the service time.
 	log.lastCall = max(log.lastCall, op.Call)
 	op.Call = log.lastCall
 	op.Return = max(int64(r.done), log.lastCall)
