@@ -218,8 +218,8 @@ func (g *Generator) roundTrip(ctx context.Context, c controlCall) (controlReply,
 	return g.await(ctx, id, ch)
 }
 
-// timedRoundTrip sends a call and waits at most d for the reply, in case the process hangs.
-func (g *Generator) timedRoundTrip(ctx context.Context, d time.Duration, c controlCall) (controlReply, error) {
+// callWithTimeout sends a call and waits at most d for the reply, in case the process hangs.
+func (g *Generator) callWithTimeout(ctx context.Context, d time.Duration, c controlCall) (controlReply, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, fmt.Errorf("the load generator did not answer within %v", d))
 	defer cancel()
 	return g.roundTrip(ctx, c)
@@ -277,7 +277,7 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 
 // FirstWrite creates the load's clients if necessary, sends a write and reads it back. It retries until timeout.
 func (g *Generator) FirstWrite(ctx context.Context, s Spec, timeout time.Duration) (FirstWrite, error) {
-	a, err := g.timedRoundTrip(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, Within: timeout})
+	a, err := g.callWithTimeout(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, Within: timeout})
 	return a.First, err
 }
 
@@ -288,7 +288,7 @@ const dialTimeout = time.Minute
 // second.
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
 	replyTimeout := d + 2*s.Load.Timeout + 30*time.Second
-	a, err := g.timedRoundTrip(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, Within: d})
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, Within: d})
 	return a.MaxPerS, err
 }
 
@@ -302,7 +302,7 @@ func (g *Generator) OnKeys(f func(KeyProgress)) {
 // Preload writes every key once. The error matches [ErrPreload] if the store stops accepting writes.
 func (g *Generator) Preload(ctx context.Context, s Spec) error {
 	const maxTimePerKey = 100 * time.Millisecond
-	_, err := g.timedRoundTrip(ctx, 2*dialTimeout+time.Duration(s.Load.Keys)*maxTimePerKey, controlCall{Verb: "preload", Spec: &s})
+	_, err := g.callWithTimeout(ctx, 2*dialTimeout+time.Duration(s.Load.Keys)*maxTimePerKey, controlCall{Verb: "preload", Spec: &s})
 	return err
 }
 
@@ -388,13 +388,13 @@ func (g *Generator) Notify(n Notice) {
 
 // HangUp closes the clients of the scheduled operations. The load cannot run again.
 func (g *Generator) HangUp(ctx context.Context, s Spec) error {
-	_, err := g.timedRoundTrip(ctx, dialTimeout, controlCall{Verb: "hangup", Spec: &s})
+	_, err := g.callWithTimeout(ctx, dialTimeout, controlCall{Verb: "hangup", Spec: &s})
 	return err
 }
 
 // Release waits up to timeout for the actors to finish, and closes all clients. Later final reads use one client.
 func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) error {
-	_, err := g.timedRoundTrip(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, Within: timeout})
+	_, err := g.callWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, Within: timeout})
 	return err
 }
 
@@ -417,7 +417,7 @@ type Back struct {
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (Back, error) {
 	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout + 5*time.Second
 	replyTimeout += extraDrainTime(s.Load) + time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
-	a, err := g.timedRoundTrip(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, Within: timeout})
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, Within: timeout})
 	if a.Back == nil {
 		return Back{}, err
 	}
@@ -470,6 +470,6 @@ func (g *Generator) Done() <-chan struct{} { return g.done }
 // Probe sends a probe from the load generator's process. It returns nil if the store served it.
 func (g *Generator) Probe(ctx context.Context, s Spec, p Probe) (*Refusal, error) {
 	replyTimeout := 2*p.Within + s.Load.Timeout + 5*time.Second
-	a, err := g.timedRoundTrip(ctx, replyTimeout, controlCall{Verb: "probe", Spec: &s, Probe: &p})
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "probe", Spec: &s, Probe: &p})
 	return a.Refusal, err
 }

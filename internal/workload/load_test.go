@@ -35,17 +35,17 @@ type store struct {
 }
 
 func (s *store) Dial(context.Context, Cluster) (Client, error) {
-	return &memStoreClient{s: s}, nil
+	return &storeClient{s: s}, nil
 }
 
-type memStoreClient struct {
+type storeClient struct {
 	s    *store
 	busy bool
 }
 
-func (c *memStoreClient) Close() error { return nil }
+func (c *storeClient) Close() error { return nil }
 
-func (c *memStoreClient) Do(ctx context.Context, req history.Request) history.Reply {
+func (c *storeClient) Do(ctx context.Context, req history.Request) history.Reply {
 	if c.busy {
 		panic("two operations of one client at a time")
 	}
