@@ -9,19 +9,18 @@ import (
 	"brownout/internal/run"
 )
 
-// queueSize bounds the operations that wait for a free client. It is large
-// because a full queue turns the open loop into a closed one: 64 Ki operations
-// are half a minute of standstill at 2000/s.
-const queueSize = 64 << 10
+// maxQueueSize limits the operations that wait for a free client. It is large because a full queue turns the open loop
+// into a closed one: 64 Ki operations cover a stall of half a minute at 2000/s.
+const maxQueueSize = 64 << 10
 
-// An item is a planned operation on its way to a client.
+// An item is a planned operation that has not been sent yet.
 type item struct {
-	row    plan.Row
-	due    time.Duration
-	queued time.Duration // lateness when it was queued
-	idle   bool          // a client was free then
-	wire   string        // the padded value; "" if it is not padded yet
-	begun  *attempt      // in place of the other fields: an attempt to continue
+	row           plan.Row
+	due           time.Duration
+	dispatchDelay time.Duration // how late the pacer was when it dispatched the item
+	clientWasFree bool          // a client was free when the item was dispatched
+	paddedValue   string        // the value as it is sent; "" if it is not padded yet
+	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. Each
@@ -30,32 +29,33 @@ type item struct {
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
 // busy mirrors the number of clients that are not in free, for readers without the lock.
 type dispatcher struct {
-	busy    atomic.Int64  // clients
-	starved chan struct{} // signals that one more client would have work
+	busy         atomic.Int64  // number of busy clients
+	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
 
 	mu                 sync.Mutex
 	free               []int
-	size               int // clients so far
-	share              int // clients that one shard may occupy
+	size               int // current number of clients
+	maxPerShard        int // maximum number of clients that one shard may occupy
 	shards             []shardQueue
-	shardOf            []int // by client: the shard of its operation
-	waiting            int   // operations in all queues
+	shardOf            []int // the shard of each client's operation, indexed by slot
+	waiting            int   // number of operations in all queues
 	dropped, maxQueued int64
-	usage              usage
+	usage              poolUsage
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
 type shardQueue struct {
-	busy  int // clients
+	busy  int // number of clients that work for this shard
 	queue []item
 }
 
-// newDispatcher returns a dispatcher for some clients, to which [dispatcher.add] can add until there are limit.
+// newDispatcher returns a dispatcher with the given number of free clients. [dispatcher.add] can add more, up to a
+// total of limit.
 func newDispatcher(clients, limit, shards int) *dispatcher {
 	d := &dispatcher{
-		starved: make(chan struct{}, 1), size: clients, share: max(limit/shards, 1),
+		clientNeeded: make(chan struct{}, 1), size: clients, maxPerShard: max(limit/shards, 1),
 		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
-		usage: usage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
+		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
 	}
 	for slot := range clients {
 		d.free = append(d.free, slot)
@@ -63,28 +63,29 @@ func newDispatcher(clients, limit, shards int) *dispatcher {
 	return d
 }
 
-// offer returns the client that shall do an operation now. If there is none, the operation is queued or dropped.
+// offer returns the slot of a free client for an operation. If no client is available, it queues or drops the operation
+// and free is false.
 func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.shards[shard]
-	free = len(d.free) > 0 && s.busy < d.share
+	free = len(d.free) > 0 && s.busy < d.maxPerShard
 	switch {
 	case free:
 		slot = d.takeFree(shard)
-	case len(s.queue) < queueSize/len(d.shards):
-		it.wire = "" // a full queue of padded values would be large
+	case len(s.queue) < maxQueueSize/len(d.shards):
+		it.paddedValue = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
 		d.waiting++
 		d.maxQueued = max(d.maxQueued, int64(d.waiting))
 		select {
-		case d.starved <- struct{}{}:
+		case d.clientNeeded <- struct{}{}:
 		default:
 		}
 	default:
 		d.dropped++
 	}
-	d.record(now)
+	d.recordUsage(now)
 	return slot, free
 }
 
@@ -96,24 +97,26 @@ func (d *dispatcher) takeFree(shard int) (slot int) {
 	return slot
 }
 
-// release returns a queued operation for a client that has finished one, or else notes that the client is free.
+// release is called when a client has finished an operation. It returns the client's next operation from the queue, or
+// marks the client as free.
 func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shards[d.shardOf[slot]].busy--
-	return d.employ(slot, now)
+	return d.dequeueFor(slot, now)
 }
 
-// add is [dispatcher.release] for a new client.
+// add registers a new client, and then behaves like [dispatcher.release].
 func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.size++
-	return d.employ(slot, now)
+	return d.dequeueFor(slot, now)
 }
 
-func (d *dispatcher) employ(slot int, now time.Duration) (it item, queued bool) {
-	defer d.record(now)
+// dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
+func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it item, queued bool) {
+	defer d.recordUsage(now)
 	shard := d.nextShard()
 	if shard < 0 {
 		d.free = append(d.free, slot)
@@ -133,7 +136,7 @@ func (d *dispatcher) nextShard() int {
 	next := -1
 	for i := 0; i < len(d.shards) && d.waiting > 0; i++ {
 		s := &d.shards[i]
-		if len(s.queue) > 0 && s.busy < d.share && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+		if len(s.queue) > 0 && s.busy < d.maxPerShard && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
 			next = i
 		}
 	}
@@ -147,20 +150,20 @@ func (d *dispatcher) needsClient() bool {
 	return d.nextShard() >= 0
 }
 
-func (d *dispatcher) record(now time.Duration) {
+func (d *dispatcher) recordUsage(now time.Duration) {
 	busy := int64(d.size - len(d.free))
 	d.busy.Store(busy)
 	d.usage.set(now, busy, int64(d.waiting))
 }
 
-func (d *dispatcher) queued() int64 {
+func (d *dispatcher) queueLength() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return int64(d.waiting)
 }
 
-// deny counts a retry that the budget denied.
-func (d *dispatcher) deny(now time.Duration) {
+// countDeniedRetry counts a retry that the retry budget did not allow.
+func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.usage.Denied++
@@ -169,19 +172,19 @@ func (d *dispatcher) deny(now time.Duration) {
 
 // Resolution of [run.PoolData]. The step doubles when the series are full, so their size is bounded.
 const (
-	usageStep  = 100 * time.Millisecond
-	usageSteps = 4096
+	usageStep     = 100 * time.Millisecond
+	maxUsageSteps = 4096
 )
 
-// A usage accumulates [run.PoolData].
-type usage struct {
+// A poolUsage accumulates the time series of [run.PoolData].
+type poolUsage struct {
 	run.PoolData
 	clients          int64
-	at, busy, queued int64 // the latest state
+	at, busy, queued int64 // the time in ns up to which usage is recorded, and the counts at that time
 }
 
-// set records the state that begins now.
-func (u *usage) set(now time.Duration, busy, queued int64) {
+// set records the numbers of busy clients and queued operations from now on.
+func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 	i := u.advance(now)
 	u.busy = busy
 	u.queued = queued
@@ -189,11 +192,11 @@ func (u *usage) set(now time.Duration, busy, queued int64) {
 	u.Queued[i] = max(u.Queued[i], queued)
 }
 
-// advance extends the latest state until now, and returns the current step.
-func (u *usage) advance(now time.Duration) int {
+// advance extends the latest counts until now, and returns the index of the current step.
+func (u *poolUsage) advance(now time.Duration) int {
 	for {
 		i := int(u.at / u.Step)
-		if i == usageSteps {
+		if i == maxUsageSteps {
 			u.coarsen()
 			continue
 		}
@@ -215,9 +218,9 @@ func (u *usage) advance(now time.Duration) int {
 	}
 }
 
-// coarsen doubles the step.
-func (u *usage) coarsen() {
-	const n = usageSteps / 2
+// coarsen doubles the step by merging each pair of adjacent entries.
+func (u *poolUsage) coarsen() {
+	const n = maxUsageSteps / 2
 	for i := range n {
 		a, b := 2*i, 2*i+1
 		u.Busy[i] = max(u.Busy[a], u.Busy[b])

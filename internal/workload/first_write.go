@@ -11,43 +11,46 @@ import (
 	"brownout/internal/plan"
 )
 
-// writeWithinRows is the number of planned operations in which a load that writes at all has a write.
-const writeWithinRows = 10_000
+// firstWriteSearchRows is how many planned operations are searched for a write. A load without a write among them is
+// treated as read-only.
+const firstWriteSearchRows = 10_000
 
-// A FirstWrite is the result of the write that precedes the timeline. No check relies on it.
+// A FirstWrite is the result of the test write that is sent before the timeline starts. No check relies on it.
 type FirstWrite struct {
-	// Refusal is the commonest error if no write was acknowledged and read back in time.
+	// Refusal is the most frequent error if no write was acknowledged and read back in time.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// AtReplicas reports that [Spec.Replicas] returned the write as the proxy did. If not, the proxy may rename keys or
-	// use other credentials, and a read from the replicas would look like a loss.
+	// AtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy. If it
+	// is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like a
+	// loss.
 	AtReplicas bool `json:"at_replicas,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
 type firstWriter struct {
-	client  Client
-	timeout time.Duration
-	errors  map[Refusal]int
+	client      Client
+	timeout     time.Duration
+	errorCounts map[Refusal]int
 }
 
-// firstWrite has one write acknowledged and read back within a time. It does not judge the value: the checks do.
-func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstWrite, err error) {
+// firstWrite sends a write and reads it back, and retries both until timeout. It does not verify the value, which is
+// left to the checks.
+func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
-	// A load that begins idle lets its scenario empty the disks first, which would lose a recorded message.
+	// If a load begins idle, its scenario may erase the disks first, which would lose a recorded message.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries, func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
 	if key == "" && (p.workload.First == nil || beginsIdle) {
 		return out, nil
 	}
-	// A server may accept no further connection, so a client of the load serves if it reaches the leader.
-	entry := p.clients[0]
+	// The server may not accept another connection, so reuse a client of the load if it reaches the leader.
+	client := p.clients[0]
 	if len(p.spec.Endpoints) > 1 && p.spec.Load.Endpoints != "leader" {
-		if entry, err = p.dialer.Dial(ctx, p.spec.leader()); err != nil {
+		if client, err = p.dialer.Dial(ctx, p.spec.leaderCluster()); err != nil {
 			return out, fmt.Errorf("create client: %w", err)
 		}
-		defer entry.Close()
+		defer client.Close()
 	}
-	w := &firstWriter{client: entry, timeout: max(finalTimeout, p.spec.Load.Timeout), errors: map[Refusal]int{}}
-	limited, cancel := context.WithTimeout(ctx, within)
+	w := &firstWriter{client: client, timeout: max(minFinalTimeout, p.spec.Load.Timeout), errorCounts: map[Refusal]int{}}
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var ok bool
 	switch {
@@ -57,25 +60,26 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
 		out.AtReplicas = p.bypassProxy
 	default:
-		if _, ok = w.repeat(limited, write); ok {
-			_, ok = w.repeat(limited, p.workload.Final(key))
+		if _, ok = w.sendUntilOK(limited, write); ok {
+			_, ok = w.sendUntilOK(limited, p.workload.Final(key))
 		}
 	}
 	if !ok {
-		out.Refusal = w.commonest()
+		out.Refusal = w.mostFrequentError()
 	}
 	return out, cmp.Or(context.Cause(ctx), p.rec.Flush())
 }
 
-// writeThroughProxy writes and reads back through a proxy. If the replicas return the same, the audit reads go to them.
+// writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go
+// directly to the replicas.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
-	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leader() })
+	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leaderCluster() })
 	var replica *reader
-	if readers.fill(ctx) == nil { // the replicas may not speak the clients' protocol
+	if readers.connectAll(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
-		readers.idle <- replica // the load has not started, so nothing else takes it
-		if !p.dialsPrograms() { // a program has been started already
-			_ = warm(ctx, []Client{replica.Client}) // its read reports a failure
+		readers.idle <- replica // put it back at once: the load has not started, so nothing else takes it
+		if !p.dialsPrograms() { // a client program was already warmed up when it was dialed
+			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
 	}
 	defer func() {
@@ -83,18 +87,19 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 			readers.close()
 		}
 	}()
-	before, _ := w.repeat(ctx, read) // the requests below report an error
-	if _, ok := w.repeat(ctx, write); !ok {
+	before, _ := w.sendUntilOK(ctx, read) // if this read fails, the requests below fail too and report the error
+	if _, ok := w.sendUntilOK(ctx, write); !ok {
 		return false
 	}
 	var direct history.Reply
 	if replica != nil {
-		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
+		// Read from the replica immediately. If the proxy acknowledges before it writes, this read differs and the
+		// proxy is not bypassed. Otherwise the replicas would appear to lose writes.
 		once, cancel := context.WithTimeout(ctx, w.timeout)
 		defer cancel()
 		direct = replica.Do(once, read)
 	}
-	after, ok := w.repeat(ctx, read)
+	after, ok := w.sendUntilOK(ctx, read)
 	p.bypassProxy = sameReply(direct, after) && !sameReply(before, after)
 	if p.bypassProxy {
 		p.readers = readers
@@ -110,7 +115,7 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	id := int64(history.Preloaded)
 	var req history.Request
 	var rep history.Reply
-	acknowledged := untilDone(ctx, func() bool {
+	acknowledged := retryUntilOK(ctx, func() bool {
 		id--
 		tick += 2
 		req = p.workload.First(p.spec.Load, id)
@@ -119,12 +124,12 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 			return rep.Outcome == history.OK
 		}
 		op := history.Op{
-			ID: id, Client: p.newNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
+			ID: id, Client: p.newClientNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
 			Data: history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
 		}
 		req.Value = p.spec.padding().OnWire(req.Kind, req.Value)
 		rep = w.send(ctx, req)
-		p.fill(&op, req, &rep, new(string))
+		p.applyReply(&op, req, &rep, new(string))
 		if op.Outcome != history.Fail {
 			log.Add(&op)
 		}
@@ -133,12 +138,12 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 	if !acknowledged || p.workload.ReadFirst == nil {
 		return acknowledged
 	}
-	_, ok := w.repeat(ctx, p.workload.ReadFirst(req, rep))
+	_, ok := w.sendUntilOK(ctx, p.workload.ReadFirst(req, rep))
 	return ok
 }
 
-// firstRequest returns a write like the load's own, and a key that it writes. The key is "" if the load does not write,
-// or has no read that would show a write.
+// firstRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does not
+// write, or has no read that would show a write.
 func (p *pool) firstRequest() (write history.Request, key string) {
 	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
@@ -147,7 +152,7 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 	load.Closed = true
 	load.Entries = nil
 	stream := NewStream(load, p.spec.Seed+2)
-	for range writeWithinRows {
+	for range firstWriteSearchRows {
 		row := stream.Next()
 		kind := history.Kind(row.Kind)
 		if kind.IsRead() {
@@ -155,43 +160,45 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 		}
 		write = p.calibrationRequest(row)
 		if load.Kind == "" { // a client program may parse the number of a key
-			write.Key = keyName(2 * load.Keys) // the first beyond the load's keys and their spares
+			write.Key = keyName(2 * load.Keys) // the first key after the load's keys and their spare keys
 		}
 		key = write.Key
 		if p.workload.Writes != nil {
 			key = p.workload.Writes(write)[0]
 		}
-		if kind != history.CAS && kind != history.Delete { // these change nothing at first, and are the last resort
+		// A cas or a delete changes nothing on an absent key, so use one only if the load has no other write.
+		if kind != history.CAS && kind != history.Delete {
 			break
 		}
 	}
 	return write, key
 }
 
-// repeat sends a request until it succeeds or ctx ends.
-func (w *firstWriter) repeat(ctx context.Context, req history.Request) (rep history.Reply, ok bool) {
-	ok = untilDone(ctx, func() bool {
+// sendUntilOK sends a request until it succeeds or ctx ends.
+func (w *firstWriter) sendUntilOK(ctx context.Context, req history.Request) (rep history.Reply, ok bool) {
+	ok = retryUntilOK(ctx, func() bool {
 		rep = w.send(ctx, req)
 		return rep.Outcome == history.OK
 	})
 	return rep, ok
 }
 
-// send sends a request once, and counts its error. One that ctx cut short counts only if there is no other.
+// send sends a request once and counts its error. The error of a request that ctx interrupted counts only if it is the
+// first error.
 func (w *firstWriter) send(ctx context.Context, req history.Request) history.Reply {
 	once, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	rep := w.client.Do(once, req)
-	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errors) == 0) {
-		w.errors[Refusal{rep.Node, reason(rep.Err)}]++
+	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errorCounts) == 0) {
+		w.errorCounts[Refusal{rep.Node, errorText(rep.Err)}]++
 	}
 	return rep
 }
 
-func (w *firstWriter) commonest() *Refusal {
+func (w *firstWriter) mostFrequentError() *Refusal {
 	best := Refusal{Error: "no reason given"}
-	for r, n := range w.errors {
-		if n > w.errors[best] || (n == w.errors[best] && r.Error < best.Error) {
+	for r, n := range w.errorCounts {
+		if n > w.errorCounts[best] || (n == w.errorCounts[best] && r.Error < best.Error) {
 			best = r
 		}
 	}

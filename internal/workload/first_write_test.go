@@ -15,10 +15,10 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A proxied is a proxy and the replica behind it, each with the data that its clients see.
-type proxied struct{ proxy, replica *store }
+// A proxiedStore is a proxy and the replica behind it, each with the data that its clients see.
+type proxiedStore struct{ proxy, replica *store }
 
-func (p proxied) Dial(ctx context.Context, to Cluster) (Client, error) {
+func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {
 	if to.Endpoints[0].Node == "replica" {
 		return p.replica.Dial(ctx, to)
 	}
@@ -38,14 +38,14 @@ func TestFirstWrite(t *testing.T) {
 	shared := &store{}
 	for _, tt := range []struct {
 		name       string
-		stores     proxied
+		stores     proxiedStore
 		refusal    string
 		atReplicas bool
 	}{
-		{"the replica has what the proxy wrote", proxied{shared, shared}, "", true},
-		{"the proxy keeps its data elsewhere", proxied{&store{}, &store{}}, "", false},
-		{"writes are refused at first", proxied{refusing(5), &store{}}, "", false},
-		{"writes are refused for good", proxied{refusing(1 << 30), &store{}}, "read-only", false},
+		{"the replica has what the proxy wrote", proxiedStore{shared, shared}, "", true},
+		{"the proxy keeps its data elsewhere", proxiedStore{&store{}, &store{}}, "", false},
+		{"writes are refused at first", proxiedStore{refusing(5), &store{}}, "", false},
+		{"writes are refused for good", proxiedStore{refusing(1 << 30), &store{}}, "read-only", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			spec := Spec{
@@ -75,7 +75,7 @@ func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
 	for _, tt := range []struct {
 		kind     string
 		sent     []history.Kind
-		recorded int // messages that a consumer may receive
+		recorded int // number of messages in the history, which a consumer may receive
 	}{
 		{catalog.Stream, []history.Kind{catalog.Publish, catalog.Consume}, 2},
 		{catalog.Queue, []history.Kind{history.Enqueue}, 2},

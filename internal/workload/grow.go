@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// startPause is the pause after the start of a client program, as a multiple of the time that the start took.
-const startPause = 3
+// startPauseFactor is the pause after the start of a client program, as a multiple of the time that the start took.
+const startPauseFactor = 3
 
-// poolLimit returns the size to which the pool may grow. A hurried load measures no latency, and keeps its size.
+// poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with [Spec.Hurry],
+// where latency is not measured.
 func (s Spec) poolLimit() int {
 	if s.Load.Closed || s.Hurry {
 		return s.Load.Clients
@@ -17,7 +18,7 @@ func (s Spec) poolLimit() int {
 	return s.Load.PoolSize()
 }
 
-// shardOf returns the queue of a key's operations in the dispatcher.
+// shardOf returns the index of the dispatcher's queue for a key's operations.
 func (l *load) shardOf(key string) int {
 	if l.sharder == nil {
 		return 0
@@ -25,9 +26,9 @@ func (l *load) shardOf(key string) int {
 	return l.sharder.ShardOf(key)
 }
 
-// grow adds clients to the pool while operations wait for one, until ctx ends or the pool has its limit. It adds them
-// one at a time. Client programs start before they get work, and with pauses, so that their starts do not starve the
-// nodes of CPU time.
+// grow adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
+// pool has reached limit. A client program gets work only after it has started, and a pause follows each start, so that
+// the starts do not starve the nodes of CPU time.
 func (l *load) grow(ctx context.Context, limit int) {
 	programs := l.dialsPrograms()
 	for l.size < limit && ctx.Err() == nil {
@@ -35,7 +36,7 @@ func (l *load) grow(ctx context.Context, limit int) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-l.queue.starved:
+			case <-l.queue.clientNeeded:
 				continue
 			}
 		}
@@ -45,26 +46,26 @@ func (l *load) grow(ctx context.Context, limit int) {
 			warn(fmt.Errorf("add client %d: %w", l.size, err))
 			return
 		}
-		if programs && warm(ctx, []Client{c}) != nil {
-			_ = c.Close() // the load goes on with the clients that work
+		if programs && warmUp(ctx, []Client{c}) != nil {
+			_ = c.Close() // the load continues with the clients that it has
 			return
 		}
-		slot := l.enlist(c, l.newNumber())
+		slot := l.addClient(c, l.newClientNumber())
 		if it, queued := l.queue.add(slot, l.clock.Now()); queued {
 			l.spawn(job{slot, it})
 		}
-		if programs && sleepUntil(ctx, time.Now().Add(startPause*time.Since(began))) != nil {
+		if programs && sleepUntil(ctx, time.Now().Add(startPauseFactor*time.Since(began))) != nil {
 			return
 		}
 	}
 }
 
-// enlist gives a client the next slot of the pool.
-func (p *pool) enlist(c Client, number int) (slot int) {
+// addClient puts a client into the next slot of the pool.
+func (p *pool) addClient(c Client, number int) (slot int) {
 	slot = p.size
 	p.size++
 	p.clients[slot] = c
 	p.logs[slot] = p.rec.Log()
-	p.names[slot] = number
+	p.clientNumbers[slot] = number
 	return slot
 }

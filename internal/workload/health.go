@@ -6,34 +6,35 @@ import (
 	"time"
 )
 
-// Health is the clients' evidence that a store serves the operations that they sent after some time.
+// Health describes whether a store served the operations that the clients sent after a given time.
 type Health struct {
-	Served bool `json:"served"` // some write succeeded, or the streak is steady
-	Steady bool `json:"steady"` // a whole streak succeeded; see [streak]
+	Served bool `json:"served"` // a write succeeded, or Steady is set
+	Steady bool `json:"steady"` // all requests of a whole streak succeeded; see [streak]
 }
 
-// A streak ends with its last write, or else after its length in time.
+// A streak is complete after streakWrites writes or after streakDuration, whichever comes first.
 const (
-	streakWrites = 8
-	streakLength = 500 * time.Millisecond
+	streakWrites   = 8
+	streakDuration = 500 * time.Millisecond
 )
 
 // A streak is a series of consecutive requests. It starts again when one of them fails, and is steady when all have
-// succeeded. A count of successes would miss a shard or a node that hangs while the others reply.
+// succeeded. Simply counting successes would miss a shard or a node that hangs while the others reply.
 type streak struct {
-	watching atomic.Bool // spares other loads the lock
+	tracking atomic.Bool // if false, begin and end return without taking the lock
 
-	mu      sync.Mutex
-	since   time.Duration
-	number  int           // of the current streak, from 1
-	first   time.Duration // call of its first request; 0 before that
-	writes  int
-	pending int
-	health  Health
+	mu        sync.Mutex
+	since     time.Duration
+	number    int           // identifies the current streak; counts from 1
+	firstCall time.Duration // call time of the streak's first request; 0 until there is one
+	writes    int
+	pending   int
+	health    Health
 }
 
-// after returns the evidence from a time on. It starts to collect it when it is first asked about that time.
-func (s *streak) after(since, now time.Duration) Health {
+// healthSince returns the store's health for the requests sent after since. Tracking starts with the first call that
+// has a new value of since.
+func (s *streak) healthSince(since, now time.Duration) Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if since != s.since || s.number == 0 {
@@ -41,35 +42,36 @@ func (s *streak) after(since, now time.Duration) Health {
 		s.health = Health{}
 		s.restart()
 	}
-	s.health.Steady = s.full(now) && s.pending == 0
+	s.health.Steady = s.isComplete(now) && s.pending == 0
 	s.health.Served = s.health.Served || s.health.Steady
-	s.watching.Store(!s.health.Steady)
+	s.tracking.Store(!s.health.Steady)
 	return s.health
 }
 
 func (s *streak) restart() {
 	s.number++
-	s.first = 0
+	s.firstCall = 0
 	s.writes = 0
 	s.pending = 0
 }
 
-func (s *streak) full(now time.Duration) bool {
-	return s.writes == streakWrites || s.first != 0 && now-s.first >= streakLength
+func (s *streak) isComplete(now time.Duration) bool {
+	return s.writes == streakWrites || s.firstCall != 0 && now-s.firstCall >= streakDuration
 }
 
-// begin returns the number of the streak that a request belongs to, or 0.
+// begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
+// to none.
 func (s *streak) begin(call time.Duration, write bool) int {
-	if !s.watching.Load() {
+	if !s.tracking.Load() {
 		return 0
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.full(call) {
+	if s.isComplete(call) {
 		return 0
 	}
-	if s.first == 0 {
-		s.first = call
+	if s.firstCall == 0 {
+		s.firstCall = call
 	}
 	if write {
 		s.writes++
@@ -78,9 +80,9 @@ func (s *streak) begin(call time.Duration, write bool) int {
 	return s.number
 }
 
-// end takes the outcome of a request, with the number that begin returned.
+// end records the outcome of a request. number is the result of begin.
 func (s *streak) end(number int, call time.Duration, write, served bool) {
-	if !s.watching.Load() {
+	if !s.tracking.Load() {
 		return
 	}
 	s.mu.Lock()

@@ -10,13 +10,13 @@ import (
 	"brownout/internal/history"
 )
 
-// How the keys are written before a load.
+// Limits of the preload, which writes every key before a load.
 const (
-	preloaders     = 256      // many, so that a store commits in large batches
-	preloadBytes   = 16 << 20 // of values in flight
-	preloadTimeout = 10 * time.Second
-	// preloadWithin is how long a store may acknowledge no write.
-	preloadWithin = 2 * preloadTimeout
+	maxPassClients  = 256      // high, so that a store commits in large batches
+	maxPreloadBytes = 16 << 20 // total size of the values in flight
+	preloadTimeout  = 10 * time.Second
+	// preloadIdleTimeout ends the preload if the store acknowledges no write for this long.
+	preloadIdleTimeout = 2 * preloadTimeout
 )
 
 // ErrPreload reports a store that stopped accepting the writes of a preload. It matches [ErrNoneSucceeded].
@@ -27,42 +27,42 @@ type preloadError struct{}
 func (preloadError) Error() string { return "the store stopped accepting writes" }
 func (preloadError) Unwrap() error { return ErrNoneSucceeded }
 
-// preload writes every key once and records the writes as phase preload. The run's zero is not known yet, so their
-// times are a counter in the second before it, which keeps their order.
+// preload writes every key once and records the writes as phase preload. The run's time zero is not known yet, so the
+// recorded times come from a counter that starts at -1 s, which preserves their order.
 //
-// An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The
-// next attempt has a value of its own.
-func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
+// An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The next
+// attempt writes a different value.
+func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
 	l := p.spec.Load
 	kind := p.workload.Write("").Kind
 	var ticks atomic.Int64
 	ticks.Store(-int64(time.Second))
 	var lastErr atomic.Pointer[error]
 	pass := keyPass{
-		name: history.Preload, keys: l.Keys, clients: min(preloaders, max(1, preloadBytes/max(1, l.ValueSize))),
-		patience: preloadWithin, news: news,
+		phase: history.Preload, keys: l.Keys, clients: min(maxPassClients, max(1, maxPreloadBytes/max(1, l.ValueSize))),
+		idleTimeout: preloadIdleTimeout, notify: notify,
 	}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		id := history.Preloaded + int64(n)
-		return untilDone(ctx, func() bool {
-			op, req := p.request(id, kind, keyName(n))
+		return retryUntilOK(ctx, func() bool {
+			op, req := p.newOp(id, kind, keyName(n))
 			op.Phase = history.Preload
 			op.Client = c.number
 			op.Call = ticks.Add(1)
-			rep := c.within(ctx, max(preloadTimeout, l.Timeout), req)
+			rep := c.doWithTimeout(ctx, max(preloadTimeout, l.Timeout), req)
 			op.Due = op.Call
 			op.Return = ticks.Add(1)
-			p.fill(&op, req, &rep, new(string))
+			p.applyReply(&op, req, &rep, new(string))
 			if op.Outcome != history.OK && ctx.Err() == nil {
 				lastErr.Store(new(errors.New(op.Error)))
 			}
 			if op.Outcome != history.Fail {
 				c.record(&op)
 				p.written.add(op.Key)
-				p.audit.wrote(op.Key, firstEpoch)
+				p.audit.noteWrite(op.Key, firstEpoch)
 				if op.Value != nil {
 					p.audit.versions.begin(op.Key, *op.Value)
-					p.audit.versions.ended(&op)
+					p.audit.versions.noteOutcome(&op)
 				}
 				id += history.Again
 			}
@@ -82,8 +82,8 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 	return err
 }
 
-// request returns the workload's operation id, and its request as it is sent.
-func (p *pool) request(id int64, kind history.Kind, key string) (history.Op, history.Request) {
+// newOp returns the workload's operation with the given id, and its request with the value padded for sending.
+func (p *pool) newOp(id int64, kind history.Kind, key string) (history.Op, history.Request) {
 	req := p.workload.Stream(id, kind, key)
 	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}
 	if req.Value != "" {

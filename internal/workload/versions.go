@@ -11,45 +11,46 @@ import (
 )
 
 const (
-	rereadEvery  = 200 * time.Millisecond // a key that is behind
-	mostVersions = 1024                   // of a key; forgetting one can only make a read look old
+	rereadInterval = 200 * time.Millisecond // minimum time between audit reads of a stale key
+	maxVersions    = 1024                   // per key; dropping a version can only make a read look stale
 )
 
-// versions tracks which writes of each key can be its latest, for a store whose reads may be stale.
+// A versionTracker tracks which writes of each key can be its latest, for a store whose reads may be stale.
 //
-// There, an audit read of an old value proves nothing, and the key is behind until a read returns a latest one. Its
-// writes go to a spare key meanwhile, so they neither wait nor hide a loss. If the write is lost, the key stays behind
-// and the final read proves it.
+// On such a store, an audit read of an old value does not prove a loss. The key counts as stale until a read returns a
+// value that can be the latest. Its writes go to a spare key meanwhile, so they neither wait nor hide a loss. If the
+// write is lost, the key stays stale and the final read proves the loss.
 //
-// A nil pointer takes every read for current.
-type versions struct {
+// A nil pointer treats every read as current.
+type versionTracker struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
 }
 
 type keyVersions struct {
-	latest []version // every write that did not fail and that no acknowledged write has certainly replaced
-	acked  int64     // when the last acknowledgement arrived
-	behind bool
-	read   time.Duration // when last, while behind
+	latest   []version // every write that did not fail and that no acknowledged write has certainly replaced
+	lastAck  int64     // time of the last acknowledgement
+	stale    bool
+	lastRead time.Duration // time of the last read; used while the key is stale
 }
 
 type version struct {
-	value string // "" for the absent key
-	by    int64  // it had taken effect by then
+	value     string // "" for the absent key
+	appliedBy int64  // a time by which the write had taken effect; MaxInt64 if unknown
 }
 
-// key requires v.mu.
-func (v *versions) key(name string) *keyVersions {
+// key returns the state of a key, and creates it if necessary. The caller must hold v.mu.
+func (v *versionTracker) key(name string) *keyVersions {
 	k := v.keys[name]
 	if k == nil {
-		k = &keyVersions{latest: []version{{by: math.MinInt64}}, acked: math.MinInt64}
+		k = &keyVersions{latest: []version{{appliedBy: math.MinInt64}}, lastAck: math.MinInt64}
 		v.keys[name] = k
 	}
 	return k
 }
 
-// find returns the index of the write that made a value, or -1. That of "v1+a2" is the append of "+a2".
+// find returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append of
+// "+a2".
 func (k *keyVersions) find(value *string) int {
 	var last string
 	if value != nil {
@@ -58,19 +59,19 @@ func (k *keyVersions) find(value *string) int {
 	return slices.IndexFunc(k.latest, func(x version) bool { return x.value == last })
 }
 
-// begin notes a write that is about to be sent.
-func (v *versions) begin(key, value string) {
+// begin registers a write that is about to be sent.
+func (v *versionTracker) begin(key, value string) {
 	if v == nil || value == "" {
 		return
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(key)
-	k.latest = append(k.latest[max(0, len(k.latest)-mostVersions):], version{value, math.MaxInt64})
+	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], version{value, math.MaxInt64})
 }
 
-// ended takes the outcome of an operation.
-func (v *versions) ended(op *history.Op) {
+// noteOutcome updates the versions of a key with the outcome of an operation.
+func (v *versionTracker) noteOutcome(op *history.Op) {
 	if v == nil || op.Outcome == history.Unknown {
 		return
 	}
@@ -80,57 +81,59 @@ func (v *versions) ended(op *history.Op) {
 	if k == nil {
 		return
 	}
-	k.saw(op.Result, op.Return)
+	k.observe(op.Result, op.Return)
 	switch {
 	case op.Value == nil:
 	case op.Outcome == history.Fail || op.Kind == history.CAS && !op.Swapped:
 		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.value == *op.Value })
 	default:
-		k.saw(op.Value, op.Return)
-		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.by < op.Call })
-		k.acked = max(k.acked, op.Return)
+		k.observe(op.Value, op.Return)
+		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.appliedBy < op.Call })
+		k.lastAck = max(k.lastAck, op.Return)
 	}
 }
 
-// saw notes that a value existed by a time, and reports whether it can be the latest.
-func (k *keyVersions) saw(value *string, by int64) bool {
+// observe records that a value existed at or before the time by, and reports whether the value can be the latest.
+func (k *keyVersions) observe(value *string, by int64) bool {
 	i := k.find(value)
 	if i >= 0 {
-		k.latest[i].by = min(k.latest[i].by, by)
+		k.latest[i].appliedBy = min(k.latest[i].appliedBy, by)
 	}
 	return i >= 0
 }
 
-// current reports whether a completed read returned a latest value, and updates whether the key is behind.
-func (v *versions) current(read *history.Op) bool {
+// isCurrent reports whether a completed read returned a value that can be the latest, and updates whether the key is
+// stale.
+func (v *versionTracker) isCurrent(read *history.Op) bool {
 	if v == nil {
 		return true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(read.Key)
-	current := k.saw(read.Result, read.Return)
-	k.behind = !current && k.acked < read.Call // else the value may have been replaced during the read
-	k.read = time.Duration(read.Return)
+	current := k.observe(read.Result, read.Return)
+	// A write that was acknowledged during the read may have replaced the value, so the key is not stale in that case.
+	k.stale = !current && k.lastAck < read.Call
+	k.lastRead = time.Duration(read.Return)
 	return current
 }
 
-func (v *versions) behind(key string) bool {
+func (v *versionTracker) isStale(key string) bool {
 	if v == nil {
 		return false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.key(key).behind
+	return v.key(key).stale
 }
 
-// rereadDue is false for a key that is behind and was read recently.
-func (v *versions) rereadDue(key string, now time.Duration) bool {
+// rereadDue reports whether a key may be read now. It is false for a stale key that was read recently.
+func (v *versionTracker) rereadDue(key string, now time.Duration) bool {
 	if v == nil {
 		return true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.key(key)
-	return !k.behind || now-k.read >= rereadEvery
+	return !k.stale || now-k.lastRead >= rereadInterval
 }

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A lockService is an in-memory store with one defect, and the session of all its holders. It runs in simulated time.
+// A lockService is an in-memory lock store with one defect. It also acts as the session of all holders, and runs in
+// simulated time.
 type lockService struct {
 	Session
 	defect string
@@ -49,7 +50,7 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 	defer s.mu.Unlock()
 	reply := Encode(s.apply(req))
 	op.ID = int64(len(s.ops))
-	op.Return = int64(s.Now()) + op.ID%1000 // as with a real clock, no two replies tie
+	op.Return = int64(s.Now()) + op.ID%1000 // as with a real clock, no two replies have the same time
 	op.Data = history.Payload(req.Kind, req.Data, reply)
 	s.ops = append(s.ops, op)
 	return op, history.Reply{Data: reply}
@@ -78,7 +79,7 @@ func (s *lockService) holder(key string) string {
 func (s *lockService) apply(req history.Request) any {
 	holder := s.holder(req.Key)
 	last := s.locks[req.Key].name
-	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewed: s.Now()}
+	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewedAt: s.Now()}
 	switch req.Kind {
 	case Acquire:
 		if holder != "" || s.defect == "wedges" && s.restarted || s.defect == "blocks after expiry" && last != "" {
@@ -108,7 +109,7 @@ func (s *lockService) apply(req history.Request) any {
 	}
 }
 
-func TestDefaultHoldersExposeBrokenLocks(t *testing.T) {
+func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 	for defect, want := range map[string]string{
 		"none":                "",
 		"never expires":       "expires",
@@ -145,7 +146,7 @@ func holdLocks(t *testing.T, defect string, runSeed uint64) []checker.Finding {
 	s := &lockService{defect: defect, zero: time.Now(), locks: map[string]grant{}}
 	load := plan.Load{Keys: int(leaseWorkload.Keys), Settings: leaseWorkload.WithDefaults(nil)}
 	var running sync.WaitGroup
-	for _, actor := range holders(load, runSeed) {
+	for _, actor := range leaseActors(load, runSeed) {
 		running.Go(func() { actor(ctx, s) })
 	}
 	running.Wait()

@@ -9,56 +9,59 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ledger tracks the messages that each queue still owes, so that a drain ends as soon as all have arrived. It decides
-// no verdict. The producers and consumers of a load share one; the zero value is empty.
+// A Ledger tracks the acknowledged messages that each queue has yet to deliver, so that a drain can end as soon as all
+// have arrived. No verdict depends on it. The producers and consumers of a load share one ledger; the zero value is
+// empty.
 type Ledger struct {
-	mu     sync.Mutex // guards the accounts and their fields
-	queues map[string]*account
+	mu     sync.Mutex // guards queues and the fields of its values
+	queues map[string]*queueState
 }
 
-type account struct {
-	// A message may be settled before its producer has the confirmation. No value is in both sets.
-	owed, early map[string]bool
-	drain       payload.Drain
-	advanced    time.Duration // when an owed message was last settled
+// A queueState is the part of a [Ledger] that belongs to one queue.
+type queueState struct {
+	// outstanding holds the values whose enqueue was confirmed but that are not consumed yet. consumedEarly holds the
+	// values that were consumed before their producer got the confirmation. No value is in both sets.
+	outstanding, consumedEarly map[string]bool
+	drain                      payload.Drain
+	lastProgress               time.Duration // when an outstanding message was last consumed
 }
 
-// with calls f with a queue's account, under the lock.
-func (l *Ledger) with(key string, f func(*account)) {
+// withQueue calls f with a queue's state while it holds the lock.
+func (l *Ledger) withQueue(key string, f func(*queueState)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.queues == nil {
-		l.queues = map[string]*account{}
+		l.queues = map[string]*queueState{}
 	}
 	if l.queues[key] == nil {
-		l.queues[key] = &account{owed: map[string]bool{}, early: map[string]bool{}}
+		l.queues[key] = &queueState{outstanding: map[string]bool{}, consumedEarly: map[string]bool{}}
 	}
 	f(l.queues[key])
 }
 
-// Confirm takes a scheduled operation that succeeded, and ignores all but enqueues.
+// Confirm adds the message of a successful enqueue to the ledger. It ignores other operations.
 func (l *Ledger) Confirm(op *history.Op) {
 	if op.Kind != history.Enqueue {
 		return
 	}
-	l.with(op.Key, func(a *account) {
-		if !a.early[*op.Value] {
-			a.owed[*op.Value] = true
+	l.withQueue(op.Key, func(a *queueState) {
+		if !a.consumedEarly[*op.Value] {
+			a.outstanding[*op.Value] = true
 		}
-		delete(a.early, *op.Value)
+		delete(a.consumedEarly, *op.Value)
 	})
 }
 
-// settle notes that a queue no longer owes some delivered messages.
-func (l *Ledger) settle(key string, items []payload.Raw, now time.Duration) {
-	l.with(key, func(a *account) {
+// markConsumed records that the given messages of a queue were consumed.
+func (l *Ledger) markConsumed(key string, items []payload.Raw, now time.Duration) {
+	l.withQueue(key, func(a *queueState) {
 		for _, item := range items {
 			value := item.Field("value").Text()
-			if a.owed[value] {
-				delete(a.owed, value)
-				a.advanced = now
+			if a.outstanding[value] {
+				delete(a.outstanding, value)
+				a.lastProgress = now
 			} else {
-				a.early[strings.Clone(value)] = true
+				a.consumedEarly[strings.Clone(value)] = true
 			}
 		}
 	})

@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// Measurements returns the names that a line of output can have. A line with rate or count summarizes an interval; any
-// other line is one request.
+// Measurements returns the names of the fields that a line of output can have. A line with rate or count summarizes an
+// interval; any other line is one request.
 func Measurements() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
@@ -40,25 +40,25 @@ var latencyUnits = []struct {
 	{"latency_s", time.Second},
 }
 
-// Bounds of the numbers in a line, which is the user's input.
+// Limits on the numbers in a line of output, which comes from the user's tool.
 const (
-	longestLatency = 24 * time.Hour
-	highestRate    = 2e6
+	maxLatency = 24 * time.Hour
+	maxRate    = 2e6
 )
 
 // A parser turns a tool's lines into requests.
 type parser struct {
 	regex *regexp.Regexp
-	keys  map[string]string // JSON path by measurement
-	where map[string]string // required value by JSON path
+	keys  map[string]string // the JSON path of each measurement
+	where map[string]string // the value that a line must have at each JSON path
 
-	trustsOK   bool // ok overrides the status, which the tool has judged itself
-	countsOnly bool // its summaries have no latency
+	trustsOK   bool // the ok field overrides the status, because the tool has already judged it
+	countsOnly bool // the tool's summaries have no latency
 
-	since   time.Duration // arrival of the previous summary, or start of the tool
-	elapsed float64       // elapsed_s of the previous summary
-	number  int           // of the previous summary; its requests have it as their client
-	carry   float64       // fraction of a request that rounding left over
+	intervalStart time.Duration // when the previous summary arrived, or the tool started
+	elapsed       float64       // elapsed_s of the previous summary
+	summaryNumber int           // number of the previous summary, which is the client number of its requests
+	carry         float64       // fraction of a request that rounding left over
 }
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
@@ -107,19 +107,19 @@ func newParser(o plan.Output) (*parser, error) {
 
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
-// notMean matches the end of the label of a latency that is no mean, as in "lat (ms,95%): " and "stats.p99_ms".
-var notMean = sync.OnceValue(func() *regexp.Regexp {
+// nonMeanLabel matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and "stats.p99_ms".
+var nonMeanLabel = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
 })
 
-// labelField holds the text before a line's latency, or its JSON path.
+// labelField is the name of an internal field that holds the text before a line's latency, or the latency's JSON path.
 const labelField = "label"
 
 // restart prepares for the output of a new process.
 func (p *parser) restart(at time.Duration) {
-	p.since = at
+	p.intervalStart = at
 	p.elapsed = 0
 	p.carry = 0
 }
@@ -147,7 +147,7 @@ func (p *parser) fields(line []byte) map[string]string {
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.UseNumber()
-	if dec.Decode(&object) != nil || !p.selects(object) {
+	if dec.Decode(&object) != nil || !p.hasMeasurements(object) {
 		return nil
 	}
 	for name, path := range p.keys {
@@ -161,14 +161,14 @@ func (p *parser) fields(line []byte) map[string]string {
 	return out
 }
 
-// selects reports whether a JSON line has measurements.
-func (p *parser) selects(object map[string]any) bool {
+// hasMeasurements reports whether a JSON line has measurements.
+func (p *parser) hasMeasurements(object map[string]any) bool {
 	for path, want := range p.where {
 		if fmt.Sprint(valueAt(object, path)) != want {
 			return false
 		}
 	}
-	// k6 prints a dozen samples of one shape for each request.
+	// k6 prints a dozen samples with the same structure for each request. Only one of them is the request's duration.
 	if metric, ok := object["metric"].(string); ok && object["type"] == "Point" && p.where["metric"] == "" {
 		return metric == "http_req_duration" || metric == "grpc_req_duration"
 	}
@@ -184,24 +184,24 @@ func valueAt(v any, path string) any {
 	return v
 }
 
-func number(text string) (float64, bool) {
+func parseNonNegative(text string) (float64, bool) {
 	v, err := strconv.ParseFloat(text, 64)
 	return v, err == nil && v >= 0 && !math.IsInf(v, 0)
 }
 
 func latencyOf(f map[string]string) (time.Duration, bool) {
 	for _, u := range latencyUnits {
-		if v, ok := number(f[u.name]); ok {
-			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(longestLatency)
+		if v, ok := parseNonNegative(f[u.name]); ok {
+			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(maxLatency)
 		}
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(f["latency"], " ", ""))
-	return d, err == nil && d >= 0 && d <= longestLatency
+	return d, err == nil && d >= 0 && d <= maxLatency
 }
 
-// timestamp reads RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
-func timestamp(text string) (time.Time, bool) {
-	v, ok := number(text)
+// parseTimestamp parses RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
+func parseTimestamp(text string) (time.Time, bool) {
+	v, ok := parseNonNegative(text)
 	if !ok {
 		t, err := time.Parse(time.RFC3339Nano, text)
 		return t, err == nil
@@ -214,8 +214,8 @@ func timestamp(text string) (time.Time, bool) {
 	return time.Unix(0, int64(min(v, 9e18))), v >= 1e18
 }
 
-// failure returns why a request failed, or "".
-func failure(f map[string]string) string {
+// failureReason returns why a request failed, or "" if it succeeded.
+func failureReason(f map[string]string) string {
 	status, err := strconv.Atoi(f["status"])
 	switch {
 	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
@@ -224,30 +224,31 @@ func failure(f map[string]string) string {
 		return "status " + f["status"]
 	case f["ok"] == "false" || f["ok"] == "0":
 		return "the tool reported a failure"
-	case err == nil && (status == 0 || errorStatus(status)):
+	case err == nil && (status == 0 || isErrorStatus(status)):
 		return "status " + f["status"]
 	}
 	return ""
 }
 
-// parse emits the requests of a line that arrived at the time at, which is now on the wall clock. It returns the length
-// of a summary's interval, and 0 for any other line.
+// parse emits the requests of one line. at and now are the line's arrival time on the load's clock and on the wall
+// clock. It returns the length of a summary's interval, and 0 for any other line.
 func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.fields(line)
 	if f["rate"] != "" || f["count"] != "" {
-		return p.summary(f, at, emit)
+		return p.parseSummary(f, at, emit)
 	}
-	latency, timed := latencyOf(f)
+	latency, hasLatency := latencyOf(f)
 	if p.trustsOK && f["ok"] == "true" {
 		delete(f, "status")
 	}
-	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
-	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) { // a JSON log line may have an error, too
+	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
+	// An ordinary JSON log line may also have an error field, so that field alone does not make a request.
+	if !hasLatency && (r.err == "" || f["ok"] == "" && p.regex == nil) {
 		return 0
 	}
-	if t, ok := timestamp(f["end"]); ok {
+	if t, ok := parseTimestamp(f["end"]); ok {
 		r.done = at - max(now.Sub(t), 0)
-	} else if t, ok := timestamp(f["start"]); ok {
+	} else if t, ok := parseTimestamp(f["start"]); ok {
 		r.done = at - max(now.Sub(t)-latency, 0)
 	}
 	if r.err != "" {
@@ -259,40 +260,41 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	return 0
 }
 
-// summary spreads the requests of an interval evenly over it, each with the mean latency.
-func (p *parser) summary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
-	mean, timed := latencyOf(f)
-	untimed := p.countsOnly || notMean().MatchString(f[labelField])
-	if untimed {
+// parseSummary emits the requests of a summary line, spread evenly over its interval and each with the mean latency. It
+// returns the interval's length, or 0 if the line is invalid.
+func (p *parser) parseSummary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
+	mean, hasLatency := latencyOf(f)
+	noLatency := p.countsOnly || nonMeanLabel().MatchString(f[labelField])
+	if noLatency {
 		mean = 0
 	}
-	length := at - p.since
-	elapsed, clocked := number(f["elapsed_s"])
-	if clocked && elapsed > p.elapsed && elapsed-p.elapsed < longestLatency.Seconds() {
+	length := at - p.intervalStart
+	elapsed, hasElapsed := parseNonNegative(f["elapsed_s"])
+	if hasElapsed && elapsed > p.elapsed && elapsed-p.elapsed < maxLatency.Seconds() {
 		length = time.Duration((elapsed - p.elapsed) * float64(time.Second))
 	}
-	count, ok := number(f["count"])
-	if rate, rated := number(f["rate"]); rated && !ok {
+	count, ok := parseNonNegative(f["count"])
+	if rate, hasRate := parseNonNegative(f["rate"]); hasRate && !ok {
 		count = rate * length.Seconds()
 		ok = true
 	}
 	var failed float64
 	for name, times := range map[string]float64{"errors": 1, "skipped": 1, "error_rate": length.Seconds()} {
-		if n, ok := number(f[name]); ok {
+		if n, ok := parseNonNegative(f[name]); ok {
 			failed += n * times
 		}
 	}
-	if !ok || !timed && !untimed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
+	if !ok || !hasLatency && !noLatency && count > 0 || count+failed > maxRate*max(min(length, at-p.intervalStart).Seconds(), 1) {
 		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)
-	p.since = at
+	p.intervalStart = at
 	p.elapsed = elapsed
 	p.carry = fraction
-	p.number++
+	p.summaryNumber++
 	spread := func(n float64, r request) {
-		r.client = p.number
-		r.untimed = untimed
+		r.client = p.summaryNumber
+		r.noLatency = noLatency
 		for i := 0.5; i < n; i++ {
 			r.done = at - length + time.Duration(i/n*float64(length))
 			r.due = r.done - mean
@@ -300,7 +302,7 @@ func (p *parser) summary(f map[string]string, at time.Duration, emit func(reques
 			emit(r)
 		}
 	}
-	spread(whole, request{outcome: history.OK, mean: true})
-	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", mean: true})
+	spread(whole, request{outcome: history.OK, fromSummary: true})
+	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", fromSummary: true})
 	return max(length, 1)
 }

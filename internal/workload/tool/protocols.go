@@ -17,9 +17,9 @@ type protocol interface {
 
 // A message is a part of a reply.
 type message struct {
-	size    int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
-	failure string // set for an error
-	more    bool   // the reply cannot end with it
+	size      int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
+	failure   string // the error text, if the message is an error
+	needsMore bool   // more messages of the same reply must follow
 }
 
 var malformed = message{size: -1}
@@ -40,11 +40,12 @@ func protocolOfReply(b []byte) func() protocol {
 	switch {
 	case hasPrefix(b, "HTTP/1."):
 		return func() protocol { return &http1{} }
-	case hasPrefix(b, "+OK\r", "+PONG\r", "-ERR ", "-LOADING ", "-READONLY ", "-NOAUTH ", "-DENIED "): // inline commands
+	case hasPrefix(b, "+OK\r", "+PONG\r", "-ERR ", "-LOADING ", "-READONLY ", "-NOAUTH ", "-DENIED "):
+		// These are replies to RESP inline commands.
 		return func() protocol { return resp{} }
 	case hasPrefix(b, "STORED\r", "END\r", "VALUE ", "VA ", "HD\r", "EN\r"), hasPrefix(b, memcachedErrors...):
 		return func() protocol { return memcachedText{} }
-	case len(b) >= memcachedHeader && b[0] == 0x81 && b[5] == 0 && b[6] == 0 && b[8] == 0:
+	case len(b) >= memcachedHeaderSize && b[0] == 0x81 && b[5] == 0 && b[6] == 0 && b[8] == 0:
 		return func() protocol { return memcachedBinary{} }
 	case len(b) > 8 && int(binary.LittleEndian.Uint32(b)) == len(b)-4 && (b[4] == 10 || b[4] == 0xff):
 		return func() protocol { return mysql{} }
@@ -69,7 +70,8 @@ func firstLine(b []byte) (line []byte, size int) {
 	return bytes.TrimSuffix(line, []byte("\r")), size
 }
 
-// withValue adds to a line the value that follows it: length bytes and CRLF.
+// withValue returns m extended by the value that follows its line. length is the value's size as digits in the given
+// base, and CRLF follows the value.
 func (m message) withValue(length []byte, base int) message {
 	n, err := strconv.ParseUint(string(length), base, 30)
 	if err != nil {
@@ -89,8 +91,8 @@ func (postgres) read(b []byte) message {
 	if length < 4 || length > 1<<30 || b[0] < '1' || b[0] > 'z' {
 		return malformed
 	}
-	// ReadyForQuery follows rows, notices and the steps of a statement.
-	m := message{size: 1 + int(length), more: strings.IndexByte("12TDCN", b[0]) >= 0}
+	// Rows, notices and the steps of a statement never end a reply, because ReadyForQuery follows them.
+	m := message{size: 1 + int(length), needsMore: strings.IndexByte("12TDCN", b[0]) >= 0}
 	if b[0] == 'E' {
 		_, text, _ := bytes.Cut(b[5:min(len(b), m.size)], []byte("\x00M"))
 		text, _, _ = bytes.Cut(text, []byte{0})
@@ -115,7 +117,8 @@ func (mysql) read(b []byte) message {
 	return m
 }
 
-// resp reads the elements of an array as messages, so an error inside the reply to EXEC counts.
+// resp is the Redis protocol. It reads each element of an array as a message, so it also finds an error inside the
+// reply to EXEC.
 type resp struct{}
 
 func (resp) read(b []byte) message {
@@ -157,7 +160,7 @@ func (memcachedText) read(b []byte) message {
 	return m
 }
 
-const memcachedHeader = 24
+const memcachedHeaderSize = 24
 
 type memcachedBinary struct{}
 
@@ -165,10 +168,10 @@ func (memcachedBinary) read(b []byte) message {
 	if b[0] != 0x81 {
 		return malformed
 	}
-	if len(b) < memcachedHeader {
+	if len(b) < memcachedHeaderSize {
 		return message{}
 	}
-	m := message{size: memcachedHeader + int(binary.BigEndian.Uint32(b[8:]))}
+	m := message{size: memcachedHeaderSize + int(binary.BigEndian.Uint32(b[8:]))}
 	const ok, notFound, exists, notStored, authContinue = 0, 1, 2, 5, 0x21
 	switch status := binary.BigEndian.Uint16(b[6:]); status {
 	case ok, notFound, exists, notStored, authContinue:
@@ -178,8 +181,9 @@ func (memcachedBinary) read(b []byte) message {
 	return m
 }
 
-// errorStatus reports whether an HTTP status is an error. A missing key and a lost compare-and-set are answers.
-func errorStatus(status int) bool {
+// isErrorStatus reports whether an HTTP status is an error. 404, 409 and 412 are not, because a missing key and a
+// failed compare-and-set are normal replies.
+func isErrorStatus(status int) bool {
 	return status >= 400 && status != 404 && status != 409 && status != 412
 }
 
@@ -194,7 +198,7 @@ type http1 struct {
 
 func (h *http1) read(b []byte) message {
 	line, size := firstLine(b)
-	m := message{size: size, more: true}
+	m := message{size: size, needsMore: true}
 	switch {
 	case h.status == 0:
 		return h.statusLine(line, m)
@@ -204,13 +208,13 @@ func (h *http1) read(b []byte) message {
 		if len(bytes.TrimLeft(length, "0")) > 0 {
 			return m.withValue(length, 16)
 		}
-		*h = http1{status: h.status} // the trailer is a header without a body
+		*h = http1{status: h.status} // parse the trailer like a header without a body
 	case len(line) > 0:
 		h.header(line)
-	case h.status == 101: // another protocol follows
+	case h.status == 101: // Switching Protocols: the remaining bytes are not HTTP
 		return malformed
 	case h.bodyless || h.status < 200 || h.status == 204 || h.status == 304:
-		m.more = h.status < 200
+		m.needsMore = h.status < 200
 		h.status = 0
 	case h.chunked:
 		h.inChunks = true
@@ -230,7 +234,7 @@ func (h *http1) statusLine(line []byte, m message) message {
 		return m
 	}
 	status, _ := strconv.Atoi(string(line[9:12]))
-	if errorStatus(status) {
+	if isErrorStatus(status) {
 		m.failure = errorText(line)
 	}
 	if m.size > 0 {

@@ -15,7 +15,7 @@ import (
 const watchTimeout = time.Second
 
 // Watch records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
-// ends. Their times are those of now.
+// ends. The recorded times are on the clock that now reads.
 func Watch(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {
@@ -27,13 +27,13 @@ func Watch(
 	if err := socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err != nil {
 		return err
 	}
-	l := newLink(nodes, watchTimeout, func(r request) {
+	l := newLinkTracker(nodes, watchTimeout, func(r request) {
 		record(history.Op{
 			Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node,
 			Due: int64(r.due), Call: int64(r.call), Return: int64(r.done),
 		})
 	})
-	for tick := time.Tick(pollEvery); ctx.Err() == nil; <-tick {
+	for tick := time.Tick(pollInterval); ctx.Err() == nil; <-tick {
 		offset := now() - time.Duration(time.Now().UnixNano())
 		err := socket.Read(func(f capture.Frame) {
 			if s, ok := parseFrame(f.Data); ok {
