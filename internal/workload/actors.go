@@ -34,7 +34,8 @@ func (p *pool) dialActors(ctx context.Context, d Dialer) error {
 			return err
 		}
 		clients = append(clients, c)
-		p.sessions = append(p.sessions, &session{actor: actor, client: c, log: p.rec.Log(), clientNumber: p.newClientNumber()})
+		p.sessions = append(p.sessions,
+			&session{actor: actor, client: c, log: p.rec.Log(), clientNumber: p.newClientNumber()})
 	}
 	return warmUp(ctx, clients)
 }

@@ -81,7 +81,8 @@ const firstEpoch = 1
 func newAudit(s Spec, final func(string) history.Request) *audit {
 	a := &audit{
 		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), ackedNodes: map[string]bool{},
-		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 && (s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
+		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 &&
+			(s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
 	a.epoch.Store(firstEpoch)
 	if final != nil && final("").Kind == history.Get {
@@ -148,7 +149,7 @@ func (a *audit) needsRead(kind history.Kind, key string) bool {
 // changed nodes.
 func (a *audit) mayNeedRead(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
-	return a.slots[slot].nodeChanged && !kind.IsRead() || a.needsRead(kind, row.Key)
+	return (a.slots[slot].nodeChanged && !kind.IsRead()) || a.needsRead(kind, row.Key)
 }
 
 // noteWrite records that a write of key was sent in the given epoch and may have taken effect.

@@ -166,7 +166,8 @@ func (r *readAhead) startReads(ctx context.Context, n int) {
 			r.planned = append(r.planned, r.driver.firstUnrecordedAttempt())
 		}
 		row := r.planned[r.scanned].row
-		if r.startedKeys[row.Key] || !l.audit.needsRead(history.Kind(row.Kind), row.Key) || l.audit.versions.isStale(row.Key) {
+		if r.startedKeys[row.Key] || !l.audit.needsRead(history.Kind(row.Kind), row.Key) ||
+			l.audit.versions.isStale(row.Key) {
 			continue
 		}
 		reader, ok := l.readers.tryAcquire(ctx, r.spawn)

@@ -131,10 +131,13 @@ func TestAuditFindsLostWriteEvenIfItsKeyIsOverwritten(t *testing.T) {
 		{name: "restart", script: restart(300 * time.Millisecond)},
 		{name: "closed loop", closed: true, script: restart(300 * time.Millisecond)},
 		{name: "restart after the timeout", script: restart(2 * time.Second)},
-		{name: "failover that only clients see", spec: AuditSpec{Replicated: true}, script: func(s *crashingStore, a *audit) {
-			a.handleNotice(Notice{Faulty: true})
-			s.runAfter(crash, func() { s.leader = "n2" })
-		}},
+		{
+			name: "failover that only clients see", spec: AuditSpec{Replicated: true},
+			script: func(s *crashingStore, a *audit) {
+				a.handleNotice(Notice{Faulty: true})
+				s.runAfter(crash, func() { s.leader = "n2" })
+			},
+		},
 		{name: "silent failover", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *audit) {
 			a.handleNotice(Notice{Loss: true})
 		}},

@@ -50,7 +50,7 @@ func TestClosedLoopAppliesLoadEntriesByCallTime(t *testing.T) {
 			t.Fatalf("%d operations, %v", len(ops), err)
 		}
 		for _, op := range ops {
-			if during := op.Call/1e9 == 1; during != (op.Kind == history.Put) || during && op.Key != "k0" {
+			if during := op.Call/1e9 == 1; during != (op.Kind == history.Put) || (during && op.Key != "k0") {
 				t.Fatalf("%s of %s at %v", op.Kind, op.Key, time.Duration(op.Call))
 			}
 		}

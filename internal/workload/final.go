@@ -109,7 +109,8 @@ func (p *pool) readKeys(
 	ctx, cancel := context.WithTimeout(ctx, timeout+time.Duration(len(keys))*finalTimePerKey)
 	defer cancel()
 	pass := keyPass{
-		phase: "final", keys: len(keys), clients: min(max(minFinalReaders, len(keys)/keysPerFinalReader), maxPassClients),
+		phase: "final", keys: len(keys), clients: min(max(minFinalReaders, len(keys)/keysPerFinalReader),
+			maxPassClients),
 		idleTimeout: timeout, notify: notify, atReplicas: true,
 	}
 	if p.singleFinalReader {

@@ -37,7 +37,8 @@ type firstWriter struct {
 func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
 	// If a load begins idle, its scenario may erase the disks first, which would lose a recorded message.
-	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries, func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
+	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries,
+		func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
 	if key == "" && (p.workload.First == nil || beginsIdle) {
 		return out, nil
 	}
@@ -49,7 +50,10 @@ func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out First
 		}
 		defer client.Close()
 	}
-	w := &firstWriter{client: client, timeout: max(minFinalTimeout, p.spec.Load.Timeout), errorCounts: map[Refusal]int{}}
+	w := &firstWriter{
+		client: client, timeout: max(minFinalTimeout, p.spec.Load.Timeout),
+		errorCounts: map[Refusal]int{},
+	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var ok bool
@@ -124,8 +128,9 @@ func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
 			return rep.Outcome == history.OK
 		}
 		op := history.Op{
-			ID: id, Client: p.newClientNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
-			Data: history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
+			ID: id, Client: p.newClientNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value),
+			Phase: history.Preload,
+			Data:  history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
 		}
 		req.Value = p.spec.padding().OnWire(req.Kind, req.Value)
 		rep = w.send(ctx, req)

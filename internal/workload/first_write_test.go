@@ -50,7 +50,8 @@ func TestFirstWrite(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			spec := Spec{
 				Load: plan.Load{
-					Keys: 2, Dist: "uniform", ValueSize: 16, Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 1, Clients: 1,
+					Keys: 2, Dist: "uniform", ValueSize: 16, Mix: []plan.Share{{Kind: "put", P: 1}},
+					Rate: 1, Clients: 1,
 				},
 				Endpoints: []Endpoint{{Node: "proxy"}}, Replicas: &Route{Endpoints: []Endpoint{{Node: "replica"}}},
 			}
@@ -109,7 +110,8 @@ func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
 				values[*op.Value] = true
 			}
 			if !slices.Equal(sent, tt.sent) || len(values) != tt.recorded {
-				t.Errorf("%s: sent %v and recorded %v, want %v and %d values", tt.kind, sent, values, tt.sent, tt.recorded)
+				t.Errorf("%s: sent %v and recorded %v, want %v and %d values", tt.kind, sent, values, tt.sent,
+					tt.recorded)
 			}
 		})
 	}

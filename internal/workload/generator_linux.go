@@ -83,7 +83,10 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	// the kernel shares CPU time among sessions; see sched.Favour.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
-	g := &Generator{conn: parentEnd, logPath: logPath, done: make(chan struct{}), violations: make(chan Violation, 1), pendingCalls: map[int64]chan controlReply{}}
+	g := &Generator{
+		conn: parentEnd, logPath: logPath, done: make(chan struct{}), violations: make(chan Violation, 1),
+		pendingCalls: map[int64]chan controlReply{},
+	}
 	started := make(chan error, 1)
 	go func() {
 		// The kernel sends Pdeathsig when the forking thread exits, so keep that thread until the process has ended.
@@ -302,7 +305,8 @@ func (g *Generator) OnKeys(f func(KeyProgress)) {
 // Preload writes every key once. The error matches [ErrPreload] if the store stops accepting writes.
 func (g *Generator) Preload(ctx context.Context, s Spec) error {
 	const maxTimePerKey = 100 * time.Millisecond
-	_, err := g.callWithTimeout(ctx, 2*dialTimeout+time.Duration(s.Load.Keys)*maxTimePerKey, controlCall{Verb: "preload", Spec: &s})
+	_, err := g.callWithTimeout(ctx, 2*dialTimeout+time.Duration(s.Load.Keys)*maxTimePerKey,
+		controlCall{Verb: "preload", Spec: &s})
 	return err
 }
 
@@ -401,7 +405,9 @@ func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
 // stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for timeout, or
 // after timeout plus a few milliseconds for each key.
-func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, timeout time.Duration) (missing []string, err error) {
+func (g *Generator) FinalReads(
+	ctx context.Context, s Spec, keys []string, timeout time.Duration,
+) (missing []string, err error) {
 	r, err := g.ReadBack(ctx, s, keys, timeout)
 	return r.Missing, err
 }
@@ -415,8 +421,10 @@ type Back struct {
 
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (Back, error) {
-	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout + 5*time.Second
-	replyTimeout += extraDrainTime(s.Load) + time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
+	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout +
+		5*time.Second
+	replyTimeout += extraDrainTime(s.Load) +
+		time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
 	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, Within: timeout})
 	if a.Back == nil {
 		return Back{}, err

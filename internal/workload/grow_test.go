@@ -26,7 +26,8 @@ func TestPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 			}
 			synctest.Wait()
 			if p.size != want || started != want-clients {
-				t.Errorf("%d operations: %d clients, of which %d new ones got work; want %d", due, p.size, started, want)
+				t.Errorf("%d operations: %d clients, of which %d new ones got work; want %d", due, p.size,
+					started, want)
 			}
 		})
 	}

@@ -56,7 +56,7 @@ func (s *streak) restart() {
 }
 
 func (s *streak) isComplete(now time.Duration) bool {
-	return s.writes == streakWrites || s.firstCall != 0 && now-s.firstCall >= streakDuration
+	return s.writes == streakWrites || (s.firstCall != 0 && now-s.firstCall >= streakDuration)
 }
 
 // begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
@@ -87,7 +87,7 @@ func (s *streak) end(number int, call time.Duration, write, served bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.health.Served = s.health.Served || write && served && call >= s.since
+	s.health.Served = s.health.Served || (write && served && call >= s.since)
 	switch {
 	case number != s.number:
 	case served:

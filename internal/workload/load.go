@@ -174,7 +174,9 @@ type load struct {
 
 // run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
 // flight, at most three operation timeouts later.
-func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, notify func(News)) (Report, error) {
+func (p *pool) run(
+	ctx context.Context, sleep func(context.Context, time.Time) error, notify func(News),
+) (Report, error) {
 	l := &load{
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleepFunc: sleep,
 		retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
@@ -189,12 +191,15 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.Watch && !p.audit.Converge && p.workload.Online != nil {
-		l.watcher = &violationWatcher{online: p.workload.Online(), preloaded: p.preloaded, onViolation: func(v Violation) {
-			stop()
-			if notify != nil {
-				notify(News{Violation: &v})
-			}
-		}}
+		l.watcher = &violationWatcher{
+			online: p.workload.Online(), preloaded: p.preloaded,
+			onViolation: func(v Violation) {
+				stop()
+				if notify != nil {
+					notify(News{Violation: &v})
+				}
+			},
+		}
 	}
 
 	p.startActors()
@@ -378,7 +383,8 @@ func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
 
 // detectStalls records the generator's own stalls during a closed loop, which has no due times that would reveal them.
 func (l *load) detectStalls(ctx context.Context) {
-	for wake := l.clock.Now() + stallCheckInterval; sleepUntil(ctx, l.clock.Time(wake)) == nil; wake = l.clock.Now() + stallCheckInterval {
+	for wake := l.clock.Now() + stallCheckInterval; sleepUntil(ctx, l.clock.Time(wake)) == nil; wake = l.clock.Now() +
+		stallCheckInterval {
 		l.noteStall(wake, l.clock.Now())
 	}
 }

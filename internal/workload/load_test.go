@@ -157,13 +157,16 @@ func TestStallIsSeenInResponseTimesAndNotInServiceTimes(t *testing.T) {
 			t.Errorf("p99 of response = %v, want nearly 300ms", got)
 		}
 		if got := quantile(ops, 0.99, serviceTime); got > time.Millisecond {
-			t.Errorf("p99 of service = %v, want 500µs: only %d of %d operations were in flight", got, l.Clients, len(ops))
+			t.Errorf("p99 of service = %v, want 500µs: only %d of %d operations were in flight", got,
+				l.Clients, len(ops))
 		}
 		if rep.Lateness.P99 > int64(time.Millisecond) {
-			t.Errorf("p99 of the pacer's lateness = %v: waiting for the target must not count", time.Duration(rep.Lateness.P99))
+			t.Errorf("p99 of the pacer's lateness = %v: waiting for the target must not count",
+				time.Duration(rep.Lateness.P99))
 		}
 		if rep.MaxInFlight != int64(l.Clients) || rep.MaxQueued < 400 {
-			t.Errorf("at most %d in flight and %d queued, want %d and some 600", rep.MaxInFlight, rep.MaxQueued, l.Clients)
+			t.Errorf("at most %d in flight and %d queued, want %d and some 600", rep.MaxInFlight,
+				rep.MaxQueued, l.Clients)
 		}
 	})
 }
@@ -368,7 +371,8 @@ func TestHistoryRecordsValuesWithoutPadding(t *testing.T) {
 					swapped++
 				}
 				if op.Swapped != (old != nil && *old == *op.Expect) {
-					t.Fatalf("operation %d: swapped %v though expected %q and found %v", op.ID, op.Swapped, *op.Expect, old)
+					t.Fatalf("operation %d: swapped %v though expected %q and found %v", op.ID, op.Swapped,
+						*op.Expect, old)
 				}
 				fallthrough
 			case history.Get:
@@ -551,7 +555,8 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 					t.Fatalf("added %+v", op)
 				}
 			}
-			if again := slices.ContainsFunc(got, func(op history.Op) bool { return op.ID > history.Again && op.Error == lostReason }); !again {
+			if again := slices.ContainsFunc(got,
+				func(op history.Op) bool { return op.ID > history.Again && op.Error == lostReason }); !again {
 				t.Error("no lost retry was added")
 			}
 			if lost == 0 || len(recorded) != 0 {
@@ -561,7 +566,8 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				if op.Result == nil {
 					continue
 				}
-				for _, token := range strings.FieldsFunc(strings.ReplaceAll(*op.Result, "+", " +"), func(r rune) bool { return r == ' ' }) {
+				for _, token := range strings.FieldsFunc(strings.ReplaceAll(*op.Result, "+", " +"),
+					func(r rune) bool { return r == ' ' }) {
 					if !writes[token] {
 						t.Fatalf("operation %d read %q, which nobody is known to have written", op.ID, token)
 					}
@@ -609,7 +615,8 @@ func TestLoadReportsGeneratorStalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := slices.IndexFunc(rep.Still, func(s run.Still) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
+	i := slices.IndexFunc(rep.Still,
+		func(s run.Still) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
 	if i < 0 {
 		t.Errorf("still = %+v, want one from %v to %v", rep.Still, at, at+long)
 	}
@@ -648,8 +655,10 @@ func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 				t.Errorf("operation %d was tried %d times, and try %d succeeded: %+v", id, len(all), done, all)
 			}
 			for i, op := range all[1:] {
-				if pause := time.Duration(op.Call - all[i].Return); op.Due != all[0].Due || pause < l.Backoff<<i || pause > l.Backoff<<i+time.Millisecond {
-					t.Errorf("retry %d of operation %d: %v after the one before, due at %d, want %d", i+1, id, pause, op.Due, all[0].Due)
+				if pause := time.Duration(op.Call - all[i].Return); op.Due != all[0].Due || pause < l.Backoff<<i ||
+					pause > l.Backoff<<i+time.Millisecond {
+					t.Errorf("retry %d of operation %d: %v after the one before, due at %d, want %d", i+1, id, pause,
+						op.Due, all[0].Due)
 				}
 			}
 		}

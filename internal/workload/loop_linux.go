@@ -259,7 +259,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 			return ctx.Err()
 		}
 		wait := min(until, e.expire(now)) - now
-		if len(e.ended) > 0 && (now-e.ended[0].ret > yieldInterval && wait > batchIdleTime || wait > yieldInterval) {
+		if len(e.ended) > 0 && ((now-e.ended[0].ret > yieldInterval && wait > batchIdleTime) || wait > yieldInterval) {
 			e.recordEnded()
 			if e.taken >= batchSize/2 {
 				e.planBatch()
@@ -268,7 +268,8 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		}
 		var err error
 		var events []epoll.Event
-		keepProcessor := e.queue.busy.Load() == int64(e.active) && e.readsAhead.Load() == 0 && now-e.lastYield < yieldInterval
+		keepProcessor := e.queue.busy.Load() == int64(e.active) && e.readsAhead.Load() == 0 &&
+			now-e.lastYield < yieldInterval
 		switch {
 		case keepProcessor && (wait <= yieldInterval || e.active > 0):
 			events, err = e.poller.Wait(min(wait, yieldInterval))

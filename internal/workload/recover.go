@@ -87,7 +87,9 @@ func writeHistory(s Spec) error { return convertSpool(s, nil) }
 
 // convertSpool writes s.History from s.Spool, and adds the operations from missing if that is not nil. It writes a
 // temporary file and renames it, so the history is either complete or absent.
-func convertSpool(s Spec, missing func(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op]) (err error) {
+func convertSpool(
+	s Spec, missing func(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op],
+) (err error) {
 	in, err := os.Open(s.Spool)
 	if err != nil {
 		return fmt.Errorf("open spool: %w", err)

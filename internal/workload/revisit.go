@@ -31,7 +31,10 @@ func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) er
 		c := &passClient{client, p, p.rec.Log(), p.newClientNumber()}
 		for _, key := range keys[:min(len(keys), keysReadPerNode)] {
 			req := p.workload.Final(key)
-			op := history.Op{ID: p.maxOpID.Add(1), Client: c.number, Key: key, Kind: req.Kind, Phase: history.Background}
+			op := history.Op{
+				ID: p.maxOpID.Add(1), Client: c.number, Key: key, Kind: req.Kind,
+				Phase: history.Background,
+			}
 			op.Call = int64(p.clock.Now())
 			rep := c.doWithTimeout(ctx, p.spec.Load.Timeout, req)
 			op.Due = op.Call

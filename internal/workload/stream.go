@@ -237,7 +237,7 @@ func Describe(l plan.Load, runSeed uint64) plan.Ops { return DescribeFirst(l, ru
 
 // DescribeFirst is [Describe] for at most n operations.
 func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
-	if !l.Source().Adjustable || l.Entries != nil && (l.NeedsMax() || l.Closed) {
+	if !l.Source().Adjustable || (l.Entries != nil && (l.NeedsMax() || l.Closed)) {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
 	ops := plan.Ops{Unit: "ns", Rows: make([]plan.Row, 0, min(n, DescribedRows))}
@@ -309,7 +309,8 @@ func log(x float64) float64 {
 		}
 		return sum
 	}
-	t1 := float64(s2 * poly(s4, 1.479819860511658591e-01, 1.818357216161805012e-01, 2.857142874366239149e-01, 6.666666666666735130e-01))
+	t1 := float64(s2 * poly(s4, 1.479819860511658591e-01, 1.818357216161805012e-01, 2.857142874366239149e-01,
+		6.666666666666735130e-01))
 	t2 := float64(s4 * poly(s4, 1.531383769920937332e-01, 2.222219843214978396e-01, 3.999999999940941908e-01))
 	half := float64(0.5 * float64(f*f))
 	return float64(k*ln2Hi) - ((half - (float64(s*(half+t1+t2)) + float64(k*ln2Lo))) - f)

@@ -19,8 +19,9 @@ func TestLoadSheddingSendsSameOperationsAtLowerRate(t *testing.T) {
 		if x.Key != y.Key || x.Value != y.Value || x.Op != y.Op {
 			t.Fatalf("operation %d differs: %v, %v", x.Op, x, y)
 		}
-		if x.Due < 2e9 && x.Due != y.Due || y.Due < last {
-			t.Fatalf("operation %d is due at %v, of the full load at %v, the one before at %v", x.Op, y.Due, x.Due, last)
+		if (x.Due < 2e9 && x.Due != y.Due) || y.Due < last {
+			t.Fatalf("operation %d is due at %v, of the full load at %v, the one before at %v", x.Op, y.Due,
+				x.Due, last)
 		}
 		last = y.Due
 		counts[int(y.Due/1e9)]++

@@ -84,7 +84,7 @@ func (v *versionTracker) noteOutcome(op *history.Op) {
 	k.observe(op.Result, op.Return)
 	switch {
 	case op.Value == nil:
-	case op.Outcome == history.Fail || op.Kind == history.CAS && !op.Swapped:
+	case op.Outcome == history.Fail || (op.Kind == history.CAS && !op.Swapped):
 		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.value == *op.Value })
 	default:
 		k.observe(op.Value, op.Return)

@@ -42,7 +42,8 @@ func TestAViolationEndsTheLoad(t *testing.T) {
 				violations, at = append(violations, *n.Violation), time.Now()
 			}
 		})
-		if err != nil || len(violations) != 1 || violations[0].Text != "because" || violations[0].Found < violations[0].Returned {
+		if err != nil || len(violations) != 1 || violations[0].Text != "because" ||
+			violations[0].Found < violations[0].Returned {
 			t.Fatalf("told of %+v, %v", violations, err)
 		}
 		if waited := time.Since(at); waited < stuck/2 {

@@ -67,7 +67,7 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	op := history.Op{ID: int64(s.now), Kind: req.Kind, Key: req.Key, Outcome: history.OK, Call: int64(s.now)}
 	s.now += 50 * time.Millisecond
 	op.Return = int64(s.now)
-	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" || req.Kind == "consume" && from != s.next {
+	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" || (req.Kind == "consume" && from != s.next) {
 		s.next = from
 		s.opened = s.now
 	}

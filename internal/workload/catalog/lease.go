@@ -20,7 +20,10 @@ func IsLease(kind history.Kind) bool {
 
 // LeaseOf returns the payload of a lease request that this package made. The payload of an inspect is empty.
 func LeaseOf(req history.Request) LeaseRequest {
-	return LeaseRequest{Holder: payload.HolderOf(payload.Raw(req.Data)), TTLMS: payload.Raw(req.Data).Field("ttl_ms").Number(0)}
+	return LeaseRequest{
+		Holder: payload.HolderOf(payload.Raw(req.Data)),
+		TTLMS:  payload.Raw(req.Data).Field("ttl_ms").Number(0),
+	}
 }
 
 var leaseWorkload = Workload{

@@ -82,10 +82,10 @@ func (s *lockService) apply(req history.Request) any {
 	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewedAt: s.Now()}
 	switch req.Kind {
 	case Acquire:
-		if holder != "" || s.defect == "wedges" && s.restarted || s.defect == "blocks after expiry" && last != "" {
+		if holder != "" || (s.defect == "wedges" && s.restarted) || (s.defect == "blocks after expiry" && last != "") {
 			return Acquisition{}
 		}
-		if s.defect == "races" || s.defect == "races after expiry" && last != "" {
+		if s.defect == "races" || (s.defect == "races after expiry" && last != "") {
 			s.mu.Unlock()
 			time.Sleep(10 * time.Microsecond)
 			s.mu.Lock()
@@ -94,13 +94,13 @@ func (s *lockService) apply(req history.Request) any {
 		s.token++
 		return Acquisition{Acquired: true, Token: s.token}
 	case Renew:
-		held := holder == g.name || s.defect == "revives" && last == g.name || s.defect == "steals" && holder != ""
+		held := holder == g.name || (s.defect == "revives" && last == g.name) || (s.defect == "steals" && holder != "")
 		if held && s.defect != "ignores renewals" {
 			s.locks[req.Key] = g
 		}
 		return Renewal{Held: held}
 	case Release:
-		if holder == g.name && s.defect != "ignores releases" || s.defect == "anyone releases" {
+		if (holder == g.name && s.defect != "ignores releases") || s.defect == "anyone releases" {
 			delete(s.locks, req.Key)
 		}
 		return nil
@@ -130,7 +130,7 @@ func TestDefaultLeaseWorkloadDetectsLockDefects(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				for _, f := range holdLocks(t, defect, runSeed) {
 					missed := f.Name == want && f.Verdict != checker.Illegal
-					if missed || want == "" && (f.Verdict != checker.OK || strings.Contains(f.Why, "not tried")) {
+					if missed || (want == "" && (f.Verdict != checker.OK || strings.Contains(f.Why, "not tried"))) {
 						t.Errorf("defect %q, seed %d: %s is %s: %s", defect, runSeed, f.Name, f.Verdict, f.Why)
 					}
 				}

@@ -84,7 +84,10 @@ func streamActors(l plan.Load, _ uint64) (actors []Actor) {
 	count := max(followers, 1)
 	for i := range count {
 		actors = append(actors, func(ctx context.Context, s Session) {
-			c := &consumer{Session: s, load: l, batchSize: min(max(maxBatchBytes/max(l.ValueSize, 1), 1), maxBatchMessages)}
+			c := &consumer{
+				Session: s, load: l,
+				batchSize: min(max(maxBatchBytes/max(l.ValueSize, 1), 1), maxBatchMessages),
+			}
 			var from int64
 			for c.Stage() != Draining && ctx.Err() == nil {
 				if followers > 0 {

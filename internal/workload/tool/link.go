@@ -107,7 +107,7 @@ func (l *linkTracker) fromClient(c *conn, s segment) (over bool) {
 	}
 	if s.flags&(fin|rst) != 0 && !c.closed {
 		unanswered := c.pending && !c.answered && s.at-c.lastSent > promptCloseWindow
-		if unanswered || c.partlyAnswered() && s.at-c.current.done > replyIdleTimeout {
+		if unanswered || (c.partlyAnswered() && s.at-c.current.done > replyIdleTimeout) {
 			l.fail(c, s.at, "the tool closed the connection before a reply")
 		}
 		c.closed = true
@@ -138,7 +138,10 @@ func (l *linkTracker) addRequestData(c *conn, s segment) {
 			return
 		}
 		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
-		c.current = request{due: s.at - c.handshakeTime, call: s.at, outcome: history.OK, node: c.node, client: c.number}
+		c.current = request{
+			due: s.at - c.handshakeTime, call: s.at, outcome: history.OK, node: c.node,
+			client: c.number,
+		}
 		c.pending = true
 		c.answered = false
 		c.requestSize = 0
@@ -177,7 +180,8 @@ func (l *linkTracker) fromNode(c *conn, s segment) (over bool) {
 	if s.flags&rst == 0 && (s.flags&fin == 0 || seqAfter(end, c.nodeSeq) || seqAfter(c.gapEnd, c.acked)) {
 		return false
 	}
-	expectedClose := c.closed || c.requestSize <= maxCloseMessageSize && c.replies > 0 && s.at-c.lastSent <= promptCloseWindow
+	expectedClose := c.closed ||
+		(c.requestSize <= maxCloseMessageSize && c.replies > 0 && s.at-c.lastSent <= promptCloseWindow)
 	switch {
 	case !c.pending:
 	case c.partlyAnswered():
@@ -249,11 +253,11 @@ func (l *linkTracker) abandon(c *conn, at time.Duration) {
 func (l *linkTracker) expire(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {
-		return all || (c.closed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout
+		return all || ((c.closed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout)
 	}
 	for key, c := range l.conns {
 		silent := c.pending && c.answered && now-c.current.done > replyIdleTimeout
-		if dead(c) || silent && !seqAfter(c.gapEnd, c.acked) && !c.partlyAnswered() {
+		if dead(c) || (silent && !seqAfter(c.gapEnd, c.acked) && !c.partlyAnswered()) {
 			due = append(due, key)
 		}
 	}

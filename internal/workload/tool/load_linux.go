@@ -204,7 +204,8 @@ func (l *Load) supervise(ctx context.Context) {
 
 // isFinished reports whether the timeline has ended and the tool has printed the summary that covers its end.
 func (l *Load) isFinished(now time.Duration) bool {
-	return now >= l.end && (l.lastSummaryAt >= l.end || l.process == nil || now-l.end >= min(2*l.medianInterval(), lastSummaryTimeout))
+	return now >= l.end && (l.lastSummaryAt >= l.end || l.process == nil ||
+		now-l.end >= min(2*l.medianInterval(), lastSummaryTimeout))
 }
 
 func (l *Load) readLink() error {
@@ -291,7 +292,8 @@ func (l *Load) markWorking() {
 		close(l.ready)
 	}
 	if l.gapStart > l.zero && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
-		l.restartGaps = append(l.restartGaps, run.Still{Start: int64(l.gapStart - l.zero), End: int64(l.firstCall - l.zero)})
+		l.restartGaps = append(l.restartGaps,
+			run.Still{Start: int64(l.gapStart - l.zero), End: int64(l.firstCall - l.zero)})
 	}
 	l.working = true
 	l.backoff = 0

@@ -61,7 +61,7 @@ func (m *meter) add(source run.Source, r request) {
 		m.switchSource(source)
 	}
 	r.supplementary = source == run.FromLink && m.source == run.FromIntervals
-	if source != m.source && !r.supplementary || m.err != nil {
+	if (source != m.source && !r.supplementary) || m.err != nil {
 		return
 	}
 	r.due -= m.zero
@@ -144,7 +144,7 @@ func (m *meter) completeReport(t run.Tool) run.Tool {
 	if m.source == run.FromIntervals {
 		intact := !t.Multiplexed && float64(t.Dropped) <= maxDroppedShare*float64(t.Packets+t.Dropped)
 		t.LinkMean = m.usedLinkMean
-		t.LinkLatency = m.usedLinkMean || m.meanRoundTrip > 0 && intact
+		t.LinkLatency = m.usedLinkMean || (m.meanRoundTrip > 0 && intact)
 	}
 	if m.source != run.FromLink && !t.LinkLatency { // no measurement depends on the capture
 		t.Packets = 0

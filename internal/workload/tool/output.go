@@ -243,7 +243,7 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	}
 	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
 	// An ordinary JSON log line may also have an error field, so that field alone does not make a request.
-	if !hasLatency && (r.err == "" || f["ok"] == "" && p.regex == nil) {
+	if !hasLatency && (r.err == "" || (f["ok"] == "" && p.regex == nil)) {
 		return 0
 	}
 	if t, ok := parseTimestamp(f["end"]); ok {
@@ -284,7 +284,8 @@ func (p *parser) parseSummary(f map[string]string, at time.Duration, emit func(r
 			failed += n * times
 		}
 	}
-	if !ok || !hasLatency && !noLatency && count > 0 || count+failed > maxRate*max(min(length, at-p.intervalStart).Seconds(), 1) {
+	if !ok || (!hasLatency && !noLatency && count > 0) ||
+		count+failed > maxRate*max(min(length, at-p.intervalStart).Seconds(), 1) {
 		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)

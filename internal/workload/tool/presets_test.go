@@ -58,7 +58,8 @@ func TestPresetsParseRecordedToolOutput(t *testing.T) {
 
 func TestParserDoesNotTreatPercentileAsMeanLatency(t *testing.T) {
 	for label, untimed := range map[string]bool{
-		"lat (ms,95%): ": true, "p99=": true, "p(95)=": true, "99.9th percentile: ": true, "p50_ms ": true, "max ": true,
+		"lat (ms,95%): ": true, "p99=": true, "p(95)=": true, "99.9th percentile: ": true, "p50_ms ": true,
+		"max ": true,
 		"lat ": false, "p99=7 avg=": false, "cpu 95%, latency ": false, "admin ": false,
 	} {
 		p, _ := newParser(plan.Output{Regex: `n=(?P<count>\d) .*(?P<latency_ms>\d)$`})
@@ -90,7 +91,8 @@ func TestMeterRecordsLinkRoundTripsInAdditionToSummaries(t *testing.T) {
 	for _, op := range ops {
 		got += fmt.Sprintf("%s/%s %d;", op.Kind, op.Phase, op.Return-op.Due)
 	}
-	if want := "request/background 7;interval_mean/ 7;request/background 8;interval_mean/ 8;"; got != want || err != nil {
+	if want := "request/background 7;interval_mean/ 7;request/background 8;interval_mean/ 8;"; got != want ||
+		err != nil {
 		t.Errorf("history %q, %v; want %q", got, err, want)
 	}
 	if report := m.completeReport(run.Tool{}); !report.LinkLatency || !report.LinkMean || m.counts.OK != 2 {

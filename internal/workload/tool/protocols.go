@@ -104,7 +104,7 @@ func (postgres) read(b []byte) message {
 type mysql struct{}
 
 func (mysql) read(b []byte) message {
-	if len(b) < 5 || b[4] == 0xff && len(b) < 8 {
+	if len(b) < 5 || (b[4] == 0xff && len(b) < 8) {
 		return message{}
 	}
 	if b[0] >= 20 && b[0] <= 23 && b[1] == 3 && b[2] == 3 { // a TLS record
@@ -227,7 +227,7 @@ func (h *http1) read(b []byte) message {
 
 func (h *http1) statusLine(line []byte, m message) message {
 	const prefix = "HTTP/1."
-	if !hasPrefix(line, prefix[:min(len(line), len(prefix))]) || len(line) < 12 && m.size > 0 {
+	if !hasPrefix(line, prefix[:min(len(line), len(prefix))]) || (len(line) < 12 && m.size > 0) {
 		return malformed
 	}
 	if len(line) < 12 {

@@ -70,7 +70,7 @@ func TestErrorRepliesAtEverySegmentBoundary(t *testing.T) {
 	for _, tt := range replyCases {
 		for cut := range len(tt.reply) {
 			got, incomplete := readSplitReply(tt.request, tt.first, tt.reply, cut)
-			if (got == "") != (tt.want == "") || incomplete || cut == 0 && !strings.Contains(got, tt.want) {
+			if (got == "") != (tt.want == "") || incomplete || (cut == 0 && !strings.Contains(got, tt.want)) {
 				t.Errorf("%s, cut at %d: %q (incomplete: %v), want %q", tt.name, cut, got, incomplete, tt.want)
 			}
 		}
@@ -94,7 +94,8 @@ func FuzzSegmentsHideNoErrorReply(f *testing.F) {
 func TestPartialReplyDoesNotCountAsSuccess(t *testing.T) {
 	for rest, want := range map[string]history.Outcome{pgReady: history.OK, pgError: history.Fail, "": history.Unknown} {
 		var got []request
-		l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) { got = append(got, r) })
+		l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second,
+			func(r request) { got = append(got, r) })
 		reply := func(at time.Duration, seq uint32, flags byte, data string) {
 			l.expire(at, false)
 			l.add(segment{at, nodeAddr, clientAddr, seq, 0, flags, len(data), []byte(data)}, false)
@@ -121,7 +122,8 @@ func TestParserSelectsOneK6SamplePerRequest(t *testing.T) {
 		}
 		var got []int64
 		for line := range strings.Lines(lines) {
-			p.parse([]byte(line), 0, time.Time{}, func(r request) { got = append(got, (r.done - r.due).Milliseconds()) })
+			p.parse([]byte(line), 0, time.Time{},
+				func(r request) { got = append(got, (r.done - r.due).Milliseconds()) })
 		}
 		if len(got) != 1 || got[0] != want {
 			t.Errorf("where %v: latencies %v, want only %d", where, got, want)
