@@ -393,7 +393,7 @@ func (l *Load) EndAt(_ context.Context, end time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.now() >= l.end {
-		return errors.New("no load is running")
+		return workload.ErrNotRunning
 	}
 	l.end = l.zero + min(end, never-l.zero)
 	if end != clock.Never {
