@@ -5,18 +5,18 @@ import (
 	"io"
 
 	"brownout/faults"
+	"brownout/internal/livecluster"
 	"brownout/internal/session"
-	"brownout/internal/standing"
 	"brownout/internal/target/kv"
 )
 
 // Types of the run engine and of long-running clusters.
 type (
-	Options      = session.Options       // options of [Run]
-	StartOptions = standing.StartOptions // options of [StartServer]
-	Remote       = standing.Remote       // a client of a running cluster
-	Captured     = standing.Captured     // the counters that [Capture] returns
-	NoPlaceError = standing.NoPlaceError // the error for an unknown node name
+	Options      = session.Options          // options of [Run]
+	StartOptions = livecluster.StartOptions // options of [StartServer]
+	Remote       = livecluster.Remote       // a client of a running cluster
+	Captured     = livecluster.Captured     // the counters that [Capture] returns
+	NoPlaceError = livecluster.NoPlaceError // the error for an unknown node name
 )
 
 // Run runs a plan and records it in o.Dir, even after an error or an interrupt. It does not compute a verdict. An error
@@ -27,39 +27,39 @@ func Run(ctx context.Context, o Options) error {
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready.
-func StartServer(ctx context.Context, o StartOptions) error { return standing.StartServer(ctx, o) }
+func StartServer(ctx context.Context, o StartOptions) error { return livecluster.StartServer(ctx, o) }
 
 // ServeForeground runs a long-running cluster in this process until ctx ends or the cluster is stopped. It calls ready
 // once.
 func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
-	return standing.ServeForeground(ctx, o, ready)
+	return livecluster.ServeForeground(ctx, o, ready)
 }
 
 // ServeMain is the main function of the background process that runs a long-running cluster.
-func ServeMain(args []string) int { return standing.ServeMain(args) }
+func ServeMain(args []string) int { return livecluster.ServeMain(args) }
 
 // Running returns the ids of the clusters that are up on this host.
-func Running() ([]string, error) { return standing.Running() }
+func Running() ([]string, error) { return livecluster.Running() }
 
 // Connect finds the running cluster called id, or the only one if id is "".
-func Connect(id string) (*Remote, error) { return standing.Connect(id) }
+func Connect(id string) (*Remote, error) { return livecluster.Connect(id) }
 
 // Ask sends one kvserver command to a running cluster and returns the reply and the node that sent it.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
-	return standing.Ask(ctx, info, words)
+	return livecluster.Ask(ctx, info, words)
 }
 
 // Enter runs argv (a shell if empty) in the namespaces of a node or of "client", and returns its exit code.
 func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
-	return standing.Enter(ctx, info, node, argv)
+	return livecluster.Enter(ctx, info, node, argv)
 }
 
 // Probe measures the links between two nodes of a running cluster.
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
-	return standing.Probe(ctx, info, a, b, opt)
+	return livecluster.Probe(ctx, info, a, b, opt)
 }
 
 // Capture writes the frames between two nodes of a running cluster to w as pcapng, until ctx ends.
 func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
-	return standing.Capture(ctx, info, a, b, w)
+	return livecluster.Capture(ctx, info, a, b, w)
 }

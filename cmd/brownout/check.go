@@ -16,7 +16,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/txn"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/escape"
 	"brownout/internal/history"
@@ -31,8 +31,8 @@ type checkOptions struct {
 	format, model string
 	init          string
 	isolation     string
-	explainDir    string          // output directory for the diagrams of conflicts
-	history       foreign.Options // parsed from the flags format, model, init and isolation
+	explainDir    string                // output directory for the diagrams of conflicts
+	history       historyformat.Options // parsed from the flags format, model, init and isolation
 	details       bool
 	assume        []string
 }
@@ -54,7 +54,7 @@ consistency only. To check a run's history.jsonl, name the run: in the file
 alone, missing last lines cannot be detected, and reads may then appear to
 return values that were never written.
 
-` + foreign.About + `
+` + historyformat.About + `
 
 Exit codes for histories: 0 every check passed; 3 a violation; 4 undecided, or
 nothing to check; 2 not a history, a damaged history or an unsupported workload.
@@ -66,10 +66,10 @@ With several files, the precedence is 2, 3, 4, 0.`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
-			if opt.history.Format, err = foreign.ParseFormat(opt.format); err != nil {
+			if opt.history.Format, err = historyformat.ParseFormat(opt.format); err != nil {
 				return &usageError{fmt.Errorf("--%w", err)}
 			}
-			if opt.history.Model, err = foreign.ParseModel(opt.model); err != nil {
+			if opt.history.Model, err = historyformat.ParseModel(opt.model); err != nil {
 				return &usageError{fmt.Errorf("--%w", err)}
 			}
 			if opt.budget.Assume, err = judge.ParseAssumptions(opt.assume); err != nil {
@@ -116,7 +116,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 	o.term.Details = opt.details
 	onlyChecking.Store(true)
 	checker.LimitMemory()
-	var sources []foreign.Source
+	var sources []historyformat.Source
 	for _, arg := range args {
 		sources = append(sources, sourcesOf(arg, opt.history.Format)...)
 	}
@@ -212,20 +212,20 @@ func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func(
 }
 
 // sourcesOf returns the histories in arg if arg is another tool's output directory, and otherwise arg itself.
-func sourcesOf(arg string, format foreign.Format) []foreign.Source {
-	found, err := foreign.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
+func sourcesOf(arg string, format historyformat.Format) []historyformat.Source {
+	found, err := historyformat.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
-		return []foreign.Source{{Path: arg, Err: err}}
+		return []historyformat.Source{{Path: arg, Err: err}}
 	}
 	for i, src := range found {
-		if src.Clients != nil && format != "" && format != foreign.Etcd {
+		if src.Clients != nil && format != "" && format != historyformat.Etcd {
 			found[i].Err = fmt.Errorf("%s is an etcd robustness report: remove --format %s", src.Path, format)
 		}
 	}
 	return found
 }
 
-func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (checkResult, error) {
+func checkSource(ctx context.Context, o *output, src historyformat.Source, opt checkOptions) (checkResult, error) {
 	switch {
 	case src.Err != nil:
 		return checkResult{}, src.Err
@@ -236,7 +236,7 @@ func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOp
 	if err != nil {
 		return checkResult{}, err
 	}
-	opt.history.Format = foreign.Etcd
+	opt.history.Format = historyformat.Etcd
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	if err != nil {
 		return checkResult{}, withFilePosition(locate(err))
@@ -274,7 +274,7 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 		return checkResult{}, fmt.Errorf("%s is a run, whose scenario sets the level; check its history with: %s", arg,
 			suggestedCommand("check", filepath.Join(dir, run.HistoryFile), "--isolation", opt.isolation))
 	}
-	if opt.history != (foreign.Options{}) {
+	if opt.history != (historyformat.Options{}) {
 		return checkResult{}, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
 	}
 	if opt.assume != nil {
@@ -314,7 +314,7 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 		return result, o.print(c)
 	}
 	err := o.term.History(o.out, path, c)
-	if err == nil && result.code == 0 && c.Format == string(foreign.Etcd) {
+	if err == nil && result.code == 0 && c.Format == string(historyformat.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
 	return result, err

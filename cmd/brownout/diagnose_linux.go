@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 )
 
 const (
@@ -31,7 +31,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	if err := needRoot("diagnose --live"); err != nil {
 		return err
 	}
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -110,7 +110,7 @@ func fingerprint(d run.Diagnosis) string {
 }
 
 // printLive prints a live diagnosis: one line for each slowdown, or one JSON object.
-func printLive(o *output, now standing.Now) error {
+func printLive(o *output, now livecluster.Now) error {
 	at := time.Now()
 	if o.json {
 		enc := json.NewEncoder(o.out)

@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 )
 
 func down(ctx context.Context, name string) error {
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}

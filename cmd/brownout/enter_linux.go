@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 )
 
 func enter(ctx context.Context, name, node string, argv []string) error {
 	if err := needRoot("enter"); err != nil {
 		return err
 	}
-	info, inRun, err := standing.Find(ctx, name, node)
+	info, inRun, err := livecluster.Find(ctx, name, node)
 	if err != nil {
 		return err
 	}
@@ -19,7 +19,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 		fmt.Fprintf(stderr, "brownout: run %s is in progress; writes to its keys or heavy commands change its result\n",
 			info.ID)
 	}
-	code, err := standing.Enter(context.WithoutCancel(ctx), info, node, argv)
+	code, err := livecluster.Enter(context.WithoutCancel(ctx), info, node, argv)
 	if err != nil && code != 0 { // the command could not be started: print the error and exit with 127, as shells do
 		fmt.Fprintln(stderr, "brownout:", err)
 	}

@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 	"brownout/scenarios"
 )
 
 func faultAdd(ctx context.Context, name, kind string, words []string) error {
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -43,7 +43,7 @@ func faultList(ctx context.Context, name, format string) error {
 	if err != nil {
 		return err
 	}
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -66,7 +66,7 @@ func faultList(ctx context.Context, name, format string) error {
 }
 
 func faultRemove(ctx context.Context, name, id string) error {
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}

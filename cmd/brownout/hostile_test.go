@@ -17,7 +17,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/escape"
 	"brownout/internal/plan"
@@ -205,7 +205,7 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 			t.Errorf("not a line of OpenMetrics: %q", line)
 		}
 	}
-	edn, err := foreign.Read(strings.NewReader(readFileText(t, "out", res.Run+".edn")), foreign.Options{})
+	edn, err := historyformat.Read(strings.NewReader(readFileText(t, "out", res.Run+".edn")), historyformat.Options{})
 	if err != nil || !strings.Contains(edn.Ops[0].Key, hostileText) {
 		t.Fatalf("the EDN history does not have the exact key, %v", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 	"brownout/internal/target"
 )
 
@@ -13,7 +13,7 @@ import (
 func isInteractive() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
 
 // printKeptNodesHelp prints the commands for inspecting and stopping the nodes that --keep has left running.
-func printKeptNodesHelp(o *output, info standing.Info) {
+func printKeptNodesHelp(o *output, info livecluster.Info) {
 	leader := info.Nodes[0].Name
 	for _, n := range info.Nodes {
 		if n.Role == "leader" {

@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"brownout/internal/escape"
+	"brownout/internal/livecluster"
 	"brownout/internal/run/owner"
-	"brownout/internal/standing"
 )
 
 func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
@@ -33,7 +33,7 @@ func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 		defer cancel()
 	}
 	a, b := info.Pair(pair)
-	got, err := standing.Capture(ctx, info, a, b, buffered)
+	got, err := livecluster.Capture(ctx, info, a, b, buffered)
 	if err := errors.Join(err, buffered.Flush()); err != nil {
 		return unknownNodeAsUsageError(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 )
 
 func probePath(ctx context.Context, a, b string, opt probeOptions) error {
@@ -19,7 +19,7 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	if err != nil {
 		return err
 	}
-	paths, err := standing.Probe(ctx, info, a, b,
+	paths, err := livecluster.Probe(ctx, info, a, b,
 		faults.PathOptions{Ping: opt.length, Pace: opt.probesPerSecond, Goodput: opt.goodput})
 	if err != nil {
 		return unknownNodeAsUsageError(err)
@@ -53,13 +53,13 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 
 // runningClusterInfo returns the description of the running cluster called name. It needs root, and names command in
 // the error if that is missing.
-func runningClusterInfo(ctx context.Context, name, command string) (standing.Info, error) {
+func runningClusterInfo(ctx context.Context, name, command string) (livecluster.Info, error) {
 	if err := needRoot(command); err != nil {
-		return standing.Info{}, err
+		return livecluster.Info{}, err
 	}
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
-		return standing.Info{}, &usageError{err}
+		return livecluster.Info{}, &usageError{err}
 	}
 	return r.Info(ctx)
 }
@@ -67,7 +67,7 @@ func runningClusterInfo(ctx context.Context, name, command string) (standing.Inf
 // unknownNodeAsUsageError converts an error about an unknown node name into a usage error. It returns other errors
 // unchanged.
 func unknownNodeAsUsageError(err error) error {
-	if where, ok := errors.AsType[*standing.NoPlaceError](err); ok {
+	if where, ok := errors.AsType[*livecluster.NoPlaceError](err); ok {
 		return &usageError{where}
 	}
 	return err

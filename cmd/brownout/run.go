@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/standing"
 	"brownout/scenarios"
 )
 
@@ -346,7 +346,7 @@ func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool
 		newView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
 	}
 	if keep && isInteractive() {
-		opt.Hold = func(info standing.Info) bool {
+		opt.Hold = func(info livecluster.Info) bool {
 			keepingNodes.Store(true)
 			printKeptNodesHelp(o, info)
 			if printed != nil {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/analysis/trace"
 	"brownout/internal/clock"
 	"brownout/internal/history"
+	"brownout/internal/livecluster"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 )
 
 // Time limits of a live trace. liveCommandTimeout limits the command itself. traceRecordsTimeout limits the subsequent
@@ -35,7 +35,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err := needRoot("trace --live"); err != nil {
 		return err
 	}
-	r, err := standing.Connect(name)
+	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -54,7 +54,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	bounded, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout,
 		fmt.Errorf("no response within %v", liveCommandTimeout))
 	defer cancel()
-	answer, node, err := standing.Ask(bounded, info, words)
+	answer, node, err := livecluster.Ask(bounded, info, words)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/livecluster"
 	"brownout/internal/report/text"
-	"brownout/internal/standing"
 )
 
 func tryCommand() *cobra.Command {
@@ -43,7 +43,7 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 const maxRawLines = 8
 
 // printStep prints a step's command or request, its raw output, and brownout's interpretation of that output.
-func printStep(w io.Writer, s standing.Step) {
+func printStep(w io.Writer, s livecluster.Step) {
 	var lines []string
 	if asked := s.Asked + text.ShellWords(s.Argv...); asked != "" {
 		lines = strings.Split(strings.TrimSpace(asked), "\n")
@@ -73,7 +73,7 @@ func printStep(w io.Writer, s standing.Step) {
 
 // printFailure prints why "brownout try" failed: the node logs that the error does not already quote, the error, and a
 // remedy.
-func printFailure(w io.Writer, t standing.Tried) {
+func printFailure(w io.Writer, t livecluster.Tried) {
 	for _, node := range slices.Sorted(maps.Keys(t.Logs)) {
 		if !strings.Contains(t.Error, t.Logs[node]) {
 			fmt.Fprintln(w, quoteLog("the end of "+node+"'s log:\n"+t.Logs[node]))

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/internal/runner"
-	"brownout/internal/standing"
 	"brownout/scenarios"
 )
 
@@ -36,8 +36,8 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 		return err
 	}
 	keepingNodes.Store(true)
-	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.diag}
-	tried, err := standing.Try(ctx, so, func(s standing.Step) {
+	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.diag}
+	tried, err := livecluster.Try(ctx, so, func(s livecluster.Step) {
 		if !o.json {
 			printStep(o.out, s)
 		}

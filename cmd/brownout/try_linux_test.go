@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"brownout/internal/dev/needs"
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 )
 
 // echoClient is a client program that stores one value itself instead of contacting a node. It fails outside the
@@ -34,12 +34,12 @@ func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name, set string
 		code      int
-		step      standing.Step // the expected step; its Raw and Reading are matched as prefixes
+		step      livecluster.Step // the expected step; its Raw and Reading are matched as prefixes
 		remedy    string
 	}{
-		{"a client program", "seed=1", 0, standing.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
-		{"a raw answer", "seed=1", 0, standing.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
-		{"a failed init", "target.init=/bin/false", 4, standing.Step{Kind: "init"}, "command of init"},
+		{"a client program", "seed=1", 0, livecluster.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
+		{"a raw answer", "seed=1", 0, livecluster.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
+		{"a failed init", "target.init=/bin/false", 4, livecluster.Step{Kind: "init"}, "command of init"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -50,11 +50,11 @@ func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 				}
 			}
 			stdout, stderr, code := brownoutIn(t, dir, "try", "s.yaml", "--set", tt.set, "-o", "json")
-			var tried standing.Tried
+			var tried livecluster.Tried
 			if err := json.Unmarshal([]byte(stdout), &tried); err != nil || code != tt.code || tried.OK != (code == 0) {
 				t.Fatalf("exit code %d, %v\n%s%s", code, err, stdout, stderr)
 			}
-			shown := slices.ContainsFunc(tried.Steps, func(s standing.Step) bool {
+			shown := slices.ContainsFunc(tried.Steps, func(s livecluster.Step) bool {
 				return s.Kind == tt.step.Kind && s.Node == "n1" && strings.HasPrefix(s.Raw, tt.step.Raw) &&
 					strings.HasPrefix(s.Reading, tt.step.Reading)
 			})

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/standing"
 	"brownout/internal/testbed"
 	"brownout/scenarios"
 )
@@ -36,14 +36,15 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	so := standing.StartOptions{
+	so := livecluster.StartOptions{
 		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.wait, Blind: !opt.measure,
 		Progress: o.diag,
 	}
 	if opt.foreground {
-		return reportStartFailure(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
+		return reportStartFailure(livecluster.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }),
+			dir)
 	}
-	if err := standing.StartServer(ctx, so); err != nil {
+	if err := livecluster.StartServer(ctx, so); err != nil {
 		return reportStartFailure(err, dir)
 	}
 	return describeUp(ctx, o, so.Short)
@@ -92,10 +93,10 @@ func reportStartFailure(err error, dir string) error {
 // runningClusters returns a row of "brownout ls" for each cluster that is running on this host.
 func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
-	ids, _ := standing.Running() // if the list of sockets is unreadable, no cluster can be running
+	ids, _ := livecluster.Running() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
 		row := runRow{Run: id, Scenario: upVerdict, Verdict: upVerdict, Why: "belongs to another user"}
-		if r, err := standing.Connect(id); err == nil {
+		if r, err := livecluster.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
 				row.Run = filepath.Base(info.Dir)
 				row.Dir = info.Dir
@@ -109,7 +110,7 @@ func runningClusters(ctx context.Context) []runRow {
 
 // describeUp prints the nodes of a long-running cluster and examples of commands for it.
 func describeUp(ctx context.Context, o *output, id string) error {
-	r, err := standing.Connect(id)
+	r, err := livecluster.Connect(id)
 	if err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func describeUp(ctx context.Context, o *output, id string) error {
 		}
 	}
 	clusterArg := ""
-	if ids, err := standing.Running(); err == nil && len(ids) > 1 {
+	if ids, err := livecluster.Running(); err == nil && len(ids) > 1 {
 		clusterArg = " -c " + info.ID
 		fmt.Fprintf(o.diag, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
@@ -159,7 +160,7 @@ Cluster %s is up; logs and data in %s
 
 // formatLedShards returns " of shard N" with the shards that a node leads, or "" if it leads none or the cluster is not
 // sharded.
-func formatLedShards(n standing.NodeInfo) string {
+func formatLedShards(n livecluster.NodeInfo) string {
 	if n.Leads == nil {
 		return ""
 	}

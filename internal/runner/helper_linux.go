@@ -12,7 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/escape/secret"
-	"brownout/internal/standing"
+	"brownout/internal/livecluster"
 	"brownout/internal/sys/crash"
 	"brownout/internal/target"
 	"brownout/internal/wire"
@@ -57,7 +57,7 @@ func Helper(argv []string) (code int, ok bool) {
 	case "_flood":
 		return faults.FloodMain(args), true
 	case "_up":
-		return standing.ServeMain(args), true
+		return livecluster.ServeMain(args), true
 	case "kvserver":
 		return kvserverMain(args), true
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/session"
-	"brownout/internal/standing"
 	"brownout/internal/testbed"
 )
 
@@ -52,7 +52,7 @@ func (a *attempt) execute(ctx context.Context) error {
 	o.DisksFrom = a.disksFrom
 	o.Calibrated = a.calibrated
 	if a.Hold != nil {
-		o.Keep = func(info standing.Info) bool { return a.hold(ctx, info) }
+		o.Keep = func(info livecluster.Info) bool { return a.hold(ctx, info) }
 	}
 	return session.Run(ctx, o)
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/judge"
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/html"
 	"brownout/internal/report/text"
@@ -23,7 +24,6 @@ import (
 	"brownout/internal/run/owner"
 	"brownout/internal/seed"
 	"brownout/internal/session"
-	"brownout/internal/standing"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
 )
@@ -73,7 +73,7 @@ type Options struct {
 
 	// Hold reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
 	// stopped. The run is judged before Hold is called, and again at the end to detect leftover resources.
-	Hold func(standing.Info) bool
+	Hold func(livecluster.Info) bool
 
 	// disksFrom is the directory of the saved disks to start from, and calibrated is the maximum load rate that an
 	// earlier run measured. A [Series] sets them; see [session.Options].
@@ -267,7 +267,7 @@ func (a *attempt) writeResults() error {
 
 // hold judges a run whose nodes are still running. It reports whether to keep them running, which it leaves to
 // [Options.Hold] if the run did not pass.
-func (a *attempt) hold(ctx context.Context, info standing.Info) bool {
+func (a *attempt) hold(ctx context.Context, info livecluster.Info) bool {
 	a.notifyEnded()
 	code, err := a.judge(ctx, true)
 	a.held = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)

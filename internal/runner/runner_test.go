@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/judge"
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 	"brownout/internal/testbed"
 )
 
@@ -148,10 +148,10 @@ func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
 		a := &attempt{Options: Options{
 			Plan: &plan.Plan{}, Dir: copyRecordedRun(t, tt.record), ID: recordedID,
 			Judged: func(run.Result) error { judged++; return nil },
-			Hold:   func(standing.Info) bool { asked = true; return tt.held },
+			Hold:   func(livecluster.Info) bool { asked = true; return tt.held },
 		}}
 		ctx, cancel := context.WithCancelCause(t.Context())
-		if held := a.hold(ctx, standing.Info{}); held != tt.held || asked != tt.asked {
+		if held := a.hold(ctx, livecluster.Info{}); held != tt.held || asked != tt.asked {
 			t.Errorf("%s: held %v, asked %v; want %+v", tt.record, held, asked, tt)
 		}
 		want := a.result.ExitCode

@@ -16,12 +16,12 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
+	"brownout/internal/livecluster"
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
-	"brownout/internal/standing"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/target/program"
@@ -42,10 +42,10 @@ type Options struct {
 	Exe    string // path of this binary
 	Argv   []string
 
-	Pair  *Pair                    // shared with the other run of a comparison; may be nil
-	Watch bool                     // stop at the first violation that the online checker finds
-	Keep  func(standing.Info) bool // called at the end; reports whether to keep the nodes running; may be nil
-	Event func(run.Event)          // receives each event; may be nil
+	Pair  *Pair                       // shared with the other run of a comparison; may be nil
+	Watch bool                        // stop at the first violation that the online checker finds
+	Keep  func(livecluster.Info) bool // called at the end; reports whether to keep the nodes running; may be nil
+	Event func(run.Event)             // receives each event; may be nil
 	// receives telemetry samples one at a time, and misses some if it is slow; may be nil
 	Sample func(run.Sample)
 	Status func(workload.Progress) // receives the load's progress twice a second; may be nil
@@ -336,8 +336,11 @@ func (s *session) startEnterServer(ctx context.Context) {
 	}
 }
 
-func (s *session) server() *standing.Server {
-	return &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
+func (s *session) server() *livecluster.Server {
+	return &livecluster.Server{
+		ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster,
+		Nemesis: s.nemesis,
+	}
 }
 
 // diskConfig returns the disk setup for the nodes. slowfs adds latency, so by default it is skipped if the target

@@ -6,8 +6,8 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/faultfs"
+	"brownout/internal/livecluster"
 	"brownout/internal/plan"
-	"brownout/internal/standing"
 )
 
 type plainTarget struct{ cluster.Target }
@@ -45,7 +45,7 @@ func TestDiskConfigUsesSlowFSOnlyWhenNeeded(t *testing.T) {
 			}},
 		}
 		if tt.kept {
-			s.Keep = func(standing.Info) bool { return true }
+			s.Keep = func(livecluster.Info) bool { return true }
 		}
 		if got := s.diskConfig().Disk; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -155,7 +155,7 @@ func TestUnsortedHistoryFileIsCheckedInCallOrder(t *testing.T) {
 	for second, wantViolation := range map[int]bool{6: false, 4: true} {
 		file := opLine(2, "put", fmt.Sprintf(`"value":"v2","data":{"reply":{"revision":%d}}`, second)) +
 			opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
-		c, err := History(t.Context(), strings.NewReader(file), foreign.Options{}, Options{})
+		c, err := History(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
 		if err != nil || (ConsistencyVerdict(c) == run.Violation) != wantViolation {
 			t.Errorf("revision %d after 5: %+v, error %v", second, c, err)
 		}
@@ -168,7 +168,7 @@ func TestMalformedHistoryFileReturnsError(t *testing.T) {
 		"duplicate id":          inspect + inspect,
 		"is not in model lease": inspect + opLine(2, "put", `"value":"v1"`),
 	} {
-		_, err := History(t.Context(), strings.NewReader(file), foreign.Options{}, Options{})
+		_, err := History(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
 		}

@@ -7,20 +7,20 @@ import (
 	"io"
 
 	"brownout/checker"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
-func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
+func History(ctx context.Context, r io.Reader, format historyformat.Options, opt Options) (run.Consistency, error) {
 	kv := checker.NewKeyValue()
 	defer kv.Close()
 	file := newHistoryFile(kv, format.Model, opt.Assume)
 	defer file.rangeReads.Close()
 	format.NegativeBalances = opt.Assume.NegativeBalances
 	transactions := &txnFile{format: format, addOther: file.add}
-	h, err := foreign.Stream(r, format, transactions.add)
+	h, err := historyformat.Stream(r, format, transactions.add)
 	if err == nil {
 		err = transactions.finish(&h)
 	}
@@ -40,11 +40,11 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	limits := opt.checkerOptions()
 	limits.Untimed = h.Untimed
 	limits.Names = &h
-	limits.Lock = h.Model == foreign.Mutex
+	limits.Lock = h.Model == historyformat.Mutex
 	var res checker.Result
 	var findings []checker.Finding
 	weaker := kv.Levels
-	if h.Format == foreign.Brownout {
+	if h.Format == historyformat.Brownout {
 		findings, err = kv.Findings(ctx, limits)
 		res = kv.Consistency()
 	} else {
@@ -74,7 +74,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	for i := range c.Violations {
 		v := &c.Violations[i]
 		v.Untimed = h.Untimed
-		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil &&
+		if h.Model == historyformat.CASRegister && h.Format != historyformat.Brownout && format.Init == nil &&
 			v.Label == "phantom value" {
 			v.Context = append(v.Context, "if that was the initial value, set it with --init")
 		}

@@ -13,7 +13,7 @@ import (
 	"brownout/checker/queue"
 	"brownout/checker/stream"
 	"brownout/checker/watch"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -55,7 +55,7 @@ func (a Assumptions) watchOptions() watch.Options {
 // every operation is kept: range reads in rangeReads, and the others in the key-value checker.
 type historyFile struct {
 	kv     *checker.KeyValue
-	model  foreign.Model // "" as long as all operations belong to the kv workload
+	model  historyformat.Model // "" as long as all operations belong to the kv workload
 	assume Assumptions
 
 	n              int
@@ -68,16 +68,16 @@ type historyFile struct {
 	hasWatches     bool // the history has a watcher, or the user selected the watch model
 }
 
-func newHistoryFile(kv *checker.KeyValue, model foreign.Model, a Assumptions) *historyFile {
+func newHistoryFile(kv *checker.KeyValue, model historyformat.Model, a Assumptions) *historyFile {
 	return &historyFile{
 		kv: kv, model: model, assume: a, revisions: watch.NewRevisions(a.watchOptions()), lastCall: math.MinInt64,
-		hasWatches: model == foreign.Watch,
+		hasWatches: model == historyformat.Watch,
 	}
 }
 
 func (f *historyFile) add(op *history.Op) {
 	if in := op.Kind.Row().Workloads; f.model == "" && len(in) == 1 && in[0] != "kv" {
-		f.model = foreign.Model(in[0])
+		f.model = historyformat.Model(in[0])
 	}
 	f.hasWatches = f.hasWatches || op.Kind == history.Watch || op.Kind == history.Poll
 	f.hasData = f.hasData || op.Data != ""
@@ -123,7 +123,7 @@ func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 }
 
 // checkWorkload checks a history of watches, leases or streams. Its verdict is that of the worst check.
-func (f *historyFile) checkWorkload(ctx context.Context, h *foreign.History) (run.Consistency, error) {
+func (f *historyFile) checkWorkload(ctx context.Context, h *historyformat.History) (run.Consistency, error) {
 	ops := f.kv.All()
 	if len(ops)+len(f.rangePositions) != f.n || f.rangeReads.Err() != nil {
 		return run.Consistency{}, errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
@@ -175,11 +175,11 @@ func consistencyOfChecks(checks []run.Check) run.Consistency {
 
 func (f *historyFile) newWorkloadChecker() checker.Checker {
 	switch f.model {
-	case foreign.Lease:
+	case historyformat.Lease:
 		return lease.New(lease.Options{Monitored: f.assume.NoFaults})
-	case foreign.Queue:
+	case historyformat.Queue:
 		return queue.New()
-	case foreign.Messages:
+	case historyformat.Messages:
 		return stream.New(stream.Options{})
 	default:
 		opt := f.assume.watchOptions()

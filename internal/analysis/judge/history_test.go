@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -44,7 +44,7 @@ func TestHistoryDetectsModelAndRequiresEvidenceToPass(t *testing.T) {
 		{"a read of another key", "kv", put(1, 1) + line(2, "get", "k2", `"result":null`), Assumptions{}, run.Inconclusive},
 		{"a revision falls", "kv", put(1, 2) + put(2, 1), Assumptions{}, run.Violation},
 	} {
-		c, err := History(t.Context(), strings.NewReader(tt.file), foreign.Options{}, Options{Assume: tt.assume})
+		c, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{}, Options{Assume: tt.assume})
 		if err != nil || c.Model != tt.model || ConsistencyVerdict(c) != tt.want {
 			t.Errorf("%s: %+v, error %v; want %s in model %s", tt.name, c, err, tt.want, tt.model)
 		}

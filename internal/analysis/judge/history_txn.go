@@ -8,7 +8,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/txn"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -16,7 +16,7 @@ import (
 // A txnFile receives a history in brownout's own format. The first operation shows whether the history consists of
 // transactions, which are checked without copying or sorting them.
 type txnFile struct {
-	format    foreign.Options
+	format    historyformat.Options
 	addOther  func(*history.Op) // receives the operations if the history is not transactional
 	checker   *txn.Checker      // nil if the history is not transactional
 	n         int
@@ -25,7 +25,7 @@ type txnFile struct {
 
 func (f *txnFile) add(op *history.Op) {
 	isTxn := op.Kind == history.Transact || op.Kind == history.Query
-	if f.n == 0 && (f.format.Model == foreign.ListAppend || (f.format.Model == "" && isTxn)) {
+	if f.n == 0 && (f.format.Model == historyformat.ListAppend || (f.format.Model == "" && isTxn)) {
 		f.checker = txn.New(txn.Options{Levels: []txn.Level{cmp.Or(f.format.Isolation, txn.Serializable)}})
 	}
 	switch {
@@ -42,14 +42,14 @@ func (f *txnFile) add(op *history.Op) {
 
 // finish attaches the transaction checker to h if the history is transactional. It returns an error for a mixed history
 // or a misplaced --isolation flag.
-func (f *txnFile) finish(h *foreign.History) error {
+func (f *txnFile) finish(h *historyformat.History) error {
 	switch {
 	case f.invalidOp != nil:
 		return &history.LineError{Line: h.Line(f.invalidOp.Index), Err: errors.New(f.invalidOp.Why)}
 	case f.checker != nil:
-		h.Model = foreign.ListAppend
-		h.Own = foreign.CheckOfTransactions(f.checker)
-	case f.format.Isolation != "" && h.Model != foreign.ListAppend && (f.n > 0 || len(h.Ops) > 0 || h.Own != nil):
+		h.Model = historyformat.ListAppend
+		h.Own = historyformat.CheckOfTransactions(f.checker)
+	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.n > 0 || len(h.Ops) > 0 || h.Own != nil):
 		return errors.New("--isolation applies only to list-append transactions, and this history has none: " +
 			"remove the flag")
 	}
@@ -57,7 +57,7 @@ func (f *txnFile) finish(h *foreign.History) error {
 }
 
 // checkWithOwnChecker checks a history that comes with its own checker: transactions, bank accounts, sets or counters.
-func checkWithOwnChecker(ctx context.Context, h *foreign.History) (run.Consistency, error) {
+func checkWithOwnChecker(ctx context.Context, h *historyformat.History) (run.Consistency, error) {
 	findings, err := h.Own.Findings(ctx)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: errors.New(e.Why)}
@@ -70,7 +70,7 @@ func checkWithOwnChecker(ctx context.Context, h *foreign.History) (run.Consisten
 				c.Output = append(c.Output, "if transfers may overdraw an account, add --assume negative-balances")
 			}
 		}
-		if h.Model == foreign.Bank && f.Verdict == checker.Unknown {
+		if h.Model == historyformat.Bank && f.Verdict == checker.Unknown {
 			c.Why += "; set it with --init"
 		}
 		checks = append(checks, c)

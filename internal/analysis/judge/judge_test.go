@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -708,13 +708,13 @@ func TestStandaloneHistoryVerdicts(t *testing.T) {
 		{"what was there at the start", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, err := History(t.Context(), strings.NewReader(tt.in), foreign.Options{}, Options{})
+			c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
 			if got := ConsistencyVerdict(c); err != nil || got != tt.want {
 				t.Errorf("History = %s (%+v), %v; want %s", got, c, err, tt.want)
 			}
 		})
 	}
-	if _, err := History(t.Context(), strings.NewReader(put+put), foreign.Options{}, Options{}); err == nil ||
+	if _, err := History(t.Context(), strings.NewReader(put+put), historyformat.Options{}, Options{}); err == nil ||
 		!strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
 		t.Errorf("History of a number used twice = %v", err)
 	}
@@ -734,7 +734,7 @@ func TestConflictTextUsesNotationOfHistoryFile(t *testing.T) {
 		{"a swap of what never was", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
-		c, err := History(t.Context(), strings.NewReader(tt.in), foreign.Options{}, Options{})
+		c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
 		if err != nil || len(c.Violations) == 0 || !strings.Contains(c.Violations[0].Text, tt.want) {
 			t.Errorf("%s: %+v, %v; want %q", tt.name, c.Violations, err, tt.want)
 		}

@@ -19,7 +19,7 @@ var judgingPackages = paths(`checker internal/analysis internal/campaign/compare
 	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
 
 // enginePackages are the live packages that execute plans.
-var enginePackages = paths("internal/observe internal/session internal/standing internal/testbed")
+var enginePackages = paths("internal/observe internal/session internal/livecluster internal/testbed")
 
 // livePackages are the packages that need Linux and root.
 var livePackages = append(paths(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target

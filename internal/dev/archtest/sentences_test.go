@@ -22,8 +22,8 @@ var foreignMessageReaders = []string{
 	"internal/sys/nospace/",   // errors of the kernel
 	"cmd/brownout/usage.go",   // errors of cobra and the kernel
 
-	"internal/analysis/foreign/etcd_report.go", // errors of encoding/json
-	"kvserver/config.go",                       // errors of encoding/json
+	"internal/analysis/historyformat/etcd_report.go", // errors of encoding/json
+	"kvserver/config.go",                             // errors of encoding/json
 }
 
 // sentenceParsers lists the functions that search the text of brownout's own messages. Do not add entries.

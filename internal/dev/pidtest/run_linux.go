@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/livecluster"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 	"brownout/internal/sys/proc"
 )
 
@@ -114,7 +114,7 @@ func (t *scorer) score(name, culprit, node string, d run.Diagnosis) error {
 
 // scoreCluster injects faults into the nodes of "brownout up", and scores a diagnosis that is given only their pids.
 func (t *scorer) scoreCluster(ctx context.Context) (err error) {
-	var info standing.Info
+	var info livecluster.Info
 	if err := t.brownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func exited(pid string) bool {
 
 // heal removes the faults of a cluster, and reports whether all were verified.
 func (t *scorer) heal(ctx context.Context, cluster string) (verified bool, err error) {
-	var faults []standing.FaultState
+	var faults []livecluster.FaultState
 	err = t.brownout(ctx, &faults, "fault", "ls", "-c", cluster)
 	verified = true
 	for _, f := range faults {

@@ -11,7 +11,7 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 
 	"brownout/checker"
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -47,8 +47,8 @@ func TestEDNReadsBack(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		got, err := foreign.Read(&b, foreign.Options{})
-		if err != nil || got.Format != foreign.EDN || got.Model != foreign.KV {
+		got, err := historyformat.Read(&b, historyformat.Options{})
+		if err != nil || got.Format != historyformat.EDN || got.Model != historyformat.KV {
 			t.Fatalf("%s: %s of model %s, %v", name, got.Format, got.Model, err)
 		}
 		if len(got.Ops) != len(want) {

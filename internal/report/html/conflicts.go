@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
@@ -26,7 +26,7 @@ func conflictDiagrams(fsys fs.FS, r run.Result) (out []Conflict, err error) {
 			continue
 		}
 		drawn[v.Label] = true
-		diagram, diagramErr := text.NewDiagram(v, r.Faults, foreign.Words{})
+		diagram, diagramErr := text.NewDiagram(v, r.Faults, historyformat.Words{})
 		if diagramErr != nil {
 			err = fmt.Errorf("%s: %w", run.ResultFile, diagramErr)
 		}

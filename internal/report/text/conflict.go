@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	hist "brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -52,7 +52,7 @@ func describeStaleRead(v run.Conflict) string {
 	if read.Kind != hist.Get || write.Return > read.Call {
 		return ""
 	}
-	var terms foreign.Words
+	var terms historyformat.Words
 	written := string(write.Kind)
 	if write.Value != nil {
 		written += " " + formatValue(terms, write.Value, false)

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/escape"
 	hist "brownout/internal/history"
 	"brownout/internal/quantity"
@@ -39,7 +39,7 @@ type DiagramBar struct {
 }
 
 // NewDiagram lays out a violation. If it returns an error, the diagram is usable but has no timeline.
-func NewDiagram(v run.Conflict, faults []run.Fault, terms foreign.Words) (Diagram, error) {
+func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (Diagram, error) {
 	d := Diagram{
 		Heading: joinNonEmpty(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
 		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again, Cycle: newCycle(v),
@@ -89,7 +89,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms foreign.Words) (Diagra
 }
 
 // describeOp returns an operation's kind, values, outcome and node as a phrase.
-func describeOp(terms foreign.Words, o *hist.Op) string {
+func describeOp(terms historyformat.Words, o *hist.Op) string {
 	return terms.Kind(o) + opValuesAndOutcome(terms, o) + withLabel(" on ", o.Node)
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	"brownout/internal/escape"
 	hist "brownout/internal/history"
 	"brownout/internal/run"
@@ -39,7 +39,7 @@ func writeViolations(dir string, r run.Result) error {
 	if len(all) == 0 {
 		return nil
 	}
-	terms := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
+	terms := historyformat.Words{Format: historyformat.Format(c.Format), Model: historyformat.Model(c.Model)}
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ type opBar struct {
 
 // drawTimeline returns an SVG image of a conflict. It draws the operations as bars over time, with the active faults
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
-func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms foreign.Words) []byte {
+func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms historyformat.Words) []byte {
 	from, to := v.At, v.At
 	first := v.At // earliest call of a client; excludes the initial value, which has no real time
 	for i := range core {
@@ -258,7 +258,7 @@ func explanationLines(v *run.Conflict) (lines []string) {
 }
 
 // opTooltip returns the tooltip of an operation's bar: its id, client, times and outcome.
-func opTooltip(v *run.Conflict, o *hist.Op, terms foreign.Words) string {
+func opTooltip(v *run.Conflict, o *hist.Op, terms historyformat.Words) string {
 	if o.Client < 0 {
 		return "initial value"
 	}
@@ -276,7 +276,7 @@ func formatConflictTime(v *run.Conflict, t int64) string {
 
 // formatValue formats a value and abbreviates a long one. whole is true if s is a key's entire value, and false if it
 // is only an appended part.
-func formatValue(terms foreign.Words, s *string, whole bool) string {
+func formatValue(terms historyformat.Words, s *string, whole bool) string {
 	text := terms.Value(s, whole)
 	switch {
 	case text == "" && s == nil:
@@ -292,7 +292,7 @@ func formatValue(terms foreign.Words, s *string, whole bool) string {
 }
 
 // opLabel returns the label of an operation's bar in an SVG timeline.
-func opLabel(terms foreign.Words, o *hist.Op) string {
+func opLabel(terms historyformat.Words, o *hist.Op) string {
 	if o.Client < 0 {
 		return formatValue(terms, o.Value, true) // the row's name already marks this as the initial value
 	}
@@ -304,8 +304,8 @@ func opLabel(terms foreign.Words, o *hist.Op) string {
 }
 
 // opValuesAndOutcome returns the values and the outcome of an operation, each preceded by a space.
-func opValuesAndOutcome(terms foreign.Words, o *hist.Op) (out string) {
-	lock := terms.Model == foreign.Mutex // lock operations have no values worth printing
+func opValuesAndOutcome(terms historyformat.Words, o *hist.Op) (out string) {
+	lock := terms.Model == historyformat.Mutex // lock operations have no values worth printing
 	switch {
 	case lock:
 	case o.Kind == hist.CAS:

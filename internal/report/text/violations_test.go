@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/historyformat"
 	hist "brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -74,13 +74,14 @@ func TestViolationsWritesJSONAndSVGAndHTML(t *testing.T) {
 func TestUntimedTimelineShowsLineNumbers(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
-	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, foreign.Words{}))
+	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, historyformat.Words{}))
 	for _, want := range []string{"line 1 to line 41", ">line 1<", ">line 41<", `width="818.2"`} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("lacks %q:\n%s", want, svg)
 		}
 	}
-	if svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg,
+	if svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41}, core, nil,
+		historyformat.Words{})); strings.Contains(svg,
 		"line 1") {
 		t.Errorf("of a history with times:\n%s", svg)
 	}
@@ -104,7 +105,7 @@ func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
 	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil,
-		foreign.Words{Format: "edn"}))
+		historyformat.Words{Format: "edn"}))
 	for want, n := range map[string]int{
 		">process 7<": 1, ">process 9<": 1, "conflicting operations": 1,
 		"url(#head0)": 2 + 1, "url(#head1)": 1 + 1,

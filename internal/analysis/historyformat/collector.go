@@ -1,0 +1,247 @@
+package historyformat
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"brownout/checker"
+	"brownout/checker/invariant"
+	"brownout/checker/txn"
+	"brownout/internal/history"
+)
+
+// These models are Jepsen workloads that have a dedicated check instead of a linearizability check.
+const (
+	ListAppend Model = "list-append"
+	Bank       Model = "bank"
+	Set        Model = "set"
+	Counter    Model = "counter"
+)
+
+// setOrCounter is the provisional model of a history with :add operations, until a read shows whether it is a set or a
+// counter.
+const setOrCounter Model = "set or counter"
+
+// hasOwnCheck reports whether m has a dedicated check instead of a linearizability check.
+func (m Model) hasOwnCheck() bool {
+	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
+}
+
+// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability. Ops and Keys are the
+// size of the history, and Findings runs the check.
+type OwnCheck struct {
+	Ops, Keys int
+	Findings  func(context.Context) ([]checker.Finding, error)
+}
+
+// detectOwnCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
+// check. Otherwise it returns "".
+func detectOwnCheckModel(first []record) (m Model) {
+	readsMaps := false
+	onlyReads := true
+	for _, r := range first {
+		d, _ := r.value.(dict)
+		if d == nil || d[":process"] == nemesis {
+			continue
+		}
+		f := nameOf(d[":f"])
+		steps := stepsOf(d[":value"])
+		switch {
+		case slices.Contains(steps, "append"):
+			return ListAppend
+		case slices.Contains(steps, "w"), slices.Contains(steps, "write"):
+			return ""
+		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step of the transaction read a list
+			m = ListAppend
+		case f == "transfer":
+			return Bank
+		case f == "add":
+			m = cmp.Or(m, setOrCounter)
+		case workloadByFunction[f] == "counter":
+			return Counter
+		}
+		_, isMap := d[":value"].(dict)
+		readsMaps = readsMaps || isMap
+		onlyReads = onlyReads && isRead(d)
+	}
+	if readsMaps && onlyReads {
+		return Bank
+	}
+	return m
+}
+
+// A clientEvent is the invocation or the completion of a client's operation.
+type clientEvent struct {
+	line    int
+	time    int64 // the event's :time in ns; -1 if it has none
+	process int64
+	typ, f  string
+	value   any        // the event's :value; nil for a transaction
+	steps   []txn.Step // the steps of a transaction; valid until the next event is read
+}
+
+func (h *clientEvent) errorf(format string, args ...any) error {
+	return &history.LineError{Line: h.line, Err: fmt.Errorf(format, args...)}
+}
+
+// A collectedOp is an invocation together with its outcome.
+type collectedOp struct {
+	invariant.Op
+	clientEvent
+	result     any // the :value of the completion, if that is :ok
+	resultLine int
+}
+
+// A collector pairs invocations with completions for a model that has a dedicated check.
+type collector struct {
+	*builder // provides the history and the events' timestamps
+	opt      Options
+	pending  map[int64]*collectedOp // operations in flight, by process
+	lastID   int64
+
+	completionsOnly bool // the history has no invocations, as in Elle's examples
+	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
+	lists           *listAppend
+	ops             []*collectedOp // the finished operations, for every model except list-append
+}
+
+func newCollector(b *builder, opt Options, first []record) *collector {
+	c := &collector{builder: b, opt: opt, pending: map[int64]*collectedOp{}}
+	if b.h.Model == ListAppend {
+		c.completionsOnly = !slices.ContainsFunc(first, func(r record) bool {
+			d, _ := r.value.(dict)
+			return d[":type"] == keyword(":invoke") && d[":process"] != nemesis
+		})
+		c.oneProcess = !slices.ContainsFunc(first, func(r record) bool {
+			d, _ := r.value.(dict)
+			return d[":process"] != nil
+		})
+		c.lists = newListAppend(opt.Isolation, c.completionsOnly)
+	}
+	return c
+}
+
+// parseEvent returns the client event in r, or nil if r is an event of the nemesis.
+func (c *collector) parseEvent(r record) (*clientEvent, error) {
+	if h, scanned := r.value.(*clientEvent); scanned {
+		h.line = r.line
+		return h, nil
+	}
+	d, _ := r.value.(dict)
+	if c.lists != nil && d != nil && d[":f"] == nil {
+		d[":f"] = keyword(":txn")
+	}
+	if c.oneProcess && d != nil && d[":process"] == nil {
+		d[":process"] = int64(0)
+	}
+	e, err := eventHeader(r.line, r.value)
+	if e == nil {
+		return nil, err
+	}
+	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
+	if e.time != nil {
+		h.time = *e.time
+	}
+	switch {
+	case c.lists == nil && d[":key"] != nil:
+		h.value = []any{d[":key"], d[":value"]}
+	case c.lists == nil:
+		h.value = d[":value"]
+	case h.typ == "invoke" || h.typ == "ok" || c.completionsOnly:
+		err = c.lists.readSteps(h, d[":value"])
+	}
+	return h, err
+}
+
+// addRecord opens an operation if r is an invocation, and finishes the operation if r is a completion.
+func (c *collector) addRecord(r record) error {
+	h, err := c.parseEvent(r)
+	if h == nil || err != nil {
+		return err
+	}
+	e := event{line: h.line}
+	if h.time >= 0 {
+		e.time = &h.time
+	}
+	now, err := c.eventTime(&e)
+	if err != nil {
+		return err
+	}
+	op := c.pending[h.process]
+	switch {
+	case h.typ == "invoke" && op != nil:
+		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.f, op.line)
+	case h.typ == "invoke":
+		c.pending[h.process] = c.newOp(h, now)
+		return nil
+	case op == nil && c.completionsOnly:
+		op = c.newOp(h, now)
+	case op == nil:
+		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.f)
+	case op.f != h.f:
+		return h.errorf("process %d completes a :%s, but its operation of line %d is a :%s", h.process, h.f,
+			op.line, op.f)
+	}
+	delete(c.pending, h.process)
+	op.Return = now
+	switch h.typ {
+	case "fail":
+		op.Outcome = history.Fail
+	case "ok":
+		if !slices.EqualFunc(op.steps, h.steps, sameRequest) {
+			return h.errorf("process %d completes other steps than it invoked on line %d", h.process, op.line)
+		}
+		op.Outcome = history.OK
+		op.steps = h.steps
+		op.result = h.value
+		op.resultLine = h.line
+	}
+	c.storeOp(op)
+	return nil
+}
+
+// newOp returns the operation that h invokes. Its ID is its line number, or the next free number if the line has
+// several operations.
+func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
+	c.lastID = max(int64(h.line), c.lastID+1)
+	op := &collectedOp{
+		Op:          invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown},
+		clientEvent: *h,
+	}
+	op.steps = slices.Clone(h.steps)
+	return op
+}
+
+// storeOp passes op to the list-append checker, or saves it for the invariant check.
+func (c *collector) storeOp(op *collectedOp) {
+	if c.lists == nil {
+		c.ops = append(c.ops, op)
+		return
+	}
+	c.h.Lines = append(c.h.Lines, op.line)
+	c.lists.AddTransaction(&txn.Transaction{
+		ID: op.ID, Call: op.Call, Return: op.Return, Outcome: op.Outcome, Steps: op.steps,
+	})
+}
+
+// finish stores the operations that never completed and sets [History.Own].
+func (c *collector) finish() error {
+	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
+		c.storeOp(c.pending[process])
+	}
+	if c.opt.Init != nil && *c.opt.Init != "nil" && c.h.Model != Bank {
+		return fmt.Errorf("--init: model %s starts empty", c.h.Model)
+	}
+	if c.lists != nil {
+		c.h.Own = CheckOfTransactions(c.lists.Checker)
+		return nil
+	}
+	finding, err := c.checkInvariant()
+	c.h.Own = &OwnCheck{Ops: len(c.ops), Findings: func(context.Context) ([]checker.Finding, error) {
+		return []checker.Finding{finding}, nil
+	}}
+	return err
+}

@@ -1,0 +1,224 @@
+package historyformat
+
+import (
+	"bufio"
+	"io"
+	"iter"
+	"math"
+)
+
+// A record is one event as parsed from the file, before a model interprets it.
+type record struct {
+	line  int
+	value any // a dict, or a *clientEvent from the txnScanner; any other type means that the file is damaged
+}
+
+// records iterates over the records of a file. The iteration ends after the first error.
+type records = iter.Seq2[record, error]
+
+// recordsOf turns read into an iterator. read must pass each record to yield until yield returns false.
+func recordsOf(read func(yield func(record) bool) error) records {
+	return func(yield func(record, error) bool) {
+		if err := read(func(r record) bool { return yield(r, nil) }); err != nil {
+			yield(record{}, err)
+		}
+	}
+}
+
+// ednRecords yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list. The
+// scanner may be nil.
+func ednRecords(br *bufio.Reader, json bool, scanner *txnScanner) records {
+	r := &ednReader{br: br, line: 1, json: json}
+	return recordsOf(func(yield func(record) bool) error { return r.readEvents(scanner, yield) })
+}
+
+func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) error {
+	c, err := r.next()
+	if err == io.EOF {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var end byte
+	start := r.line
+	switch c {
+	case '[':
+		end = ']'
+	case '(':
+		end = ')'
+	default:
+		r.unread(c)
+	}
+	for {
+		c, err := r.next() // skip white space, so that r.line is the line on which the event begins
+		if err == io.EOF && end == 0 {
+			return nil
+		}
+		if err == io.EOF {
+			return r.errorf("the file ends, but the bracket opened on line %d is not closed", start)
+		}
+		if err != nil {
+			return err
+		}
+		if c == end && end != 0 {
+			break
+		}
+		r.unread(c)
+		line := r.line
+		r.eventLine = line
+		if h := scanner.next(r); h != nil {
+			if !yield(record{line, h}) {
+				return nil
+			}
+			continue
+		}
+		v, err := r.readValue()
+		switch {
+		case err == io.EOF && end == 0: // the rest of the file was a value that #_ discards
+			return nil
+		case err == errClosingBracket:
+			if c, _ := r.next(); c == end && end != 0 {
+				return expectEOF(r)
+			}
+			return r.errorf("unmatched closing bracket")
+		case err == io.EOF:
+			return r.truncatedError()
+		case err != nil:
+			return err
+		}
+		if r.json {
+			v = asEDN(v)
+		}
+		if !yield(record{line, v}) {
+			return nil
+		}
+	}
+	return expectEOF(r)
+}
+
+// expectEOF returns an error if anything follows the list of events.
+func expectEOF(r *ednReader) error {
+	if c, err := r.next(); err != io.EOF {
+		if err != nil {
+			return err
+		}
+		return r.errorf("%q after the end of the history", c)
+	}
+	return nil
+}
+
+// nemesis is the Jepsen process that injects faults. It is not a client.
+const nemesis keyword = ":nemesis"
+
+// eventHeader parses the fields that all models share. It returns nil for an event of the nemesis.
+func eventHeader(line int, v any) (*event, error) {
+	e := &event{line: line}
+	d, ok := v.(dict)
+	if !ok {
+		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", formatEDN(v))
+	}
+	for _, k := range []string{":process", ":type", ":f"} {
+		if _, ok := d[k]; !ok {
+			return nil, e.errorf("%s is missing", k)
+		}
+	}
+	if d[":process"] == nemesis {
+		return nil, nil
+	}
+	// do not skip an unknown process: other processes may read its writes
+	if _, client := d[":process"].(int64); !client {
+		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesis)
+	}
+	e.proc = formatEDN(d[":process"])
+	typ, _ := d[":type"].(keyword)
+	switch typ {
+	case ":invoke", ":ok", ":fail", ":info":
+		e.typ = string(typ[1:])
+	default:
+		return nil, e.errorf(":type %s: want :invoke, :ok, :fail or :info", formatEDN(d[":type"]))
+	}
+	if t, ok := d[":time"]; ok && t != nil {
+		n, ok := t.(int64)
+		if !ok || n < 0 || n > math.MaxInt64/2 {
+			return nil, e.errorf(":time %s: want ns from the start", formatEDN(t))
+		}
+		e.time = &n
+	}
+	f, ok := d[":f"].(keyword)
+	if !ok {
+		return nil, e.errorf(":f %s: want a keyword", formatEDN(d[":f"]))
+	}
+	e.f = string(f)
+	return e, nil
+}
+
+// ednEvent converts a parsed map to an event. It returns nil for an event of the nemesis.
+func ednEvent(h *History, line int, v any) (*event, error) {
+	e, err := eventHeader(line, v)
+	if e == nil {
+		return nil, err
+	}
+	d := v.(dict)
+	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) &&
+		(e.typ == "invoke" || e.typ == "ok") {
+		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
+			"these; --model mutex ignores the value", abbreviate([]byte(formatEDN(v))))
+	}
+	if h.isCASMismatch(d) {
+		e.typ = "mismatch"
+	}
+	if e.typ == "fail" || e.typ == "info" {
+		return e, nil // the value of a :fail or :info event carries no information
+	}
+	if e.typ == "ok" && d[":value"] == nil && !isRead(d) {
+		e.omitsValue = true
+		return e, nil
+	}
+	return e, e.parseOperation(h, d)
+}
+
+// parseOperation fills in e.op from the key and the value of the event.
+func (e *event) parseOperation(h *History, d dict) error {
+	value := d[":value"]
+	key := d[":key"]
+	if ((h.Model == KV && h.Format != KVLog) || h.keyedLists) && key == nil {
+		pair, ok := value.([]any)
+		if !ok || len(pair) != 2 || pair[0] == nil {
+			return e.errorf(":value %s: model %s needs :key or [key value]", formatEDN(value), h.Model)
+		}
+		key = pair[0]
+		value = pair[1]
+	}
+	if key != nil && (h.Model == CASRegister || h.Model == Mutex) {
+		return e.errorf(":key %s: a %s has no keys; --model kv reads registers by key", formatEDN(key), h.Model)
+	}
+	if key != nil {
+		e.op.Key = formatKey(key, h.Format != KVLog)
+	}
+	if h.hasVersions && value != nil {
+		pair, ok := value.([]any)
+		if !ok || len(pair) != 2 {
+			return e.errorf(":value %s: want [version value], as in the first operation", formatEDN(value))
+		}
+		if e.version, ok = pair[0].(int64); (!ok && pair[0] != nil) || e.version < 0 {
+			return e.errorf(":value %s: want [version value], with a number as the version", formatEDN(value))
+		}
+		value = pair[1]
+	}
+	return e.parseForModel(h, e.f, value)
+}
+
+// isCASMismatch reports whether d is a cas that failed because the register held another value than the expected one.
+// In a Jepsen log, that is a failed cas without an error.
+func (h *History) isCASMismatch(d dict) bool {
+	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
+		return false
+	}
+	value := d[":value"]
+	if pair, ok := value.([]any); ok && len(pair) == 2 && h.Model == KV {
+		value = pair[1]
+	}
+	pair, ok := value.([]any)
+	return ok && len(pair) == 2 && !h.hasVersions
+}

@@ -1,0 +1,124 @@
+package historyformat
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"brownout/checker"
+)
+
+// An etcdReport builds a report of etcd's robustness tests with only the fields that the reader needs.
+type etcdReport struct {
+	strings.Builder
+	now int
+}
+
+func (r *etcdReport) op(client int, input, output string) *etcdReport {
+	r.now += 10
+	fmt.Fprintf(r, "{\n  \"ClientId\": %d,\n  \"Input\": {%s},\n  \"Call\": %d,\n  \"Output\": {%s},\n  \"Return\": %d\n}\n", client, input, r.now, output, r.now+5)
+	return r
+}
+
+const putStep = `{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q}}}`
+
+func (r *etcdReport) put(key, value string, rev int) *etcdReport {
+	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+		fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
+}
+
+func (r *etcdReport) timedOutPut(key, value string) *etcdReport {
+	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+		`"Error":"timed out"`)
+}
+
+func (r *etcdReport) del(key string, deleted int) *etcdReport {
+	return r.op(2, fmt.Sprintf(`"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"delete-operation","Delete":{"Key":%q}}]}`, key), fmt.Sprintf(`"Txn":{"Results":[{"Deleted":%d}]},"Revision":9`, deleted))
+}
+
+func (r *etcdReport) cas(key string, rev int, value string, swapped bool) *etcdReport {
+	results := "{}"
+	if !swapped {
+		results = ""
+	}
+	return r.op(2, fmt.Sprintf(`"Type":"txn","Txn":{"Conditions":[{"Key":%q,"ExpectedRevision":%d}],"OperationsOnSuccess":[`+putStep+`]}`, key, rev, key, value),
+		fmt.Sprintf(`"Txn":{"Failure":%v,"Results":[%s]},"Revision":%d`, !swapped, results, rev+1))
+}
+
+// read appends a range request. found lists the returned keys as triples of key, value and revision.
+func (r *etcdReport) read(request string, found ...any) *etcdReport {
+	var kvs []string
+	for i := 0; i < len(found); i += 3 {
+		kvs = append(kvs, fmt.Sprintf(`{"Key":%q,"Value":{"Value":%q},"ModRevision":%d}`, found[i:i+3]...))
+	}
+	return r.op(3, `"Type":"range","Range":{`+request+`}`,
+		fmt.Sprintf(`"Range":{"KVs":[%s],"Count":%d},"Revision":9`, strings.Join(kvs, ","), len(kvs)))
+}
+
+func TestEtcdReports(t *testing.T) {
+	start := func() *etcdReport { return new(etcdReport) }
+	const a, all = `"Start":"a"`, `"Start":"a","End":"z"`
+	for _, tt := range []struct {
+		name string
+		in   *etcdReport
+		want checker.Verdict
+	}{
+		{"a read of what was put", start().put("a", "1", 2).read(a, "a", "1", 2), linearizable},
+		{"a stale read", start().put("a", "1", 2).put("a", "2", 3).read(a, "a", "1", 2), notLinearizable},
+		{"a value that no client wrote", start().put("a", "1", 2).read(a, "a", "7", 2), notLinearizable},
+		{"a lost key", start().put("a", "1", 2).read(a), notLinearizable},
+		{"a read of the past is left out", start().put("a", "1", 2).put("a", "2", 3).read(a+`,"Revision":2`, "a", "1", 2), linearizable},
+		{"a put that timed out may be there", start().timedOutPut("a", "1").put("b", "2", 3).read(a, "a", "1", 2), linearizable},
+		{"or come later", start().timedOutPut("a", "1").read(a).read(a, "a", "1", 2), linearizable},
+		{"a list of all", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), linearizable},
+		{"a list that lacks a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), notLinearizable},
+		{"a list of only some", start().put("a", "1", 2).put("b", "2", 3).op(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
+			`"Range":{"KVs":[{"Key":"a","Value":{"Value":"1"},"ModRevision":2}],"Count":2}`), linearizable},
+		{"a delete", start().put("a", "1", 2).del("a", 1).read(a), linearizable},
+		{"a delete that is not seen", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), notLinearizable},
+		{"a delete of what is there, which found nothing", start().put("a", "1", 2).del("a", 0), notLinearizable},
+		{"a swap", start().put("a", "1", 2).cas("a", 2, "2", true).read(a, "a", "2", 3), linearizable},
+		{"a swap of an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", true), notLinearizable},
+		{"a refused swap", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", false).read(a, "a", "3", 3), linearizable},
+		{"a refused match", start().put("a", "1", 2).cas("a", 2, "2", false), notLinearizable},
+		{"a refused match of a value written twice", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), linearizable},
+		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
+		{
+			"a transaction of two puts, one lost",
+			start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep+","+putStep, "a", "1", "b",
+				"2")+`]}`, `"Txn":{"Results":[{},{}]},"Revision":2`).
+				read(all, "a", "1", 2), notLinearizable,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			h, err := Read(strings.NewReader(tt.in.String()), Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := checkLinearizability(t, h); got != tt.want || h.Format != Etcd {
+				t.Errorf("%s of format %s, want %s of etcd\n%+v", got, h.Format, tt.want, h.Ops)
+			}
+		})
+	}
+	for _, tt := range []struct {
+		name string
+		in   string
+		line int
+		want string
+	}{
+		{"the end of no lease", start().put("a", "1", 2).op(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
+		{"what other clients wrote, without them", start().read(a).read(a, "a", "1", 2).String(), 8, "the files of all clients"},
+		{"another request", start().op(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
+		{"no answer", start().op(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},
+		{"no time", strings.Replace(start().put("a", "1", 2).String(), `"Call"`, `"call2"`, 1), 1, "Call is missing"},
+		{"back in time", strings.Replace(start().put("a", "1", 2).String(), `"Call": 10`, `"Call": 99`, 1), 1, "Call 99, Return 15"},
+		{"a torn file", start().put("a", "1", 2).String() + `{"ClientId": 1, "In`, 8, "ends in the middle"},
+		{"no JSON", start().put("a", "1", 2).String() + "{\n]", 9, "invalid character"},
+	} {
+		_, err := Read(strings.NewReader(tt.in), Options{})
+		if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d: ", tt.line)) ||
+			!strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %v; want line %d with %q", tt.name, err, tt.line, tt.want)
+		}
+	}
+}

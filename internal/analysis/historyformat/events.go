@@ -1,0 +1,240 @@
+package historyformat
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+
+	"brownout/internal/history"
+)
+
+// An event is the invocation or the completion of an operation.
+type event struct {
+	line           int
+	time           *int64
+	proc           string
+	typ            string // "invoke", "ok", "fail", "info", or "mismatch" for a cas that found another value
+	f              string // the event's :f, as written in the file
+	op             history.Op
+	unconstrained  bool  // the completion does not constrain the state, so the operation is dropped
+	version        int64 // the version that was written or read; 0 if the event has none
+	omitsValue     bool  // the completion does not repeat the value of the invocation
+	ignoredNilRead bool  // the event is a read of nil, which this history ignores
+}
+
+// A builder pairs invocations with completions and adds the resulting operations to a History.
+type builder struct {
+	h               *History
+	openOps         map[string]int    // by process: the index in h.Ops of its operation in flight
+	openFunctions   map[string]string // by process: the :f of its operation in flight
+	clientNumbers   map[string]int    // by process: its client number, if that differs from the process number
+	renumberedCount int               // how many clients have been given a temporary negative number
+	maxClient       int               // the highest client number so far
+	dropped         []bool
+	opVersions      []int64 // by operation index: the version of the operation's value, or 0 if it has none
+	lastTime        int64   // the time of the latest event
+	lastLine        int     // the line of the latest event
+	sawFirstEvent   bool    // set once the first event has determined h.Untimed
+}
+
+func newBuilder(h *History) *builder {
+	return &builder{
+		h: h, openOps: map[string]int{}, openFunctions: map[string]string{},
+		clientNumbers: map[string]int{}, lastTime: -1,
+	}
+}
+
+// addInitialState records the state before the first event as a write by the special client -1.
+func (b *builder) addInitialState(init *string) error {
+	var v string
+	switch {
+	case init != nil && *init == "nil" && b.h.Model != Mutex:
+		return nil
+	case init != nil && (b.h.Model == KV || b.h.Model == AppendList || b.h.Model == Mutex):
+		return fmt.Errorf("--init: model %s starts %s", b.h.Model,
+			map[Model]string{KV: "absent", AppendList: "empty", Mutex: "free"}[b.h.Model])
+	case init != nil:
+		v = *init
+	case b.h.startsAsZero():
+		v = "0"
+	case b.h.Model == Mutex:
+		v = mutexFree
+	default:
+		return nil
+	}
+	b.add(history.Op{
+		Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1,
+		Error: "the initial state",
+	}, 0)
+	return nil
+}
+
+func (b *builder) add(op history.Op, line int) {
+	op.ID = int64(line)
+	if n := len(b.h.Ops); n > 0 { // keep IDs unique if several operations share a line
+		op.ID = max(op.ID, b.h.Ops[n-1].ID+1)
+	}
+	op.Due = op.Call
+	b.h.Ops = append(b.h.Ops, op)
+	b.h.Lines = append(b.h.Lines, line)
+	b.dropped = append(b.dropped, false)
+	if b.h.hasVersions {
+		b.opVersions = append(b.opVersions, 0)
+	}
+}
+
+// addEvent opens an operation if e is an invocation, and finishes the operation if e is a completion.
+func (b *builder) addEvent(e *event) error {
+	t, err := b.eventTime(e)
+	if err != nil {
+		return err
+	}
+	i, open := b.openOps[e.proc]
+	if e.typ == "invoke" {
+		if open {
+			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.proc, e.f,
+				b.h.Lines[i])
+		}
+		e.op.Client = b.clientOf(e.proc)
+		e.op.Outcome = history.Unknown
+		e.op.Call = t
+		e.op.Return = t
+		b.openOps[e.proc] = len(b.h.Ops)
+		b.openFunctions[e.proc] = e.f
+		b.add(e.op, e.line)
+		return nil
+	}
+	if !open {
+		return e.errorf("process %s completes a %s that it did not invoke", e.proc, e.f)
+	}
+	op := &b.h.Ops[i]
+	if b.openFunctions[e.proc] != e.f {
+		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i],
+			b.openFunctions[e.proc])
+	}
+	delete(b.openOps, e.proc)
+	op.Return = t
+	switch e.typ {
+	case "ok", "mismatch":
+		if e.omitsValue {
+			e.op = *op
+		}
+		if err := e.checkMatchesInvocation(op, b.h.Lines[i]); err != nil {
+			return err
+		}
+		op.Outcome = history.OK
+		op.Result = e.op.Result
+		op.Swapped = op.Kind == history.CAS
+		if op.Swapped {
+			op.Result = op.Expect
+		}
+		if e.typ == "mismatch" {
+			op.Swapped = false
+			op.Blind = true
+			op.Result = nil
+		}
+		b.dropped[i] = e.unconstrained
+		if b.h.hasVersions {
+			b.opVersions[i] = e.version
+		}
+		if e.ignoredNilRead {
+			b.h.NilReads++
+		}
+	case "fail":
+		op.Outcome = history.Fail
+	default: // the outcome is unknown, so the process's later operations need a new client number
+		b.renumberedCount++
+		b.clientNumbers[e.proc] = -1 - b.renumberedCount
+	}
+	return nil
+}
+
+// checkMatchesInvocation returns an error if the completion e does not match op, which was invoked on the given line.
+func (e *event) checkMatchesInvocation(op *history.Op, line int) error {
+	if op.Kind != e.op.Kind || op.Key != e.op.Key {
+		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc,
+			e.op.Kind, e.op.Key, line, op.Kind, op.Key)
+	}
+	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
+		if (op.Kind != history.Get && (v.asked == nil) != (v.done == nil)) ||
+			(v.asked != nil && v.done != nil && *v.asked != *v.done) {
+			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind,
+				stringOrNil(v.done), line, stringOrNil(v.asked))
+		}
+	}
+	return nil
+}
+
+func stringOrNil(s *string) string {
+	if s == nil {
+		return "nil"
+	}
+	return *s
+}
+
+// eventTime returns the time of an event: its :time, or its line number if the history has no times.
+//
+// The order in the file is the order of the events, whatever their times are. Clocks may be coarse, may always read 0,
+// or may be read before an event gets its place in the history, as Jepsen did until 2020. Each event is therefore
+// placed at least 1 ns after the previous one.
+func (b *builder) eventTime(e *event) (int64, error) {
+	if !b.sawFirstEvent {
+		b.sawFirstEvent = true
+		b.h.Untimed = e.time == nil
+		b.lastLine = e.line
+	}
+	if b.h.Untimed != (e.time == nil) {
+		return 0, e.errorf("only some operations have a :time (line %d)", b.lastLine)
+	}
+	recorded := int64(e.line)
+	if !b.h.Untimed {
+		recorded = *e.time
+	}
+	b.lastTime = max(recorded, b.lastTime+1)
+	b.lastLine = e.line
+	return b.lastTime, nil
+}
+
+// clientOf returns the client number of a process. This is normally the process number, so that explanations match the
+// file. A process that continued after an operation with an unknown outcome gets a number below -1, which finish
+// replaces with a number that no process has.
+func (b *builder) clientOf(proc string) int {
+	if n, ok := b.clientNumbers[proc]; ok {
+		return n
+	}
+	n, err := strconv.Atoi(proc)
+	if err != nil || n < 0 || n > math.MaxInt32 {
+		b.renumberedCount++
+		n = -1 - b.renumberedCount
+		b.clientNumbers[proc] = n
+		return n
+	}
+	b.maxClient = max(b.maxClient, n)
+	return n
+}
+
+// finish removes the operations that do not constrain the state, and assigns the final client numbers.
+func (b *builder) finish() {
+	if b.h.hasVersions {
+		b.useVersions()
+	}
+	n := 0
+	for i := range b.h.Ops {
+		if b.dropped[i] {
+			b.h.Dropped++
+			continue
+		}
+		b.h.Ops[n] = b.h.Ops[i]
+		b.h.Lines[n] = b.h.Lines[i]
+		if c := &b.h.Ops[n].Client; *c < -1 {
+			*c = b.maxClient - *c - 1
+		}
+		n++
+	}
+	b.h.Ops = b.h.Ops[:n]
+	b.h.Lines = b.h.Lines[:n]
+}
+
+func (e *event) errorf(format string, args ...any) error {
+	return &history.LineError{Line: e.line, Err: fmt.Errorf(format, args...)}
+}

@@ -1,0 +1,95 @@
+package historyformat
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"strconv"
+
+	"brownout/checker"
+	"brownout/checker/txn"
+)
+
+// A listAppend passes Jepsen's transactions to the transaction checker. The checker accepts only integer elements, so
+// other elements are encoded as integers below minLiteralElement.
+type listAppend struct {
+	*txn.Checker
+	numbers map[string]int64
+	texts   []string
+}
+
+// minLiteralElement is the lowest integer element that is passed to the checker unchanged.
+const minLiteralElement = math.MinInt64 / 2
+
+func newListAppend(level txn.Level, noRealTime bool) *listAppend {
+	l := &listAppend{numbers: map[string]int64{}}
+	levels := []txn.Level{cmp.Or(level, txn.Serializable)}
+	l.Checker = txn.New(txn.Options{Levels: levels, NoRealTime: noRealTime, Value: l.formatElement})
+	return l
+}
+
+// CheckOfTransactions wraps a checker that has received a whole history.
+func CheckOfTransactions(c *txn.Checker) *OwnCheck {
+	ops, keys := c.Size()
+	return &OwnCheck{Ops: ops, Keys: keys, Findings: func(ctx context.Context) ([]checker.Finding, error) {
+		return c.Findings(ctx, checker.Options{})
+	}}
+}
+
+func (l *listAppend) encodeElement(v any) int64 {
+	if n, ok := v.(int64); ok && n >= minLiteralElement {
+		return n
+	}
+	text := formatEDN(v)
+	if l.numbers[text] == 0 {
+		l.numbers[text] = math.MinInt64 + int64(len(l.texts))
+		l.texts = append(l.texts, text)
+	}
+	return l.numbers[text]
+}
+
+func (l *listAppend) formatElement(n int64) string {
+	if n >= minLiteralElement {
+		return strconv.FormatInt(n, 10)
+	}
+	return l.texts[n-math.MinInt64]
+}
+
+// readSteps reads a value such as [[:append 5 1] [:r 5 [1]]]. An operation without a value, such as :init, has no steps.
+func (l *listAppend) readSteps(h *clientEvent, value any) error {
+	const want = "want [:append key value] or [:r key list]"
+	steps, ok := value.([]any)
+	if !ok && (value != nil || h.f == "txn") {
+		return h.errorf(":value %s is not a list of steps: %s", abbreviate([]byte(formatEDN(value))), want)
+	}
+	for _, v := range steps {
+		parts, _ := v.([]any)
+		if len(parts) == 2 && h.typ != "ok" { // only an :ok completion must include the list that a read returned
+			parts = []any{parts[0], parts[1], nil}
+		}
+		if len(parts) != 3 {
+			return h.errorf("step %s: %s", abbreviate([]byte(formatEDN(v))), want)
+		}
+		step := txn.Step{Key: formatKey(parts[1], true)}
+		switch f := nameOf(parts[0]); {
+		case f == "append" && parts[2] != nil:
+			step.Append = true
+			step.Value = l.encodeElement(parts[2])
+		case (f == "r" || f == "read") && (parts[2] == nil || isList(parts[2])):
+			list, _ := parts[2].([]any)
+			for _, element := range list {
+				step.List = append(step.List, l.encodeElement(element))
+			}
+		case f == "w" || f == "write":
+			return unsupportedWorkloadError(h.line, "rw-register", want)
+		default:
+			return h.errorf("step %s: %s", abbreviate([]byte(formatEDN(v))), want)
+		}
+		h.steps = append(h.steps, step)
+	}
+	return nil
+}
+
+func sameRequest(a, b txn.Step) bool {
+	return a.Key == b.Key && a.Append == b.Append && a.Value == b.Value
+}

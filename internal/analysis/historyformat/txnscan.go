@@ -1,0 +1,200 @@
+package historyformat
+
+import (
+	"bytes"
+	"slices"
+
+	"brownout/checker/txn"
+)
+
+// A txnScanner is a fast path for the usual events of a list-append history, in EDN or JSON. It leaves everything else,
+// and every error, to the [ednReader].
+type txnScanner struct {
+	enabled, json bool
+
+	text   []byte
+	pos    int
+	event  clientEvent
+	values []int64
+	fields [][]byte
+}
+
+// next consumes the reader's next event and returns it, or consumes nothing and returns nil.
+func (s *txnScanner) next(r *ednReader) *clientEvent {
+	if s == nil || !s.enabled {
+		return nil
+	}
+	s.text, _ = r.br.Peek(r.br.Buffered()) // cannot fail, because it peeks only at buffered bytes
+	s.pos = 0
+	s.json = r.json
+	s.event = clientEvent{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
+	s.values = s.values[:0]
+	s.fields = s.fields[:0]
+	if !s.skip('{') || !s.readItemsUntil('}', s.field) || s.event.process < 0 || s.event.typ == "" ||
+		len(s.event.steps) == 0 {
+		return nil
+	}
+	r.line += bytes.Count(s.text[:s.pos], []byte("\n"))
+	_, _ = r.br.Discard(s.pos) // cannot fail, because the bytes were just peeked
+	return &s.event
+}
+
+func (s *txnScanner) field() (ok bool) {
+	name := s.name()
+	if name == nil || slices.ContainsFunc(s.fields, func(seen []byte) bool { return bytes.Equal(seen, name) }) {
+		return false
+	}
+	s.fields = append(s.fields, name)
+	switch string(name) {
+	case "process":
+		s.event.process, ok = s.number()
+	case "time":
+		s.event.time, ok = s.number()
+	case "f":
+		ok = string(s.name()) == "txn"
+	case "type":
+		s.event.typ, ok = eventTypes[string(s.name())]
+	case "value":
+		ok = s.skip('[') && s.readItemsUntil(']', s.step)
+	default:
+		ok = s.atom() || (s.skip('[') && s.readItemsUntil(']', s.atom))
+	}
+	return ok
+}
+
+var eventTypes = map[string]string{"invoke": "invoke", "ok": "ok", "fail": "fail", "info": "info"}
+
+func (s *txnScanner) step() (ok bool) {
+	if !s.skip('[') {
+		return false
+	}
+	f := s.name()
+	step := txn.Step{Key: s.key(), Append: string(f) == "append"}
+	if step.Append {
+		step.Value, ok = s.number()
+	} else if string(f) == "r" {
+		from := len(s.values)
+		ok = s.null() || (s.skip('[') && s.readItemsUntil(']', s.element))
+		step.List = s.values[from:]
+	}
+	s.event.steps = append(s.event.steps, step)
+	return ok && step.Key != "" && s.skip(']')
+}
+
+// key reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
+func (s *txnScanner) key() string {
+	quoted := s.peek() == '"'
+	from := s.pos
+	if quoted {
+		if text := s.quoted(); text != nil {
+			return formatKey(ednString(text), true)
+		}
+	} else if _, ok := s.number(); ok || s.name() != nil {
+		return string(s.text[from:s.pos])
+	}
+	return ""
+}
+
+func (s *txnScanner) element() bool {
+	n, ok := s.number()
+	s.values = append(s.values, n)
+	return ok
+}
+
+func (s *txnScanner) atom() bool {
+	_, ok := s.number()
+	return ok || s.quoted() != nil || s.name() != nil || s.null()
+}
+
+// readItemsUntil calls item until it reaches the closing bracket end. It reports whether all calls succeeded.
+func (s *txnScanner) readItemsUntil(end byte, item func() bool) bool {
+	for !s.skip(end) {
+		if !item() {
+			return false
+		}
+	}
+	return true
+}
+
+// peek skips separators and returns the next byte, or 0.
+func (s *txnScanner) peek() byte {
+	for ; s.pos < len(s.text); s.pos++ {
+		if c := s.text[s.pos]; !isSeparator(c) && (c != ':' || !s.json) {
+			return c
+		}
+	}
+	return 0
+}
+
+func isSeparator(c byte) bool { return c == ' ' || c == ',' || c == '\n' || c == '\r' || c == '\t' }
+
+func (s *txnScanner) skip(c byte) bool {
+	if s.peek() != c {
+		return false
+	}
+	s.pos++
+	return true
+}
+
+// endTokenAt advances to the offset end if a token ends there, and reports whether it advanced. The methods below use
+// it to consume either a whole token or nothing.
+func (s *txnScanner) endTokenAt(end int) bool {
+	if end >= len(s.text) || (!isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}') {
+		return false
+	}
+	s.pos = end
+	return true
+}
+
+// number reads up to 18 digits without a leading zero.
+func (s *txnScanner) number() (n int64, ok bool) {
+	first := s.peek()
+	end := s.pos
+	for ; end < len(s.text) && s.text[end]-'0' < 10; end++ {
+		n = 10*n + int64(s.text[end]-'0')
+	}
+	digits := end - s.pos
+	return n, (digits == 1 || (digits > 1 && digits <= 18 && first != '0')) && s.endTokenAt(end)
+}
+
+func (s *txnScanner) null() bool {
+	word := "nil"
+	if s.json {
+		word = "null"
+	}
+	return s.peek() == 'n' && bytes.HasPrefix(s.text[s.pos:], []byte(word)) && s.endTokenAt(s.pos+len(word))
+}
+
+// name reads an EDN keyword or, in JSON, the equivalent string.
+func (s *txnScanner) name() []byte {
+	if s.json {
+		return s.quoted()
+	}
+	if s.peek() != ':' {
+		return nil
+	}
+	from := s.pos + 1
+	end := from
+	for end < len(s.text) && (s.text[end]-'a' < 26 || s.text[end]-'0' < 10 || s.text[end] == '-') {
+		end++
+	}
+	if end == from || !s.endTokenAt(end) {
+		return nil
+	}
+	return s.text[from:end]
+}
+
+// quoted reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for anything else.
+func (s *txnScanner) quoted() []byte {
+	if s.peek() != '"' {
+		return nil
+	}
+	from := s.pos + 1
+	for end := from; end < len(s.text) && s.text[end] < 0x80 && s.text[end] != '\\' && s.text[from] != ':'; end++ {
+		if s.text[end] == '"' {
+			s.pos = end + 1
+			return s.text[from:end]
+		}
+	}
+	return nil
+}

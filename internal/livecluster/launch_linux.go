@@ -1,0 +1,284 @@
+package livecluster
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/clock"
+	"brownout/internal/escape/secret"
+	"brownout/internal/faultfs"
+	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/run/owner"
+	"brownout/internal/telemetry"
+	"brownout/internal/testbed"
+	"brownout/internal/undo"
+)
+
+// StartOptions are the options of a long-running cluster.
+type StartOptions struct {
+	Plan *plan.Plan // only its target, network and seed are used
+	// Dir is the directory for the cluster's logs and data.
+	Dir string
+	// Short is the short id that names the cluster and its host resources.
+	Short string
+	// Exe is the binary from which helper processes are started.
+	Exe   string
+	Wait  time.Duration // timeout for the nodes to become ready; 0 means the target's start_timeout
+	Blind bool          // disables telemetry and probe requests, and therefore [Remote.Diagnose]
+
+	Progress io.Writer // receives a line for each long wait during startup; may be nil
+}
+
+// StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
+func StartServer(ctx context.Context, o StartOptions) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	return cmd.Process.Release()
+}
+
+// ServeForeground runs a long-running cluster until ctx ends or the cluster is stopped. It calls ready once the cluster
+// has started.
+func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	ready()
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	return cmd.Wait()
+}
+
+// startServer starts the server process of a cluster, and waits until the cluster is ready or has failed.
+func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
+	cmd, report, err := serverCommand(o)
+	if err != nil {
+		return nil, err
+	}
+	defer report.Close()
+	// Start a new session, so that closing the terminal cannot leave the cluster half stopped, and Ctrl-C reaches only
+	// the command that started the server.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start cluster: %w", err)
+	}
+	for _, f := range cmd.ExtraFiles {
+		f.Close()
+	}
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	rep, err := o.awaitStart(report)
+	if err != nil {
+		_ = cmd.Wait()
+		log := filepath.Join(o.Dir, "up.log")
+		err := fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", log)
+		return nil, errors.Join(err, context.Cause(ctx))
+	}
+	if rep.Error == "" {
+		return cmd, nil
+	}
+	_ = cmd.Wait() // wait, so that the server has exited before its failure is reported
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if rep.Unsupported {
+		return nil, unsupportedError(rep.Error)
+	}
+	return nil, errors.New(rep.Error)
+}
+
+// awaitStart returns the server's final startup reply. It prints the progress messages that precede that reply.
+func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
+	replies := json.NewDecoder(bufio.NewReader(report))
+	for {
+		var rep reply
+		if err := replies.Decode(&rep); err != nil || rep.Note == "" {
+			return rep, err
+		}
+		if o.Progress != nil {
+			fmt.Fprintln(o.Progress, rep.Note)
+		}
+	}
+}
+
+// serverCommand prepares the server process of a long-running cluster. The process reads its plan from stdin, because
+// plan.json lacks the secrets, and reports its startup on the returned pipe.
+func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
+	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
+		return nil, nil, err
+	}
+	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	log, err := os.OpenFile(filepath.Join(o.Dir, "up.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	defer log.Close()
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(),
+		fmt.Sprintf("-blind=%t", o.Blind))
+	cmd.Stdin = bytes.NewReader(plan.Encode(o.Plan))
+	cmd.Env = append(os.Environ(), secret.Environ()...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.ExtraFiles = []*os.File{w}
+	return cmd, r, nil
+}
+
+// ServeMain is the main function of the server process of a long-running cluster.
+func ServeMain(args []string) int {
+	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
+	dir := fl.String("dir", "", "run directory")
+	id := fl.String("id", "", "short id")
+	wait := fl.Duration("wait", 0, "readiness timeout")
+	blind := fl.Bool("blind", false, "do not measure the cluster")
+	if err := fl.Parse(args); err != nil {
+		return 2
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ready := os.NewFile(3, "ready")
+	unix.CloseOnExec(3)
+	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
+		// If the cluster had already become ready, the pipe is closed, and the error reaches only the log.
+		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
+		fmt.Fprintln(os.Stderr, "brownout:", secret.Mask(err.Error()))
+		return 1
+	}
+	return 0
+}
+
+// serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
+func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
+	if err := owner.Adopt(dir); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, owner.Release(dir)) }()
+	p := new(plan.Plan)
+	if err := json.NewDecoder(os.Stdin).Decode(p); err != nil {
+		return fmt.Errorf("read the plan: %w", err)
+	}
+	events, err := testbed.NewEventLog(filepath.Join(dir, run.EventsFile), nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, events.Close()) }()
+	cfg, err := testbed.Config(p)
+	if err != nil {
+		return err
+	}
+	cfg.NewAddresses = true // the user may inject any fault, including an address change
+	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
+	c := clock.At(clock.Raw())
+	events.Start(c)
+	cfg.Emit = func(e run.Event) {
+		events.Emit(e)
+		if e.Type == run.Note {
+			// fails harmlessly once the cluster is up and the pipe is closed
+			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text})
+		}
+	}
+	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
+	return withCluster(ctx, o, cfg,
+		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
+}
+
+// withCluster starts a cluster whose disks support every fault, calls use, and stops the cluster.
+func withCluster(
+	ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error,
+) (err error) {
+	if emit := cfg.Emit; emit != nil && o.Progress != nil {
+		cfg.Emit = func(e run.Event) {
+			emit(e)
+			if e.Type == run.Note {
+				fmt.Fprintln(o.Progress, e.Text)
+			}
+		}
+	}
+	journal, err := undo.Create(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, journal.Unwind()) }()
+	cfg.ID = o.Short
+	cfg.Dir = o.Dir
+	cfg.Exe = o.Exe
+	cfg.Journal = journal
+	cfg.Ready = cmp.Or(o.Wait, cfg.Ready)
+	cfg.Disk = cluster.DiskAny
+	cfg.Keep = &faultfs.Keep{Torn: true, Names: true}
+	if o.Plan.Target.Disk == plan.DiskPlain {
+		cfg.Disk = cluster.DiskPlain
+	}
+	cl, err := cluster.Up(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("start cluster: %w", err)
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), testbed.StopTimeout)
+		defer cancel()
+		err = errors.Join(err, cl.Down(ctx))
+	}()
+	for _, n := range cl.Boxes() {
+		// ends provisioning; if a disk cannot simulate power loss, a fault that needs it reports the error
+		_ = n.ArmDisk(ctx, true)
+	}
+	return use(cl)
+}
+
+// serveCluster writes to the pipe ready that the cluster is up, and then serves requests until the cluster is stopped.
+func serveCluster(
+	ctx context.Context, o StartOptions, cl *cluster.Cluster, c clock.Clock, emit func(run.Event), ready *os.File,
+) error {
+	p := o.Plan
+	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
+		Cluster: cl, Clock: c, Seed: p.Seed, Emit: emit, Network: p.Network, Exe: o.Exe,
+	})
+	if err != nil {
+		return err
+	}
+	h := &Server{ID: o.Short, Kind: p.Target.Kind, Dir: o.Dir, Cluster: cl, Nemesis: nemesis}
+	if !o.Blind {
+		h.prober = &prober{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
+		h.watcher = &observe.Watcher{
+			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.prober.run,
+			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
+			Leader: func() string { return cl.Leaders()[0] },
+		}
+	}
+	l, err := h.Listen()
+	if err != nil {
+		return err
+	}
+	if err := json.NewEncoder(ready).Encode(reply{ID: o.Short}); err != nil {
+		l.Close()
+		return err
+	}
+	ready.Close()
+	return h.Hold(ctx, l)
+}

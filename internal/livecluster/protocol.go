@@ -1,0 +1,133 @@
+// Package livecluster implements long-running clusters: the server process that runs a cluster (brownout up), and the
+// client that other commands use to inspect the cluster, enter its nodes and inject faults.
+package livecluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// This file defines the protocol between a cluster's server (see ServeMain) and the commands that control it. Each
+// connection carries one JSON request and one JSON reply. The Unix socket is abstract, so it leaves no file behind.
+
+// A request is a message from a command to a cluster's server.
+type request struct {
+	// info, add, list, remove, diagnose or down; a run in progress accepts only enter
+	Verb     string      `json:"verb"`
+	Fault    *plan.Fault `json:"fault,omitempty"`
+	ID       string      `json:"id,omitempty"`
+	BlackBox bool        `json:"blackbox,omitempty"`
+}
+
+// A reply is the server's response to a request, or its report during startup.
+type reply struct {
+	Error       string       `json:"error,omitempty"`
+	Unsupported bool         `json:"unsupported,omitempty"`
+	Info        *Info        `json:"info,omitempty"`
+	Faults      []FaultState `json:"faults,omitempty"`
+	ID          string       `json:"id,omitempty"`
+	Now         *Now         `json:"now,omitempty"`
+	Note        string       `json:"note,omitempty"` // a progress message during startup; more replies follow
+}
+
+// Now is the live diagnosis of a running cluster. Its times are relative to the cluster's start.
+type Now struct {
+	Up        time.Duration `json:"up_ns"`
+	Known     bool          `json:"known"` // whether there is enough data for a baseline
+	Diagnosis run.Diagnosis `json:"diagnosis"`
+	// Passive is true if the target has no client. Latency is then measured from the user's own requests on the
+	// clients' link.
+	Passive bool `json:"passive,omitempty"`
+}
+
+// An unsupportedError is an error from the server that matches [errors.ErrUnsupported].
+type unsupportedError string
+
+func (c unsupportedError) Error() string        { return string(c) }
+func (c unsupportedError) Is(target error) bool { return target == errors.ErrUnsupported }
+
+// Info describes a running cluster.
+type Info struct {
+	ID     string     `json:"id"`
+	PID    int        `json:"pid"` // pid of the cluster's server process
+	Dir    string     `json:"dir"`
+	Client string     `json:"client_netns"` // path of the clients' network namespace
+	Hosts  string     `json:"hosts"`        // path of a hosts(5) file with the nodes' names
+	Target string     `json:"target"`       // target kind
+	Shards int        `json:"shards"`       // number of shards
+	Nodes  []NodeInfo `json:"nodes"`
+	Cache  *NodeInfo  `json:"cache,omitempty"` // the downstream cache, if any
+}
+
+// all returns the nodes of all groups.
+func (i Info) all() []NodeInfo {
+	if i.Cache == nil {
+		return i.Nodes
+	}
+	return append(slices.Clip(i.Nodes), *i.Cache)
+}
+
+// node returns the node called name, or a [NoPlaceError].
+func (i Info) node(name string) (NodeInfo, error) {
+	var names []string
+	for _, n := range i.all() {
+		if n.Name == name {
+			return n, nil
+		}
+		names = append(names, n.Name)
+	}
+	msg := fmt.Sprintf("cluster %s has no node %q; it has %s and client", i.ID, name, strings.Join(names, ", "))
+	return NodeInfo{}, &NoPlaceError{msg}
+}
+
+// Pair splits "n1-n2" into two names. Names may contain dashes themselves, as in "db-1-db-2". If no split gives two
+// nodes, it splits at the first dash.
+func (i Info) Pair(text string) (a, b string) {
+	known := func(name string) bool { _, err := i.node(name); return err == nil || name == "client" }
+	for at, c := range text {
+		if c == '-' && known(text[:at]) && known(text[at+1:]) {
+			return text[:at], text[at+1:]
+		}
+	}
+	a, b, _ = strings.Cut(text, "-")
+	return a, b
+}
+
+// A NoPlaceError reports that a running cluster has no node of that name.
+type NoPlaceError struct{ msg string }
+
+func (e *NoPlaceError) Error() string { return e.msg }
+
+// NodeInfo describes one node of a running cluster.
+type NodeInfo struct {
+	Name   string `json:"name"`
+	Group  string `json:"group,omitempty"` // node group, if the cluster has several
+	IP4    string `json:"ip4"`
+	IP6    string `json:"ip6"`
+	Client string `json:"client_addr"`
+	Init   int    `json:"init_pid"`        // pid of the node's init process, which is in all of the node's namespaces
+	Role   string `json:"role"`            // role in shard 0
+	Term   uint64 `json:"term"`            // term of shard 0
+	Leads  []int  `json:"leads,omitempty"` // shards that the node leads; set only if the cluster has several shards
+
+	SwitchPort int `json:"switch_port"`
+}
+
+// FaultState is an active fault of a running cluster.
+type FaultState struct {
+	ID        string         `json:"id"`
+	Kind      string         `json:"kind"`
+	Nodes     []string       `json:"nodes"`
+	Provider  string         `json:"provider"`
+	Requested map[string]any `json:"requested"`
+	Measured  map[string]any `json:"measured,omitempty"`
+	// Bit is the [run.Bit] value that reports whether the fault was verified to have taken effect.
+	Bit string `json:"bit"`
+	Why string `json:"why,omitempty"`
+}

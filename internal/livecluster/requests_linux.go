@@ -1,0 +1,142 @@
+package livecluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/testbed"
+	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
+	"brownout/internal/workload/tool"
+)
+
+// Parameters of the probe requests that measure a long-running cluster's latency. They are needed because the user's
+// own clients do not report their latency to brownout.
+const (
+	probeInterval = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
+	probeClients  = 8                     // clients that share the requests, so that a blocked client delays no other
+	probeTimeout  = time.Second
+	probeKeys     = 4
+)
+
+// A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
+// those of the user's programs in the clients' namespace.
+type prober struct {
+	plan           *plan.Plan
+	cluster        *cluster.Cluster
+	dir            string
+	clock          clock.Clock
+	passive        bool
+	lastRequestEnd atomic.Int64 // clock time at which the most recent observed request ended; used only if passive
+}
+
+const (
+	idleTimeout          = 3 * time.Second // how long a passive prober's latency stays valid without a new request
+	maxRecordedPerSecond = 500             // approximate number of requests per second that a passive prober records
+)
+
+// idle reports whether a passive prober has seen no request for idleTimeout.
+func (w *prober) idle() bool {
+	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEnd.Load()) > idleTimeout
+}
+
+// run records requests until ctx ends.
+func (w *prober) run(ctx context.Context, record func(history.Op)) error {
+	if w.passive {
+		nodes := testbed.NodesByAddr(w.cluster)
+		// A load tool can send more requests than the diagnosis can keep, so every nth of them is recorded.
+		second := int64(0)
+		seen := 0
+		nth := 1
+		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
+			if now := op.Return / int64(time.Second); now > second {
+				second, seen, nth = now, 0, 1+seen/maxRecordedPerSecond
+			}
+			seen++
+			if seen%nth == 0 {
+				w.lastRequestEnd.Store(op.Return)
+				record(op)
+			}
+		})
+	}
+	clients, err := newClientFactory(w.plan, w.cluster, w.dir)
+	if err != nil {
+		return err
+	}
+	var all []workload.Client
+	for range probeClients {
+		c, err := clients.dial(ctx)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		all = append(all, c)
+	}
+	var senders sync.WaitGroup
+	began := w.clock.Now()
+	for i, c := range all {
+		senders.Go(func() { w.sendProbes(ctx, clients, c, i, began, record) })
+	}
+	senders.Wait()
+	return nil
+}
+
+// sendProbes sends one client's share of the probe requests. Each request is due at a fixed time, however long the
+// other requests take, and its latency is measured from that time.
+func (w *prober) sendProbes(
+	ctx context.Context, factory *clientFactory, c workload.Client, client int, began time.Duration, emit func(history.Op),
+) {
+	kinds := catalog.ProbeKinds(factory.load)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for n := client; ; n += probeClients {
+		due := began + time.Duration(n)*probeInterval
+		// after a stall, skip the overdue requests instead of sending a burst
+		if late := w.clock.Now() - due; late > probeTimeout {
+			n += int(late/probeInterval) / probeClients * probeClients
+			due = began + time.Duration(n)*probeInterval
+		}
+		timer.Reset(time.Until(w.clock.Time(due)))
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		key := probeKey(factory.load, n/len(kinds))
+		req := factory.workload.Probe(n, kinds[n%len(kinds)], key)
+		bounded, cancel := context.WithTimeout(ctx, probeTimeout)
+		call := w.clock.Now()
+		rep := c.Do(bounded, req)
+		cancel()
+		op := history.Op{
+			Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome,
+			Due: int64(due), Call: int64(call), Return: int64(w.clock.Now()),
+		}
+		// an aborted transaction counts as a response, as in a [history.Table]
+		if errors.Is(rep.Err, history.ErrAborted) {
+			op.Outcome = history.OK
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		emit(op)
+	}
+}
+
+// probeKey returns the key for probe number n. A key-value store accepts any key, so its probes use dedicated keys that
+// avoid the user's data. Other systems may have only the streams or paths that the workload declares.
+func probeKey(l plan.Load, n int) string {
+	if cmp.Or(l.Kind, catalog.Default) == catalog.Default {
+		return "bo-probe-" + strconv.Itoa(n%probeKeys+1)
+	}
+	return "k" + strconv.Itoa(n%min(probeKeys, l.Keys))
+}

@@ -1,0 +1,218 @@
+package livecluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/observe"
+	"brownout/internal/testbed"
+)
+
+// hostsFile is the name of the hosts(5) file that resolves node names for users who enter the clients' namespace.
+const hostsFile = "hosts"
+
+// A Server serves the requests that other brownout commands send to a cluster.
+type Server struct {
+	ID, Dir string
+	Kind    string // target kind
+	Cluster *cluster.Cluster
+	Nemesis *faults.Nemesis
+	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
+	prober  *prober          // the watcher's source of client operations
+	stop    context.CancelFunc
+}
+
+// Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
+func (h *Server) Listen() (net.Listener, error) {
+	if err := h.writeHosts(); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("unix", socketPrefix+h.ID)
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w", err)
+	}
+	return l, nil
+}
+
+func (h *Server) writeHosts() error {
+	return testbed.WriteHosts(filepath.Join(h.Dir, hostsFile), h.Cluster)
+}
+
+// Hold serves requests until ctx ends or the cluster is stopped.
+func (h *Server) Hold(ctx context.Context, l net.Listener) error {
+	ctx, h.stop = context.WithCancel(ctx)
+	defer h.stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return testbed.Wrap("watch roles", h.Cluster.Watch(ctx)) })
+	if h.watcher != nil {
+		g.Go(func() error { h.watcher.Run(ctx); return nil })
+	}
+	g.Go(func() error {
+		<-ctx.Done()
+		h.Nemesis.Close(context.WithoutCancel(ctx))
+		return l.Close()
+	})
+	g.Go(func() error { return accept(ctx, l, h.handle) })
+	return g.Wait()
+}
+
+// A handler answers one request.
+type handler func(context.Context, request) (reply, error)
+
+// accept serves requests until ctx has ended and l is closed, and then waits for the requests in progress.
+func accept(ctx context.Context, l net.Listener, do handler) error {
+	var answers sync.WaitGroup
+	defer answers.Wait()
+	for {
+		conn, err := l.Accept()
+		if ctx.Err() != nil && err != nil {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("accept: %w", err)
+		}
+		answers.Go(func() { serveConn(ctx, conn, do) })
+	}
+}
+
+// serveConn serves one connection. Abstract sockets have no file permissions, so it checks that the peer is root or the
+// user who runs the cluster.
+func serveConn(ctx context.Context, conn net.Conn, do handler) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(callTimeout))
+	// an idle peer must not delay the shutdown
+	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
+	rep := reply{}
+	if uid, err := peerUID(conn); err != nil || (uid != 0 && int(uid) != os.Geteuid()) {
+		rep.Error = "not permitted: the cluster belongs to another user"
+		_ = json.NewEncoder(conn).Encode(rep)
+		return
+	}
+	var req request
+	if err := json.NewDecoder(conn).Decode(&req); err != nil {
+		return
+	}
+	rep, err := do(ctx, req)
+	if err != nil {
+		rep.Error = err.Error()
+		rep.Unsupported = errors.Is(err, errors.ErrUnsupported)
+	}
+	_ = json.NewEncoder(conn).Encode(rep) // fails only if the caller has disconnected
+}
+
+func (h *Server) handle(ctx context.Context, req request) (reply, error) {
+	switch req.Verb {
+	case "info":
+		info := h.Info(ctx)
+		return reply{Info: &info}, nil
+	case "add":
+		if req.Fault == nil {
+			return reply{}, errors.New("add: no fault given")
+		}
+		id, err := h.Nemesis.Add(ctx, *req.Fault)
+		return reply{ID: id}, err
+	case "list":
+		return reply{Faults: h.faults()}, nil
+	case "remove":
+		return reply{}, h.Nemesis.Remove(ctx, req.ID)
+	case "diagnose":
+		if h.watcher == nil {
+			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, " +
+				"or kept after a run (use brownout diagnose RUN)")
+		}
+		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
+		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.prober.idle(), Diagnosis: d}
+		now.Passive = h.prober.passive
+		return reply{Now: now}, err
+	case "down":
+		h.stop()
+		return reply{}, nil
+	}
+	return reply{}, fmt.Errorf("unknown request %q", req.Verb)
+}
+
+// Info describes the cluster and the current roles of its nodes.
+func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.Statuses(ctx)) }
+
+// describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
+func (h *Server) describe(statuses []cluster.Status) Info {
+	info := Info{
+		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
+		Client: clientNetNS(h.Cluster),
+	}
+	status := map[string]cluster.Status{}
+	groups := testbed.Groups(h.Cluster.Boxes())
+	info.Shards = cluster.Shards(statuses)
+	for _, st := range statuses {
+		status[st.Node] = st
+	}
+	for _, n := range h.Cluster.Boxes() {
+		st := status[n.Name()]
+		node := NodeInfo{
+			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(n.Target(), n),
+			SwitchPort: n.Index(),
+			Group:      groups[n.Name()], Init: n.InitPid(), Role: st.Role, Term: st.Term,
+		}
+		if n == h.Cluster.Nodes()[0].Cache() {
+			info.Cache = &node // the cache has its own field and is not listed in Nodes
+			continue
+		}
+		for shard, one := range st.Shards {
+			if one.Role == cluster.RoleLeader {
+				node.Leads = append(node.Leads, shard)
+			}
+		}
+		info.Nodes = append(info.Nodes, node)
+	}
+	return info
+}
+
+// clientNetNS returns a path by which other processes can open the clients' network namespace.
+func clientNetNS(c *cluster.Cluster) string {
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), c.ClientNetNS().Fd())
+}
+
+func peerUID(conn net.Conn) (uint32, error) {
+	uc, ok := conn.(*net.UnixConn)
+	if !ok {
+		return 0, errors.New("not a Unix socket")
+	}
+	raw, err := uc.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var cred *unix.Ucred
+	var credErr error
+	if err := raw.Control(func(fd uintptr) {
+		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	}); err != nil {
+		return 0, err
+	}
+	if credErr != nil {
+		return 0, credErr
+	}
+	return cred.Uid, nil
+}
+
+func (h *Server) faults() []FaultState {
+	out := []FaultState{}
+	for _, st := range h.Nemesis.List() {
+		out = append(out, FaultState{
+			ID: st.ID, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
+			Requested: st.Requested, Measured: st.Measured, Bit: string(st.Bit), Why: st.Why,
+		})
+	}
+	return out
+}

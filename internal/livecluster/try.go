@@ -1,0 +1,92 @@
+package livecluster
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/sys/access"
+)
+
+// Values of [Step.Kind].
+const (
+	StepInit    = "init"
+	StepCommand = "command"
+	StepSetup   = "setup"
+	StepNode    = "node" // a node started, exited or became ready
+	StepReady   = "ready"
+	StepLeader  = "leader"
+	StepClient  = "client" // the client connected, or its program started
+	StepWrite   = "write"
+	StepRead    = "read"
+	StepRequest = "request" // a request of an HTTP workload
+	StepLoad    = "load"    // a run of the load tool in workload.command
+)
+
+// A Step is one action or observation of "brownout try".
+type Step struct {
+	At      time.Duration `json:"at_ns"`
+	Kind    string        `json:"kind"`
+	Node    string        `json:"node,omitempty"`
+	Argv    []string      `json:"argv,omitempty"`    // the command line, for a command that runs once
+	Asked   string        `json:"asked,omitempty"`   // the probe or request that was sent
+	Raw     string        `json:"raw,omitempty"`     // the raw output or response
+	Reading string        `json:"reading,omitempty"` // brownout's interpretation of the output
+	Error   string        `json:"error,omitempty"`
+	Summary string        `json:"-"` // Error as a single line, without the output that it quotes
+}
+
+// Tried is the result of "brownout try".
+type Tried struct {
+	OK     bool              `json:"ok"`
+	Steps  []Step            `json:"steps"`
+	Error  string            `json:"error,omitempty"`
+	Remedy string            `json:"remedy,omitempty"`
+	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
+}
+
+// remedy returns advice on what the user should check after a failure with err, given the steps that preceded it.
+func remedy(err error, steps []Step) string {
+	failed := func(kind, node string) bool {
+		for _, s := range slices.Backward(steps) {
+			if s.Kind == kind && (node == "" || s.Node == node) {
+				return s.Error != ""
+			}
+		}
+		return false
+	}
+	step, isStep := errors.AsType[*cluster.StepError](err)
+	node, notReady := errors.AsType[*cluster.NotReadyError](err)
+	switch {
+	case access.Refused(err): // the error already includes a remedy
+	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
+		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
+			"can write to {data} and /tmp, and has to finish within target.start_timeout"
+	case notReady && node.Group != nil && node.Group.Rivals() != nil:
+		return "check the store's replication settings and target.leader. If several leaders are intended, " +
+			"write target.leaders: many, or give each replica set's groups a set"
+	case notReady && node.Group != nil:
+		return "one node's leader answer has to be a word such as leader, primary or true, or all answers have to " +
+			"name the same node. For a fixed primary, write leader: " + node.Group.Statuses[0].Node +
+			"; for a store without one, remove leader"
+	case notReady && failed(StepNode, node.Node):
+		return "correct the node's command as its log suggests. The program has to stay in the foreground, " +
+			"runs as an unprivileged user, and can write to {data} and /tmp"
+	case notReady && failed(StepLeader, node.Node) && !failed(StepReady, node.Node):
+		return "correct target.leader: its probe has to succeed on every node, followers included"
+	case notReady:
+		return "the program has to listen on {ip} or 0.0.0.0 at target.port, and pass target.ready. " +
+			"If it starts slowly, raise target.start_timeout"
+	case failed(StepLoad, ""):
+		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
+	case failed(StepRequest, ""):
+		return "correct the request in workload.requests, or add the response's code to its status. " +
+			"workload.endpoints and workload.port select the server"
+	case failed(StepClient, ""), failed(StepWrite, ""), failed(StepRead, ""):
+		return "target.client has to speak the protocol of target.port, and a read has to return the value of the " +
+			"last write. If the store needs a table, a stream or a user first, add a step to target.setup"
+	}
+	return ""
+}

@@ -1,0 +1,294 @@
+package livecluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/target/httpload"
+	"brownout/internal/target/program"
+	"brownout/internal/testbed"
+	"brownout/internal/workload"
+	"brownout/internal/workload/tool"
+)
+
+const (
+	answerPollInterval = 20 * time.Millisecond // how often the probes' latest answers are polled
+	// number of different raw answers to show while their interpretation stays the same
+	maxRepeatsShown = 3
+	// how long each operation is retried: a store may report ready before it serves requests
+	operationTimeout = 10 * time.Second
+	retryInterval    = 200 * time.Millisecond
+	loadToolDuration = 2 * time.Second
+	logTailLines     = 10
+)
+
+// A trySession holds the state of one call of [Try].
+type trySession struct {
+	StartOptions
+	began time.Time
+	show  func(Step)
+
+	mu      sync.Mutex
+	steps   []Step
+	repeats map[[2]string]int // number of consecutive steps with the same Reading, keyed by kind and node
+}
+
+// Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
+// passes each step to show as it happens. The result is complete even with an error.
+func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
+	t := &trySession{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
+	cfg, err := testbed.Config(o.Plan)
+	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
+		err = testbed.MakeDir(o.Dir, o.Plan.Target)
+	}
+	if err != nil {
+		return Tried{Steps: []Step{}, Error: err.Error()}, err
+	}
+	nodes := cluster.NewNodes(o.Dir, cfg.Groups)
+	t.showCommands(nodes)
+	watching, stop := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		for tick := time.Tick(answerPollInterval); watching.Err() == nil; <-tick {
+			t.showAnswers(nodes)
+		}
+	})
+	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
+	cfg.Emit = t.showEvent
+	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
+		stopPolling()
+		t.showStatuses(ctx, c)
+		if !o.Plan.Load.Source().Adjustable {
+			return t.runTool(ctx, c)
+		}
+		return t.sendOperations(ctx, c)
+	})
+	stopPolling()
+	if err == nil {
+		return Tried{OK: true, Steps: t.steps}, nil
+	}
+	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: remedy(err, t.steps), Logs: map[string]string{}}
+	for _, n := range nodes {
+		if tail := n.LogTail(logTailLines); tail != "" {
+			tried.Logs[n.Name()] = tail
+		}
+	}
+	return tried, err
+}
+
+// add records and shows a step, unless it repeats the previous step of the same kind and node.
+func (t *trySession) add(s Step, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.At = time.Since(t.began)
+	if err != nil {
+		s.Error = err.Error()
+		s.Summary = run.FirstLine(run.Summary(err))
+	}
+	key := [2]string{s.Kind, s.Node}
+	for _, last := range slices.Backward(t.steps) {
+		if last.Kind != s.Kind || last.Node != s.Node {
+			continue
+		}
+		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
+			(last.Error == "") != (s.Error == "") {
+			t.repeats[key] = 0
+		} else if (last.Raw == s.Raw && last.Error == s.Error) || t.repeats[key] >= maxRepeatsShown {
+			return
+		}
+		break
+	}
+	t.repeats[key]++
+	t.steps = append(t.steps, s)
+	t.show(s)
+}
+
+func (t *trySession) showCommands(nodes []*cluster.Node) {
+	for _, n := range nodes {
+		c := n.Target().Command(n)
+		if len(c.Init) > 0 {
+			t.add(Step{Kind: StepInit, Node: n.Name(), Argv: c.Init}, nil)
+		}
+		t.add(Step{Kind: StepCommand, Node: n.Name(), Argv: c.Argv}, nil)
+	}
+	for _, s := range t.Plan.Target.Setup {
+		t.add(Step{Kind: StepSetup, Node: s.On, Argv: s.Command}, nil)
+	}
+}
+
+func (t *trySession) showEvent(e run.Event) {
+	switch e.Type {
+	case run.NodeStarted:
+		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
+	case run.NodeExited:
+		cause := e.Text
+		if d, err := run.Unpack[run.ExitData](e); err == nil && d.Expected {
+			t.add(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
+		} else {
+			t.add(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
+		}
+	case run.StepDone:
+		t.add(Step{Kind: StepSetup, Node: e.Node, Reading: e.Text}, nil)
+	}
+}
+
+func (t *trySession) showAnswers(nodes []*cluster.Node) {
+	for _, n := range nodes {
+		if answerer, ok := n.Target().(program.Answerer); ok {
+			for _, a := range answerer.Answers(n.Name()) {
+				t.add(Step{Kind: a.Probe, Node: n.Name(), Asked: a.Asked, Raw: a.Raw, Reading: a.Reading}, a.Err)
+			}
+		}
+	}
+}
+
+// showStatuses shows the roles of built-in targets, which have no probes to configure.
+func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
+	for _, st := range c.AllStatuses(ctx) {
+		n, _ := c.Node(st.Node)
+		if _, ok := n.Target().(program.Answerer); ok {
+			continue
+		}
+		t.add(Step{Kind: StepReady, Node: st.Node, Reading: "ready"}, st.Err)
+		if st.Leader != "" && st.Leader != st.Node {
+			st.Role += " of " + st.Leader
+		}
+		if st.Role != "" {
+			t.add(Step{Kind: StepLeader, Node: st.Node, Reading: st.Role}, nil)
+		}
+	}
+}
+
+func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) error {
+	clients, err := newClientFactory(t.Plan, c, t.Dir)
+	if errors.Is(err, errNoClient) {
+		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	client, err := clients.dial(ctx)
+	if err != nil {
+		t.add(Step{Kind: StepClient}, err)
+		return err
+	}
+	defer client.Close()
+	clients.workload.Try(clients.load, func(req history.Request, want string) (rep history.Reply) {
+		if err == nil {
+			rep, err = t.send(ctx, client, req, want)
+		}
+		return rep
+	})
+	return err
+}
+
+// stepOf returns the step that describes a request.
+func (t *trySession) stepOf(req history.Request) Step {
+	if h := t.Plan.Load.HTTP; h != nil {
+		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
+		return Step{Kind: StepRequest, Asked: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
+	}
+	words := strings.Fields(fmt.Sprintln(req.Kind, req.Key, req.Value, req.Data))
+	s := Step{Kind: StepWrite, Asked: strings.Join(words, " ")}
+	if req.Kind.IsRead() {
+		s.Kind = StepRead
+	}
+	return s
+}
+
+// send repeats a request until it succeeds with a reply that contains want.
+func (t *trySession) send(
+	ctx context.Context, c workload.Client, req history.Request, want string,
+) (history.Reply, error) {
+	for end := time.Now().Add(operationTimeout); ; {
+		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeTimeout))
+		began := time.Now()
+		rep := c.Do(once, req)
+		cancel()
+		s := t.stepOf(req)
+		s.Node = rep.Node
+		s.Raw = string(rep.Data)
+		err := error(nil)
+		if rep.Found != nil {
+			s.Raw = *rep.Found
+		}
+		switch {
+		case rep.Outcome != history.OK:
+			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
+		case want != "" && req.Kind == history.Get && rep.Found == nil:
+			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
+		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppend(s.Raw, want):
+			err = fmt.Errorf("the value is not the written %q", want)
+		case !strings.Contains(s.Raw, want):
+			err = fmt.Errorf("the reply lacks %s", want)
+		default:
+			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
+		}
+		t.add(s, err)
+		if err == nil {
+			return rep, nil
+		} else if time.Now().After(end) {
+			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, operationTimeout, err)
+		}
+		select {
+		case <-ctx.Done():
+			return rep, context.Cause(ctx)
+		case <-time.After(retryInterval):
+		}
+	}
+}
+
+// endsWithAppend reports whether element is the element of an append operation, and value ends with it.
+func endsWithAppend(value, element string) bool {
+	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
+}
+
+// runTool runs workload.command in the same way as a real run, and shows the measured request counts.
+func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
+	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
+	if err != nil {
+		return err
+	}
+	s := Step{Kind: StepLoad, Argv: o.Command(loadToolDuration).Argv}
+	var report run.Tool
+	o.Length = loadToolDuration
+	o.Emit = func(e run.Event) {
+		if e.Type == run.ToolReport {
+			report, _ = run.Unpack[run.Tool](e)
+		}
+	}
+	load, err := tool.Start(ctx, o)
+	var counts workload.Report
+	if err == nil {
+		counts, err = load.Run(ctx, clock.At(clock.Raw()))
+	}
+	if load != nil {
+		err = errors.Join(err, load.Finish(ctx))
+	}
+	if err != nil {
+		t.add(s, errors.New(run.FirstLine(run.Summary(err))))
+		return err
+	}
+	var output tool.Tail
+	if b, err := os.ReadFile(filepath.Join(t.Dir, run.LoadLogFile)); err == nil {
+		_, _ = output.Write(b)
+	}
+	s.Raw = output.String()
+	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
+		counts.OK, counts.Fail, counts.Unknown, loadToolDuration, run.Load{Tool: &report}.Origin())
+	t.add(s, nil)
+	return nil
+}
