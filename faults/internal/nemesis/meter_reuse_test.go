@@ -17,8 +17,8 @@ import (
 
 func TestSuccessorsAndBaselineTimes(t *testing.T) {
 	const ms = time.Millisecond
-	f := func(kind, on string, baselineMillis, to, add time.Duration) plan.Fault {
-		f := plan.Fault{Kind: kind, On: on, Start: baselineMillis * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
+	f := func(kind, on string, baseline, to, add time.Duration) plan.Fault {
+		f := plan.Fault{Kind: kind, On: on, Start: baseline * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
 		if strings.HasPrefix(kind, "net.") {
 			f.On, f.From = "", on
 		}
@@ -28,7 +28,7 @@ func TestSuccessorsAndBaselineTimes(t *testing.T) {
 		name           string
 		fs             []plan.Fault
 		successors     map[int]int
-		baselineMillis []int // expected baseline time of each fault, in milliseconds
+		baseline []int // expected baseline time of each fault, in milliseconds
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
 		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
@@ -40,7 +40,7 @@ func TestSuccessorsAndBaselineTimes(t *testing.T) {
 		if diff := cmp.Diff(tt.successors, successors(tt.fs)); diff != "" {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)
 		}
-		for i, want := range tt.baselineMillis {
+		for i, want := range tt.baseline {
 			if got := baselineTimes(tt.fs)[i]; got != time.Duration(want)*ms {
 				t.Errorf("%s: fault %d is aimed at from %v on, want %d ms", tt.name, i, got, want)
 			}
