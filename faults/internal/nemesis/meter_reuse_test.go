@@ -25,10 +25,10 @@ func TestSuccessorsAndBaselineTimes(t *testing.T) {
 		return f
 	}
 	for _, tt := range []struct {
-		name           string
-		fs             []plan.Fault
-		successors     map[int]int
-		baseline []int // expected baseline time of each fault, in milliseconds
+		name       string
+		fs         []plan.Fault
+		successors map[int]int
+		baseline   []int // expected baseline time of each fault, in milliseconds
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
 		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
