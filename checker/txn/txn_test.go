@@ -101,6 +101,16 @@ func TestAnomaliesAreClassifiedAtEachLevel(t *testing.T) {
 	}
 }
 
+// The first three transactions form a cycle that snapshot isolation forbids. Each of them is also in a shorter cycle,
+// a write skew with one of the last three, which snapshot isolation allows.
+func TestWriteSkewDoesNotHideALongerForbiddenCycle(t *testing.T) {
+	const script = "a+1 c+1 p= q+1 | a=1 b+1 r= s+1 | b=1 c= u= v+1 | q= p+1 | s= r+1 | v= u+1"
+	f := findingOf(t, parseScript(script), SnapshotIsolation)
+	if f.Verdict != checker.Illegal || f.Strongest != string(ReadCommitted) {
+		t.Errorf("verdict %s, strongest level %s (%s); want illegal, %s", f.Verdict, f.Strongest, f.Why, ReadCommitted)
+	}
+}
+
 func TestConflictMentionsACommitUndoneByACrash(t *testing.T) {
 	for history, want := range map[string]bool{
 		"x+1 unknown; x=1; x+2; x=2":   true,

@@ -29,3 +29,18 @@ func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckOnSeveralNodesHasTheWorstVerdict(t *testing.T) {
+	for _, tt := range []struct{ onN1, onN2, want run.Verdict }{
+		{run.Pass, run.Pass, run.Pass},
+		{run.Pass, run.Fail, run.Fail},
+		{run.Fail, run.Pass, run.Fail},
+		{run.Pass, run.Inconclusive, run.Inconclusive},
+		{run.Inconclusive, run.Fail, run.Fail},
+	} {
+		checks := []run.Check{{Name: "sum on n1", Verdict: tt.onN1}, {Name: "sum on n2", Verdict: tt.onN2}}
+		if got := EvalCheck("sum", checks); got.Verdict != tt.want {
+			t.Errorf("%s on n1 and %s on n2: got %s, want %s", tt.onN1, tt.onN2, got.Verdict, tt.want)
+		}
+	}
+}

@@ -324,3 +324,21 @@ func TestStoreFilledByLoadIsNotReportedAsHang(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWriteThatTookEffectCountsAsAcknowledged(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		op   history.Op
+		want bool
+	}{
+		{"a put", history.Op{Kind: history.Put, Outcome: history.OK}, true},
+		{"a put that timed out", history.Op{Kind: history.Put, Outcome: history.Unknown}, false},
+		{"a get", history.Op{Kind: history.Get, Outcome: history.OK}, false},
+		{"a compare-and-swap that swapped", history.Op{Kind: history.CAS, Outcome: history.OK, Swapped: true}, true},
+		{"a compare-and-swap that was refused", history.Op{Kind: history.CAS, Outcome: history.OK}, false},
+	} {
+		if got := isAcknowledgedWrite(&tt.op); got != tt.want {
+			t.Errorf("%s: acknowledged = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}

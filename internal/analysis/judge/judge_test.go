@@ -621,6 +621,10 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 		{"an operation twice", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":4,`), []byte(`{"op":3,`), 1)
 		}, "history.jsonl: line 4: operation 3: duplicate id"},
+		{"an operation of another workload", func(f fstest.MapFS) {
+			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`"kind":"get"`),
+				[]byte(`"kind":"inspect","data":{"reply":{}}`), 1)
+		}, `has no operation "inspect"`},
 		{"a torn event", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = f[run.EventsFile].Data[:len(f[run.EventsFile].Data)-9]
 		}, "events.jsonl:14: the line is truncated"},

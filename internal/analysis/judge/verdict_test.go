@@ -300,3 +300,24 @@ func TestGuaranteeVerdictForEachKindOfViolation(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultMustBeVerifiedUnderLoadAndHealed(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		change func(*run.Fault)
+		want   run.Reason
+	}{
+		{"verified and healed", func(*run.Fault) {}, ""},
+		{"never injected", func(f *run.Fault) { *f = run.Fault{} }, run.FaultNotFired},
+		{"no effect", func(f *run.Fault) { f.Bit = run.BitNo }, run.FaultNotSeen},
+		{"not measured", func(f *run.Fault) { f.Bit = run.BitUnmeasured }, run.FaultUnmeasured},
+		{"no operation in flight", func(f *run.Fault) { f.Overlap = 0 }, run.FaultNotMet},
+		{"not healed", func(f *run.Fault) { f.Healed = run.HealedNo }, run.FaultNotHealed},
+	} {
+		f := run.Fault{Provider: "fuse", Start: s, End: 2 * s, Bit: run.BitYes, Overlap: 1, Healed: run.HealedYes}
+		tt.change(&f)
+		if got := unverifiedFault(&f); got.kind != tt.want {
+			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.kind, got.why, tt.want)
+		}
+	}
+}

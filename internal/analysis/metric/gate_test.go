@@ -34,3 +34,17 @@ func TestParseGate(t *testing.T) {
 		}
 	}
 }
+
+func TestGateLimitHasTheSignAndSizeThatWereWritten(t *testing.T) {
+	for text, want := range map[string]float64{
+		"p50 < +10%":                   10,
+		"throughput > -5%":             -5,
+		"throughput > -50/s":           -50,
+		"time_to_recover(f1) < +500ms": 500e6,
+		"max(memory) of n1 < +10MiB":   10 << 20,
+	} {
+		if g, err := ParseGate(text); err != nil || g.Limit != want {
+			t.Errorf("%s: limit %g, error %v; want %g", text, g.Limit, err, want)
+		}
+	}
+}

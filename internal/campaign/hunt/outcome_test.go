@@ -97,6 +97,30 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
+func TestRunPassesOnlyIfEveryExpectedCheckWasDecided(t *testing.T) {
+	both := []string{Linearizable, Durable}
+	onlyDurable := []string{Durable}
+	for _, tt := range []struct {
+		name   string
+		expect []string
+		change func(*run.Result)
+		want   bool
+	}{
+		{"both checks pass", both, func(*run.Result) {}, true},
+		{"linearizability was not checked", both, func(r *run.Result) { r.Consistency.Verdict = run.NotChecked }, false},
+		{"nor expected", onlyDurable, func(r *run.Result) { r.Consistency.Verdict = run.NotChecked }, true},
+		{"linearizability is undecided", onlyDurable, func(r *run.Result) { r.Consistency.Verdict = "unknown" }, false},
+		{"durability is undecided", both, func(r *run.Result) { r.Durability.Verdict = "unknown" }, false},
+		{"another check is undecided", both, func(r *run.Result) { r.Checks = []run.Check{{Verdict: run.Inconclusive}} }, false},
+	} {
+		res := cleanResult
+		tt.change(&res)
+		if got := (Case{Load: builtinLoad, Expect: tt.expect}).checksPassed(res); got != tt.want {
+			t.Errorf("%s: passed = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestCaseRecoveryTimeoutAppliesToTrialsAndLimits(t *testing.T) {
 	c := Case{Load: builtinLoad, Expect: keyValueExpect, Recover: 15 * time.Second}
 	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+maxFaultLength {

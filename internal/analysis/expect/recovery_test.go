@@ -1,0 +1,37 @@
+package expect
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestRecoveryExpectationComparesTheRecoveryClass(t *testing.T) {
+	class := func(c run.RecoveryClass) *run.Recovery { return &run.Recovery{Class: c} }
+	fixed := &run.Recovery{Class: run.Recovered, BeforeFix: class(run.Metastable)}
+	for _, tt := range []struct {
+		expectation string
+		recovery    *run.Recovery
+		want        run.Verdict
+	}{
+		{"recovers", class(run.Recovered), run.Pass},
+		{"recovers", class(run.Metastable), run.Fail},
+		{"recovers", class(run.Unavailable), run.Fail},
+		{"recovers", class(run.Draining), run.Inconclusive},
+		{"recovers", class(run.Overloaded), run.Inconclusive},
+		{"recovers", class(run.RecoveryUnknown), run.Inconclusive},
+		{"recovers", nil, run.Inconclusive},
+		{"recovers", fixed, run.Pass},
+		{"recovery is draining", class(run.Draining), run.Pass},
+		{"recovery is metastable", class(run.Draining), run.Fail},
+		{"recovery before the fix is metastable", fixed, run.Pass},
+		{"recovery before the fix is recovered", fixed, run.Fail},
+		{"recovery before the fix is metastable", class(run.Metastable), run.Inconclusive},
+	} {
+		source := fakeSource()
+		source.Recovery = tt.recovery
+		if got := evalText(t, tt.expectation, source); got.Verdict != tt.want {
+			t.Errorf("%s with %+v: got %s (%s), want %s", tt.expectation, tt.recovery, got.Verdict, got.Why, tt.want)
+		}
+	}
+}
