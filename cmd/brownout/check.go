@@ -18,6 +18,7 @@ import (
 	"brownout/checker/txn"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/analysis/judge"
+	"brownout/internal/campaign/suite"
 	"brownout/internal/escape"
 	"brownout/internal/history"
 	"brownout/internal/report/text"
@@ -155,7 +156,7 @@ type checkResult struct {
 func concludeChecks(o *output, all []checkResult) error {
 	worst := all[0]
 	for _, result := range all {
-		if worstCode(worst.code, result.code) != worst.code {
+		if suite.WorstCode(worst.code, result.code) != worst.code {
 			worst = result
 		}
 	}

@@ -37,27 +37,6 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-func TestWorstCodeFollowsExitCodePrecedence(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		in   []int
-		want int
-	}{
-		{"no runs", nil, 0},
-		{"all pass", []int{0, 0}, 0},
-		{"a violation wins over a miss", []int{1, 3, 4}, 3},
-		{"a miss wins over not knowing", []int{4, 1, 5}, 1},
-		{"not knowing wins over not being able", []int{5, 4, 0}, 4},
-		{"not being able wins over a pass", []int{0, 5}, 5},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			if got := worstCode(tt.in...); got != tt.want {
-				t.Errorf("worstCode(%v) = %d, want %d", tt.in, got, tt.want)
-			}
-		})
-	}
-}
-
 func TestCallInterruptiblyAbandonsBlockedCall(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("Ctrl-C")

@@ -151,7 +151,7 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 
 	b.Reset()
 	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, Code: res.ExitCode, Result: res}
-	(&suiteReporter{ctx: t.Context(), o: o, out: o.out, opt: testOptions{github: true}}).ended(&outcome)
+	(&suiteReporter{o: o, out: o.out, opt: testOptions{github: true}}).ended(outcome)
 	annotation := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
 	if got, want := len(annotation.FindAllString(b.String(), -1)), len(text.Remarks(outcome)); got != want || got == 0 {
 		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/suite"
 	"brownout/internal/nearest"
 	"brownout/internal/report/lessons"
 	"brownout/internal/run"
@@ -86,7 +87,8 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 		w = o.diag
 	}
 	narrator := lessons.Tell(w, l, p)
-	dir, id := runDir(loaded.plan, opt, false, 1)
+	id := runner.NewID(loaded.plan.Scenario)
+	dir := suite.RunDir(opt.out, id)
 	r := runnerOptions(o, loaded, dir, id, "", false)
 	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.Pace(now.P50) }
 	r.Judged = func(res run.Result) error {

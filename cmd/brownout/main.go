@@ -114,16 +114,3 @@ func exitCode(err error) int {
 	}
 	return exitUsage
 }
-
-// worstCode combines the exit codes of several runs. The precedence is 130 (interrupted), 2 (usage error), 3
-// (violation), 1 (fail), 4 (inconclusive), 5 (unsupported), 0 (pass).
-func worstCode(codes ...int) int {
-	for _, c := range []int{exitInterrupted, exitUsage, 3, 1, 4, exitUnsupported} {
-		for _, got := range codes {
-			if got == c {
-				return c
-			}
-		}
-	}
-	return 0
-}

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/suite"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
@@ -169,18 +168,21 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.keep && !isInteractive() {
 		fmt.Fprintln(o.diag, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
-	begin := func(t job) runner.Options {
+	runs := suite.Runner{Out: opt.out, Subdirs: len(all) > 1}
+	runs.Begin = func(job suite.Job) runner.Options {
+		l := all[job.Index]
 		label := ""
 		if len(all) > 1 {
-			label = t.plan.Scenario
-			if opt.repeat > 1 || t.number > 1 {
-				label = fmt.Sprintf("%s %d", label, t.number)
+			label = l.plan.Scenario
+			if opt.repeat > 1 || job.Number > 1 {
+				label = fmt.Sprintf("%s %d", label, job.Number)
 			}
-			fmt.Fprintf(o.diag, "\nRun %d of %d: %s, seed %d, in %s\n", t.index+1, len(all), label, t.plan.Seed, t.dir)
+			fmt.Fprintf(o.diag, "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
+				job.Dir)
 		}
-		return runnerOptions(o, t.loadedScenario, t.dir, t.id, label, opt.keep)
+		return runnerOptions(o, l, job.Dir, job.ID, label, opt.keep)
 	}
-	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(outcome *text.Outcome) nextAction {
+	runs.Ended = func(outcome text.Outcome) {
 		if outcome.Err != nil {
 			exitCode(outcome.Err) // prints the error
 		}
@@ -191,8 +193,9 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			res.ExitCode = outcome.Code
 			_ = o.printVerdict(res) // stdoutFile records write errors
 		}
-		return continueRuns
-	})
+	}
+	surviveClosedPipes() // "| head" must not kill a run
+	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
 	if len(all) > 1 {
 		summarizeRuns(o, done, missing, opt.out, exitCode(err))
@@ -218,67 +221,17 @@ func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code
 	_ = term.Overall(w, done, missing, code) // stdoutFile records write errors
 }
 
-// A job is one of the runs that a command starts.
-type job struct {
-	loadedScenario
-	index   int // position in the run order, from 0
-	number  int // ordinal among the runs of this scenario
-	dir, id string
-}
-
-// A nextAction tells runAll what to do after a run.
-type nextAction int
-
-const (
-	continueRuns nextAction = iota // start the next run
-	retryRun                       // repeat this run
-	abortRuns                      // start no more runs
-)
-
-// runAll executes runs in sequence. It returns their outcomes and the number of runs that were not started. begin
-// returns the options of a run, and ended receives its outcome. If several is true, each run gets its own directory in
-// --out.
-func runAll(ctx context.Context, all []loadedScenario, opt runOptions, several bool,
-	begin func(job) runner.Options, ended func(*text.Outcome) nextAction,
-) (done []text.Outcome, missing int) {
-	surviveClosedPipes()           // "| head" must not kill a run
-	runsByName := map[string]int{} // counts runs by scenario name, which two files may share
-	for i := 0; i < len(all); {
-		t := job{loadedScenario: all[i], index: i}
-		runsByName[t.plan.Scenario]++
-		t.number = runsByName[t.plan.Scenario]
-		t.dir, t.id = runDir(t.plan, opt, several, t.number)
-		began := time.Now()
-		outcome := runner.Run(ctx, begin(t))
-		outcome.File = t.plan.File
-		outcome.Number = t.number
-		outcome.Took = time.Since(began)
-		next := ended(&outcome)
-		done = append(done, outcome)
-		if next != retryRun {
-			i++
-		}
-		// later runs would end the same way
-		if next == abortRuns || outcome.Code == exitUsage || outcome.Code == exitInterrupted || ctx.Err() != nil {
-			return done, len(all) - i
-		}
+// plansOf returns the plan of each scenario.
+func plansOf(all []loadedScenario) (plans []*plan.Plan) {
+	for _, l := range all {
+		plans = append(plans, l.plan)
 	}
-	return done, 0
+	return plans
 }
 
-// overallError returns the combined exit code of several runs as an error, or nil if all passed. A run that was not
-// started counts as inconclusive.
+// overallError returns the combined exit code of several runs as an error, or nil if all passed.
 func overallError(done []text.Outcome, missing int) error {
-	var codes []int
-	if missing > 0 {
-		codes = append(codes, run.Inconclusive.ExitCode())
-	}
-	for _, outcome := range done {
-		if !outcome.Again {
-			codes = append(codes, outcome.Code)
-		}
-	}
-	if code := worstCode(codes...); code != 0 {
+	if code := suite.ExitCode(done, missing); code != 0 {
 		return &silentError{code}
 	}
 	return nil
@@ -303,18 +256,6 @@ func loadAll(args []string, opt runOptions) ([]loadedScenario, error) {
 		}
 	}
 	return all, nil
-}
-
-// runDir returns the directory and the id for the nth run of a scenario.
-func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) {
-	id = runner.NewID(p.Scenario)
-	switch {
-	case opt.out == "":
-		return filepath.Join(run.StoreDir, id), id
-	case several:
-		return filepath.Join(opt.out, fmt.Sprintf("%s-%d", p.Scenario, n)), id
-	}
-	return filepath.Clean(opt.out), id // clean the path as the run does: x/../y means y, even if x does not exist
 }
 
 // runnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if the

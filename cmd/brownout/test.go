@@ -144,7 +144,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			}
 		}
 	}
-	t := &suiteReporter{o: o, opt: opt, out: o.out, ctx: ctx, shard: part}
+	t := &suiteReporter{o: o, opt: opt, out: o.out, scenarios: all, shard: part}
 	if o.json {
 		t.out = o.diag // keep stdout for the JSON result of each run
 	}
@@ -158,7 +158,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	if opt.timeout > 0 {
 		var cancel context.CancelFunc
-		t.ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout,
+		ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout,
 			fmt.Errorf("the time limit for all runs expired (-timeout %v)", opt.timeout))
 		defer cancel()
 	}
@@ -171,7 +171,11 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			return &usageError{err}
 		}
 	}
-	done, missing := runAll(t.ctx, all, opt.runOptions, true, t.begin, t.ended)
+	runs := suite.Runner{
+		Out: opt.out, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, Begin: t.begin, Ended: t.ended,
+	}
+	surviveClosedPipes() // "| head" must not kill a run
+	done, missing := runs.Run(ctx, plansOf(all))
 	if opt.out != "" {
 		t.saveErr = suite.Save(opt.out, id, done, missing)
 	}
@@ -283,23 +287,18 @@ func shuffle(all []loadedScenario, order uint64) {
 
 // A suiteReporter reports the runs of "brownout test" in the style of go test.
 type suiteReporter struct {
-	ctx        context.Context
-	o          *output
-	opt        testOptions
-	shard      shard.Shard
-	out        io.Writer // receives one line per run, and the totals
-	nameWidth  int       // length of the longest scenario name
-	runIndex   int       // position of the current run in the run order
-	retryCount int       // number of retries of the current run so far
-	saveErr    error     // error from saving the state for "brownout merge"
+	scenarios []loadedScenario // in run order
+	o         *output
+	opt       testOptions
+	shard     shard.Shard
+	out       io.Writer // receives one line per run, and the totals
+	nameWidth int       // length of the longest scenario name
+	saveErr   error     // error from saving the state for "brownout merge"
 }
 
-func (t *suiteReporter) begin(current job) runner.Options {
-	if current.index != t.runIndex {
-		t.runIndex = current.index
-		t.retryCount = 0
-	}
-	opt := runnerOptions(t.o, current.loadedScenario, current.dir, current.id, current.plan.Scenario, false)
+func (t *suiteReporter) begin(job suite.Job) runner.Options {
+	l := t.scenarios[job.Index]
+	opt := runnerOptions(t.o, l, job.Dir, job.ID, l.plan.Scenario, false)
 	t.o.term.Details = t.opt.verbose
 	if !t.opt.verbose {
 		opt.Event = nil
@@ -310,28 +309,12 @@ func (t *suiteReporter) begin(current job) runner.Options {
 	return opt
 }
 
-// ended prints a run's outcome and returns the next action.
-func (t *suiteReporter) ended(outcome *text.Outcome) nextAction {
-	if outcome.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
-		outcome.Code = run.Inconclusive.ExitCode()
-		if outcome.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
-			outcome.Code = outcome.Result.ExitCode
-		}
-	}
-	next := continueRuns
-	switch {
-	case outcome.Code == run.Inconclusive.ExitCode() && t.retryCount < t.opt.retries && t.ctx.Err() == nil:
-		t.retryCount++
-		outcome.Again = true
-		next = retryRun
-	case t.opt.failfast && (outcome.Code == run.Fail.ExitCode() || outcome.Code == run.Violation.ExitCode()):
-		next = abortRuns
-	}
-	fmt.Fprint(t.out, formatOutcome(*outcome, t.nameWidth))
+// ended prints a run's outcome.
+func (t *suiteReporter) ended(outcome text.Outcome) {
+	fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
 	if t.opt.github && !outcome.Again {
-		_ = text.GitHub(t.out, *outcome, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
+		_ = text.GitHub(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
 	}
-	return next
 }
 
 // statusWord returns the word that starts the output line of a run with this exit code.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/campaign/suite"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -63,7 +64,7 @@ expect:
 			t.Errorf("no line says that %s is a %s:\n%s", name, res.Verdict, out.String())
 		}
 	}
-	worst := worstCode(codes...)
+	worst := suite.WorstCode(codes...)
 	if code := cmd.ProcessState.ExitCode(); code != worst ||
 		!strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
 		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())

@@ -119,22 +119,3 @@ func TestFormatOutcome(t *testing.T) {
 		}
 	}
 }
-
-func TestOverallErrorCombinesExitCodes(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		done    []text.Outcome
-		missing int
-		want    int
-	}{
-		{"all pass", []text.Outcome{{}, {}}, 0, 0},
-		{"one that was done again and passed", []text.Outcome{{Code: 4, Again: true}, {}}, 0, 0},
-		{"one that stayed inconclusive", []text.Outcome{{Code: 4, Again: true}, {Code: 4}}, 0, 4},
-		{"what was not begun is no pass", []text.Outcome{{}}, 1, 4},
-		{"what was seen outweighs what was not begun", []text.Outcome{{Code: 1}}, 1, 1},
-	} {
-		if got := exitCode(overallError(tt.done, tt.missing)); got != tt.want {
-			t.Errorf("%s: exit %d, want %d", tt.name, got, tt.want)
-		}
-	}
-}

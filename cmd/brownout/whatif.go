@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/whatif"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -95,7 +96,8 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
 	fmt.Fprintln(o.diag, "whatif:", whatif.Outline(w))
-	dir, id := runDir(l.plan, opt.runOptions, false, 1)
+	id := runner.NewID(l.plan.Scenario)
+	dir := suite.RunDir(opt.out, id)
 	live := newProgress(o, "")
 	outcome := runner.Run(ctx, runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: true, NoStacks: true,

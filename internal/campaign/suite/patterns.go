@@ -1,4 +1,4 @@
-// Package suite finds the scenarios that the patterns of "brownout test" select.
+// Package suite selects scenarios by pattern, runs them in sequence and combines their results.
 package suite
 
 import (

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/campaign/shard"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/runner"
 )
 
 // StateFile is the name of the [State] in a suite's output directory.
@@ -80,7 +81,7 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 				o.Result = run.Result{}
 				o.Err = fmt.Errorf("%s: %w", o.Dir, o.Err)
 			}
-			if o.Code == exitInterrupted || (o.Code == 0 && o.Err != nil) {
+			if o.Code == runner.ExitInterrupted || (o.Code == 0 && o.Err != nil) {
 				o.Code = inconclusive
 			}
 			add(o)
@@ -95,6 +96,3 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 	}
 	return all
 }
-
-// exitInterrupted is the exit code of a run that was interrupted.
-const exitInterrupted = 130

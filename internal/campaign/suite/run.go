@@ -1,0 +1,128 @@
+package suite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+	"brownout/internal/runner"
+)
+
+// A Job is one run of a suite.
+type Job struct {
+	Index   int // position of its plan in the run order, from 0
+	Number  int // ordinal among the runs of this scenario, from 1
+	Dir, ID string
+}
+
+// A Runner executes plans in sequence.
+type Runner struct {
+	Out     string // output directory; "" for the default store
+	Subdirs bool   // whether each run gets its own directory in Out
+
+	Retries  int  // maximum number of retries of an inconclusive run
+	FailFast bool // whether to stop after the first failure or violation
+
+	Begin func(Job) runner.Options // returns the options of a run
+	Ended func(text.Outcome)       // receives the outcome of each run
+
+	execute func(context.Context, runner.Options) text.Outcome // replaces [runner.Run] in tests
+}
+
+// Run executes the plans. It returns the outcomes of their runs and the number of plans that were not started.
+func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcome, notStarted int) {
+	if r.execute == nil {
+		r.execute = runner.Run
+	}
+	runsByName := map[string]int{} // two files may have the same scenario name
+	for i, p := range plans {
+		for retries := 0; ; retries++ {
+			runsByName[p.Scenario]++
+			outcome := r.runOnce(ctx, p, Job{Index: i, Number: runsByName[p.Scenario]})
+			outcome.Again = outcome.Code == run.Inconclusive.ExitCode() && retries < r.Retries && ctx.Err() == nil
+			r.Ended(outcome)
+			done = append(done, outcome)
+			if outcome.Again {
+				continue
+			}
+			if r.stopsSuite(outcome.Code) || ctx.Err() != nil {
+				return done, len(plans) - i - 1
+			}
+			break
+		}
+	}
+	return done, 0
+}
+
+func (r Runner) runOnce(ctx context.Context, p *plan.Plan, job Job) text.Outcome {
+	job.ID = runner.NewID(p.Scenario)
+	job.Dir = RunDir(r.Out, job.ID)
+	if r.Out != "" && r.Subdirs {
+		job.Dir = filepath.Join(r.Out, fmt.Sprintf("%s-%d", p.Scenario, job.Number))
+	}
+	began := time.Now()
+	outcome := r.execute(ctx, r.Begin(job))
+	outcome.File = p.File
+	outcome.Number = job.Number
+	outcome.Took = time.Since(began)
+	if outcome.Code == runner.ExitInterrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		outcome.Code = run.Inconclusive.ExitCode()
+		if outcome.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
+			outcome.Code = outcome.Result.ExitCode
+		}
+	}
+	return outcome
+}
+
+// stopsSuite reports whether no more runs should start after a run with this exit code.
+func (r Runner) stopsSuite(code int) bool {
+	switch code {
+	case runner.ExitUsage, runner.ExitInterrupted: // later runs would end the same way
+		return true
+	case run.Fail.ExitCode(), run.Violation.ExitCode():
+		return r.FailFast
+	}
+	return false
+}
+
+// RunDir returns the directory of a single run: out, or by default the run's directory in the store.
+func RunDir(out, id string) string {
+	if out == "" {
+		return filepath.Join(run.StoreDir, id)
+	}
+	return filepath.Clean(out) // clean the path as the run does: x/../y means y, even if x does not exist
+}
+
+// ExitCode returns the combined exit code of a suite. A plan that was not started counts as inconclusive, and a run
+// that was retried does not count.
+func ExitCode(done []text.Outcome, notStarted int) int {
+	var codes []int
+	if notStarted > 0 {
+		codes = append(codes, run.Inconclusive.ExitCode())
+	}
+	for _, outcome := range done {
+		if !outcome.Again {
+			codes = append(codes, outcome.Code)
+		}
+	}
+	return WorstCode(codes...)
+}
+
+// WorstCode returns the exit code that takes precedence, or 0 if all are 0.
+func WorstCode(codes ...int) int {
+	for _, code := range []int{
+		runner.ExitInterrupted, runner.ExitUsage, run.Violation.ExitCode(), run.Fail.ExitCode(),
+		run.Inconclusive.ExitCode(), runner.ExitUnsupported,
+	} {
+		if slices.Contains(codes, code) {
+			return code
+		}
+	}
+	return 0
+}
