@@ -119,12 +119,16 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 		defer mu.Unlock()
 		events[e.Fault+" "+string(e.Type)] = e
 	}
-	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: emit})
+	runClock := clock.At(clock.Raw())
+	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: runClock, Emit: emit})
 	if err != nil {
 		t.Fatal(err)
 	}
+	setupTime := runClock.Now() // must not count toward the timeout of a trigger
 	for i := range fs {
 		fs[i].ID, fs[i].On = fmt.Sprint("f", i+1), "n1"
+		fs[i].Start += setupTime
+		fs[i].End += setupTime
 	}
 	if err := errors.Join(n.Play(t.Context(), fs), n.Close(t.Context())); err != nil {
 		t.Fatal(err)
@@ -141,13 +145,11 @@ func TestChainedTriggersKillAtExactPointsAfterARestart(t *testing.T) {
 		when.On, when.Within = "n1", time.Minute
 		return plan.Fault{Kind: "process.kill", End: down, Params: plan.Params{"restart_ns": int64(down)}, When: &when}
 	}
-	never := kill(plan.Trigger{Op: "rename", File: "*.snapshot", Nth: 1})
-	never.When.Within = time.Second
 	events := runTriggeredFaults(t, c,
 		kill(plan.Trigger{Log: `published step \d+`, Nth: 3}),
 		kill(plan.Trigger{After: "f1", Op: "rename", File: "*.snap", Nth: 2, Hold: plan.HoldBefore}),
 		kill(plan.Trigger{After: "f2", Function: "faults_test.publishStep", Nth: 4}),
-		kill(plan.Trigger{Function: "publishSteps", Nth: 1}), never,
+		kill(plan.Trigger{Function: "publishSteps", Nth: 1}),
 	)
 	for _, id := range []string{"f1", "f2", "f3"} {
 		if e := events[id+" fault.measured"]; !tookEffect(e, nil) {
@@ -157,11 +159,25 @@ func TestChainedTriggersKillAtExactPointsAfterARestart(t *testing.T) {
 	if second, third := opsCompleted(n, 2), opsCompleted(n, 3); second != 5 || third != 11 {
 		t.Errorf("killed after %v and %v operations, want 5 and 11", second, third)
 	}
-	for id, similar := range map[string]string{"f4": "faults_test.publishStep", "f5": "rename of */*.tmp to"} {
-		why := events[id+" trigger.expired"].Text
-		if _, fired := events[id+" fault.fired"]; fired || !strings.Contains(why, similar) {
-			t.Errorf("%s: injected: %t, %q; want %s among the similar events", id, fired, why, similar)
-		}
+	checkTriggerExpired(t, events, "f4", "faults_test.publishStep")
+}
+
+func TestExpiredFileTriggerListsSimilarCalls(t *testing.T) {
+	t.Parallel()
+	c, _ := startStepCluster(t)
+	events := runTriggeredFaults(t, c, plan.Fault{
+		Kind: "process.pause", End: time.Second,
+		When: &plan.Trigger{On: "n1", Op: "rename", File: "*.snapshot", Nth: 1, Within: 2 * time.Second},
+	})
+	checkTriggerExpired(t, events, "f1", "rename of */*.tmp to")
+}
+
+// checkTriggerExpired checks that a fault was not injected, and that its trigger reports the similar event.
+func checkTriggerExpired(t *testing.T, events map[string]run.Event, id, similar string) {
+	t.Helper()
+	why := events[id+" trigger.expired"].Text
+	if _, fired := events[id+" fault.fired"]; fired || !strings.Contains(why, similar) {
+		t.Errorf("%s: injected: %t, %q; want %s among the similar events", id, fired, why, similar)
 	}
 }
 
