@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"brownout/internal/nearest"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -177,8 +176,9 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	case n.Kind == yamldoc.List && s.item != nil:
 		d.decodeList(n, s, path)
 	case isText && s.leaf != nil:
-		if msg, hint := s.leaf.parse(text); msg != "" {
-			d.fail(path, n.At, n.Width(), msg, hint)
+		if err := s.leaf.parse(text); err != nil {
+			p := problemAt(path, err)
+			d.fail(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
 			if s.leaf.enum != nil { // the words are only shorthands, so the value may be meant for one of the fields
 				d.offerShapeCorrections(n, s, path)
 			}
@@ -204,7 +204,7 @@ func (d *decoder) runAfterDecode(s *spec, path string, fieldsValid bool) {
 	}
 	p := problemAt(joinPath(path, name), err)
 	if m := d.spanOf(p.path); fieldsValid {
-		d.fail(p.path, m.at, m.width, p.msg, p.hint)
+		d.fail(p.path, m.at, m.width, p.msg, p.hint).suggestion = p.suggestion
 	} else {
 		d.failed = append(d.failed, p.path)
 	}
@@ -226,28 +226,22 @@ func lastName(path string) string {
 	return path[strings.LastIndexByte(path, '.')+1:]
 }
 
-// parse parses text and stores the value. If text is invalid, it returns an error message and a hint.
-func (l *leaf) parse(text string) (msg, hint string) {
+// parse parses text and stores the value.
+func (l *leaf) parse(text string) error {
 	if l.normalize != nil {
 		text = l.normalize(text)
 	}
 	if word, ok := matchEnum(text, l.enum); ok {
 		text = word
 	} else if len(l.enum) > 0 {
-		msg := fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", "))
-		return msg, nearest.Hint(strings.ToLower(text), l.enum)
+		return unknownWord(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")), text, l.enum, "")
 	}
-	if err := l.set(text); err != nil {
-		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
-			typical, _ := quantity.ParseDuration(l.example)
-			e.Near(typical)
-		}
-		if h, ok := err.(*hintedError); ok {
-			return h.msg, h.hint
-		}
-		return err.Error(), ""
+	err := l.set(text)
+	if e, ok := errors.AsType[*quantity.UnitError](err); ok {
+		typical, _ := quantity.ParseDuration(l.example)
+		e.Near(typical)
 	}
-	return "", ""
+	return err
 }
 
 // A hintedError is an error with a suggested fix.

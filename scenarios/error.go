@@ -24,6 +24,8 @@ type Error struct {
 	Code    string // [UnknownField], [DuplicateField], or "" for any other problem
 	Hint    string // suggested fix; may be empty
 	Err     error  // underlying error, if the cause is outside the scenario
+
+	suggestion *suggestion // the replacements that Msg or Hint proposes, if any
 }
 
 // Values of [Error.Code].

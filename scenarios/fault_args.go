@@ -121,7 +121,7 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 	for _, p := range full.problems() {
 		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) &&
 			!slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
-			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint})
+			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint, suggestion: p.suggestion})
 		}
 	}
 	return &full, d.errs

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target"
 	"brownout/scenarios/internal/yamldoc"
@@ -81,9 +80,6 @@ func validateTarget(kind string) error {
 	if _, ok := target.Named(kind); ok {
 		return nil
 	}
-	hint := nearest.Hint(strings.ToLower(kind), target.Names())
-	if hint == "" {
-		hint = "valid kinds: " + strings.Join(target.Names(), ", ") + "; exec runs any program"
-	}
-	return &hintedError{fmt.Sprintf("unknown target %q", kind), hint}
+	return unknownWord(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
+		"valid kinds: "+strings.Join(target.Names(), ", ")+"; exec runs any program")
 }

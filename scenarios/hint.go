@@ -2,11 +2,11 @@ package scenarios
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"brownout/internal/nearest"
+	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -129,7 +129,7 @@ func verifyHints(
 			continue
 		}
 		if !ok {
-			v.values(e)
+			v.verifySuggestion(e)
 			continue
 		}
 		hint, remaining, works := v.choose(o)
@@ -202,34 +202,45 @@ func notEnough(name string, caused *Error) string {
 	if caused.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
 	}
-	msg, _, _ := strings.Cut(caused.Msg, "; write ") // drop the error's own suggestion, which has not been verified
+	msg := caused.Msg
+	if s := caused.suggestion; s != nil && s.problem != "" {
+		msg = s.problem // drop the error's own suggestion, which has not been verified
+	}
 	return "the closest is " + name + ", but then: " + msg
 }
 
-// These patterns match the suggestions in error messages. The value parsers of several packages use the same wording.
-var (
-	suggestedWords       = regexp.MustCompile(`^did you mean "(.+)"\?$`)
-	suggestedValues      = regexp.MustCompile(`^((.+) (?:has no unit|is ambiguous)); write (.+)$`)
-	quotedWord           = regexp.MustCompile(`"([^"]+)"`)
-	alternativeSeparator = regexp.MustCompile(`, | or `)
-)
+// A suggestion holds the replacements that an error proposes for a part of a value.
+type suggestion struct {
+	wrong        string
+	replacements []string
+	// problem is the error's message without the replacements, if the message lists them. It is "" if the hint does.
+	problem string
+}
 
-// values tries each value that e suggests, and removes those that cause a new error from its message or hint.
-func (v *hintVerifier) values(e *Error) {
-	if m := suggestedValues.FindStringSubmatch(e.Msg); m != nil {
-		good, why := v.workingReplacements(e.Path, m[2], alternativeSeparator.Split(m[3], -1))
-		if len(good) == 0 {
-			e.Msg = m[1]
-			e.Hint = why
-			return
-		}
-		last := len(good) - 1
-		e.Msg = m[1] + "; write " + strings.TrimPrefix(strings.Join(good[:last], ", ")+" or "+good[last], " or ")
+// spellingSuggestion returns the suggestion behind a "did you mean" hint, or nil if no word is similar.
+func spellingSuggestion(s nearest.Suggestion) *suggestion {
+	if len(s.Words) == 0 {
+		return nil
 	}
-	wrong := quotedWord.FindStringSubmatch(e.Msg)
-	if m := suggestedWords.FindStringSubmatch(e.Hint); m != nil && wrong != nil {
-		good, why := v.workingReplacements(e.Path, wrong[1], strings.Split(m[1], `" or "`))
+	return &suggestion{wrong: s.Wrong, replacements: s.Words}
+}
+
+// verifySuggestion tries each replacement that e suggests, and removes those that cause a new error from its message
+// or hint.
+func (v *hintVerifier) verifySuggestion(e *Error) {
+	s := e.suggestion
+	if s == nil {
+		return
+	}
+	good, why := v.workingReplacements(e.Path, s.wrong, s.replacements)
+	switch {
+	case s.problem == "":
 		e.Hint = cmp.Or(nearest.Question(good), why)
+	case len(good) > 0:
+		e.Msg = quantity.WithChoices(s.problem, good)
+	default:
+		e.Msg = s.problem
+		e.Hint = why
 	}
 }
 

@@ -62,7 +62,7 @@ func (doc *document) pathHint(u *unknownPathError, value string) string {
 	for _, g := range u.guesses {
 		changed := doc.clone()
 		if err := changed.applyOverride(g.path + "=" + value); err != nil {
-			closest = cmp.Or(closest, notEnough(g.path, &Error{Msg: err.Error()}))
+			closest = cmp.Or(closest, notEnough(g.path, &Error{Msg: err.Error(), suggestion: problemAt("", err).suggestion}))
 			continue
 		}
 		newErrs := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {

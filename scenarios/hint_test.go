@@ -132,7 +132,7 @@ func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	case matches(` — remove ` + s.key + `$`):
 		out = append(out, s.moved("", "", ""))
 	case matches(` — write ` + s.key + `: ([^,]+)$`), matches(`has no unit; write (.*)$`):
-		for _, value := range alternativeSeparator.Split(m[1], -1) {
+		for _, value := range regexp.MustCompile(`, | or `).Split(m[1], -1) {
 			out = append(out, s.moved(s.parent, s.key, value))
 		}
 	case matches(`"(.*?)".* — did you mean "([^"]*)"\?$`):
@@ -176,5 +176,17 @@ func TestFollowingAHintCausesNoNewError(t *testing.T) {
 	t.Logf("applied %d hints for %d mistakes", applied, mistakes)
 	if applied < 150 {
 		t.Errorf("only %d hints were applied", applied)
+	}
+}
+
+func TestExplanationsAreNotTriedAsValues(t *testing.T) {
+	for yaml, want := range map[string]string{
+		"timeline: {warmup: 2M}":              "write 2m for minutes or a number of days",
+		"expect: ['time_to_recover(f1) < 4']": "4 has no unit; write 4s",
+	} {
+		_, err := Parse([]byte("version: 1\nname: s\n"+yaml+"\n"), "s.yaml")
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "the closest is") {
+			t.Errorf("%s: got %v, want %q", yaml, err, want)
+		}
 	}
 }

@@ -223,7 +223,7 @@ func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
 	for _, o := range doc.overrides {
 		if e.Path == o.path || isUnder(e.Path, o.path) {
-			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint}
+			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint, suggestion: e.suggestion}
 		}
 	}
 	if e.Line == 0 {
@@ -238,6 +238,7 @@ func (doc *document) locateError(e *Error) *Error {
 				hint += "; " + e.Hint
 			}
 			e.Hint = hint
+			e.suggestion = nil // verifying it would replace this hint
 		}
 	}
 	return e
@@ -294,6 +295,7 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 		}
 		m := d.spanOf(p.path)
 		e := &Error{Path: p.path, Line: m.at.Line, Col: m.at.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
+		e.suggestion = p.suggestion
 		if p.width > 0 {
 			e.Col, e.Width = spanInsideValue(doc.root.Find(p.path), m, p)
 		}

@@ -183,8 +183,8 @@ func TestEveryFieldHasADescriptionAndAValidExample(t *testing.T) {
 			walk(s.item(0), path+"[]")
 		}
 		if s.leaf != nil && len(s.leaf.enum) == 0 && path != "extends" {
-			if msg, _ := s.leaf.parse(s.leaf.example); msg != "" {
-				t.Errorf("%s: the example %q is refused: %s", path, s.leaf.example, msg)
+			if err := s.leaf.parse(s.leaf.example); err != nil {
+				t.Errorf("%s: the example %q is refused: %s", path, s.leaf.example, err)
 			}
 			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(caseInsensitive(p)).MatchString(s.leaf.example) {
 				t.Errorf("%s: the example %q does not match the schema's %s", path, s.leaf.example, p)

@@ -16,7 +16,7 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	l := &leaf{example: s.Default, set: func(t string) error {
 		v, err := s.Canonical(t)
 		if e, ok := err.(*kind.Error); ok {
-			return &hintedError{e.Msg, e.Hint}
+			return problem{msg: e.Msg, hint: e.Hint, suggestion: spellingSuggestion(e.Suggestion)}
 		}
 		if err == nil {
 			store(v)

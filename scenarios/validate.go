@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
@@ -17,22 +19,42 @@ import (
 
 // A problem is a validation error at a path of a scenario. It has no position in a file yet.
 type problem struct {
-	path      string
-	msg, hint string
-	remedies  []remedy // candidate changes to a fault; those that work replace the hint
-	start     int      // offset in characters, if the problem concerns only part of the value
-	width     int      // width of that part in characters; 0 for the whole value
-	dependsOn []string // paths that the problem depends on; it is not reported if one of them could not be decoded
+	path       string
+	msg, hint  string
+	suggestion *suggestion // the replacements that msg or hint proposes, if any
+	remedies   []remedy    // candidate changes to a fault; those that work replace the hint
+	start      int         // offset in characters, if the problem concerns only part of the value
+	width      int         // width of that part in characters; 0 for the whole value
+	dependsOn  []string    // paths that the problem depends on; it is not reported if one of them could not be decoded
 }
 
+func (p problem) Error() string { return p.msg }
+
+// unknownWord returns the problem of a word that is not one of known. fallback is the hint if none is similar.
+func unknownWord(msg, word string, known []string, fallback string) problem {
+	similar := nearest.Suggest(word, known)
+	return problem{msg: msg, hint: cmp.Or(similar.Hint(), fallback), suggestion: spellingSuggestion(similar)}
+}
+
+// problemAt converts an error to a problem, and keeps the error's hint and suggestion.
 func problemAt(path string, err error, dependsOn ...string) problem {
+	p := problem{msg: err.Error()}
 	switch e := err.(type) {
+	case problem:
+		p = e
 	case *hintedError:
-		return problem{path: path, msg: e.msg, hint: e.hint, dependsOn: dependsOn}
+		p.hint = e.hint
 	case *selector.Error:
-		return problem{path: path, msg: e.Msg, hint: e.Hint, dependsOn: dependsOn}
+		p.hint = e.Hint
+		p.suggestion = spellingSuggestion(e.Suggestion)
+	case *quantity.UnitError:
+		p.suggestion = &suggestion{e.Number, e.Choices, e.Problem()}
+	case *quantity.AmbiguousError:
+		p.suggestion = &suggestion{e.Value, e.Choices, e.Problem()}
 	}
-	return problem{path: path, msg: err.Error(), dependsOn: dependsOn}
+	p.path = path
+	p.dependsOn = dependsOn
+	return p
 }
 
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })

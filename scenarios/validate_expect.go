@@ -11,7 +11,6 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
-	"brownout/internal/nearest"
 	"brownout/internal/selector"
 	"brownout/internal/workload/catalog"
 )
@@ -50,7 +49,10 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
 	sentence, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
-		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}
+		return []problem{{
+			path: path, msg: e.Msg, hint: e.Hint, suggestion: spellingSuggestion(e.Suggestion),
+			start: e.Start, width: e.Width,
+		}}
 	}
 	var out []problem
 	report := func(word, msg, hint string, needs ...string) {
@@ -71,30 +73,32 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 	s.validateCheckName(sentence, report)
 	for _, p := range sentence.Condition.Check(scope) {
 		report(p.Word, p.Msg, p.Hint, p.Fields...)
+		out[len(out)-1].suggestion = spellingSuggestion(p.Suggestion)
 	}
 	if sentence.Check == expect.Recovery && s.Timeline.Recovery == 0 {
 		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if msg, hint := locationProblem(sentence.At, scope.Cluster); msg != "" {
-		report(sentence.At, msg, hint, clusterPaths...)
+	if err := checkLocation(sentence.At, scope.Cluster); err != nil {
+		p := problemAt(path, err)
+		report(sentence.At, p.msg, p.hint, clusterPaths...)
+		out[len(out)-1].suggestion = p.suggestion
 	}
 	return out
 }
 
-// locationProblem returns why a diagnosis cannot name the location at. msg is "" if the location is valid.
-func locationProblem(at string, in selector.Cluster) (msg, hint string) {
+// checkLocation returns an error if a diagnosis cannot name the location at.
+func checkLocation(at string, in selector.Cluster) error {
 	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
 	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
-		return "", ""
+		return nil
 	}
 	if err := in.CheckNode(at); err != nil {
-		p := problemAt("", err)
-		return p.msg, p.hint
+		return err
 	}
 	if group := in.Nodes.InGroup(at); group != nil {
-		return at + " is a group, and a diagnosis names one node", "write " + metric.OneOf(group.Names())
+		return &hintedError{at + " is a group, and a diagnosis names one node", "write " + metric.OneOf(group.Names())}
 	}
-	return fmt.Sprintf("unknown location %q", at), cmp.Or(nearest.Hint(at, known), "write "+metric.OneOf(known))
+	return unknownWord(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.OneOf(known))
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target"
@@ -56,8 +55,9 @@ func (t *Target) validateGroups() (out []problem) {
 		for _, after := range g.After {
 			if t.groupIndex(after.Group) < 0 {
 				names := slices.Sorted(slices.Values(planned.Layout().Groups()))
-				reject("after", cmp.Or(nearest.Hint(after.Group, names), "groups: "+strings.Join(names, ", ")),
-					"there is no group %q", after.Group)
+				out = append(out, problemAt("target.groups."+g.Name+".after", unknownWord(
+					fmt.Sprintf("there is no group %q", after.Group), after.Group, names,
+					"groups: "+strings.Join(names, ", "))))
 			}
 		}
 		if cycle := t.findCycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
@@ -200,7 +200,8 @@ func (s *Scenario) validateEndpoints() []problem {
 	} else if entry < 0 || (len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n")) {
 		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
 		known := slices.Concat(routingKeywords[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
-		return reject(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
+		msg := fmt.Sprintf("%q is not one of %s", endpoints, strings.Join(known, ", "))
+		return []problem{problemAt("workload.endpoints", unknownWord(msg, endpoints, known, ""), clusterPaths...)}
 	}
 	if entry < 0 {
 		return nil // there are no replicas

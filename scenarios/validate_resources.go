@@ -1,14 +1,12 @@
 package scenarios
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
@@ -26,10 +24,8 @@ func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 }
 
 func unknownNameProblem(path, what, name string, names []string) problem {
-	return problem{
-		path: path, msg: fmt.Sprintf("there is no %s %q", what, name), dependsOn: clusterPaths,
-		hint: cmp.Or(nearest.Hint(name, names), "names: "+strings.Join(names, ", ")),
-	}
+	msg := fmt.Sprintf("there is no %s %q", what, name)
+	return problemAt(path, unknownWord(msg, name, names, "names: "+strings.Join(names, ", ")), clusterPaths...)
 }
 
 // resourceProblems checks target.resources, target.placement and the network's regions and delays.

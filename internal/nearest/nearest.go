@@ -122,6 +122,21 @@ func Word(word string, candidates []string) string {
 	return best
 }
 
+// A Suggestion lists replacements for a wrong word. It accompanies a hint, so that a caller with more context can test
+// each replacement.
+type Suggestion struct {
+	Wrong string
+	Words []string // may be empty
+}
+
+// Suggest returns the candidates that [Words] finds for word in lower case.
+func Suggest(word string, candidates []string) Suggestion {
+	return Suggestion{word, Words(strings.ToLower(word), candidates)}
+}
+
+// Hint returns the suggestion as a [Question].
+func (s Suggestion) Hint() string { return Question(s.Words) }
+
 // Hint returns `did you mean "WORD"?` for the candidates that [Words] returns, or "" if there are none.
 func Hint(word string, candidates []string) string { return Question(Words(word, candidates)) }
 

@@ -53,7 +53,8 @@ func ParseDuration(s string) (time.Duration, error) {
 		case after == "":
 			return 0, noUnitError(s, durationUnits[max(prevUnit-1, 0)].name)
 		case after == "M" && first:
-			return 0, ambiguousError(s, num+"m for minutes", "a number of days for months, such as 30d")
+			return 0, fmt.Errorf("%s is ambiguous; write %sm for minutes or a number of days for months, such as 30d",
+				s, num)
 		case i < 0:
 			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name,
 				unitNames(durationUnits))

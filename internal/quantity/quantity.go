@@ -31,10 +31,19 @@ type UnitError struct {
 	Choices []string // the number with each plausible unit, the most likely first
 }
 
-func (e *UnitError) Error() string {
-	last := len(e.Choices) - 1
-	return e.Number + " has no unit; write " +
-		strings.TrimPrefix(strings.Join(e.Choices[:last], ", ")+" or "+e.Choices[last], " or ")
+func (e *UnitError) Error() string { return WithChoices(e.Problem(), e.Choices) }
+
+// Problem returns the error's message without the choices.
+func (e *UnitError) Problem() string { return e.Number + " has no unit" }
+
+// WithChoices returns a message that describes a problem and lists the values to write instead. There must be at least
+// one choice.
+func WithChoices(problem string, choices []string) string {
+	last := len(choices) - 1
+	if last == 0 {
+		return problem + "; write " + choices[0]
+	}
+	return problem + "; write " + strings.Join(choices[:last], ", ") + " or " + choices[last]
 }
 
 // Keep removes the choices for which valid returns false. If no choice is valid, it keeps them all.
@@ -52,8 +61,19 @@ func noUnitError(num string, units ...string) *UnitError {
 	return e
 }
 
-func ambiguousError(text, one, other string) error {
-	return fmt.Errorf("%s is ambiguous; write %s or %s", text, one, other)
+// An AmbiguousError reports a value that has several readings.
+type AmbiguousError struct {
+	Value   string
+	Choices []string // an unambiguous spelling of each reading
+}
+
+func (e *AmbiguousError) Error() string { return WithChoices(e.Problem(), e.Choices) }
+
+// Problem returns the error's message without the choices.
+func (e *AmbiguousError) Problem() string { return e.Value + " is ambiguous" }
+
+func ambiguousError(value string, choices ...string) error {
+	return &AmbiguousError{value, choices}
 }
 
 // lazyRegexp returns a function that compiles a regular expression on first use.

@@ -31,6 +31,8 @@ func ValidGroup(name string) bool {
 type Error struct {
 	Msg  string
 	Hint string // a suggested correction; may be empty
+
+	Suggestion nearest.Suggestion // the words that Hint proposes, if any
 }
 
 func (e *Error) Error() string { return e.Msg }
@@ -121,11 +123,12 @@ func (in Cluster) unknownTermError(w Word, known []string) error {
 			terms = append(terms, label)
 		}
 	}
-	hint := nearest.Hint(strings.ToLower(w.Text), slices.Concat(terms, names))
+	similar := nearest.Suggest(w.Text, slices.Concat(terms, names))
+	hint := similar.Hint()
 	if hint == "" {
 		hint = fmt.Sprintf("want %s or one of %s", in.Nodes.Hint(), strings.Join(terms, ", "))
 	}
-	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint}
+	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint, similar}
 }
 
 // labels returns the names of the declared groups and of the replica sets, sorted.

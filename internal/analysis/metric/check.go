@@ -62,6 +62,8 @@ type Problem struct {
 	Msg    string
 	Hint   string
 	Fields []string // the scenario fields that cause the problem
+
+	Suggestion nearest.Suggestion // the words that Hint proposes, if any
 }
 
 func (p Problem) Error() string {
@@ -83,13 +85,13 @@ type validation struct {
 }
 
 func (v *validation) add(word, msg, hint string, fields ...string) {
-	v.problems = append(v.problems, Problem{word, msg, hint, fields})
+	v.problems = append(v.problems, Problem{Word: word, Msg: msg, Hint: hint, Fields: fields})
 }
 
 // addSelector records err as a problem if it is a [*selector.Error].
 func (v *validation) addSelector(word string, err error) {
 	if e, ok := errors.AsType[*selector.Error](err); ok {
-		v.add(word, e.Msg, e.Hint, nodeScenarioFields...)
+		v.problems = append(v.problems, Problem{word, e.Msg, e.Hint, nodeScenarioFields, e.Suggestion})
 	}
 }
 
@@ -211,9 +213,13 @@ func (v *validation) checkOperations(m Metric) {
 func (v *validation) checkSeries(s Series) {
 	if s.Source == run.PrometheusSource && !v.Target.Scrapes() {
 		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
-		hint := cmp.Or(opHint(s.Stat, name, v.Ops), nearest.Hint(name, SeriesNames()),
-			"for a Prometheus series, set target.metrics")
-		v.add(name, fmt.Sprintf("unknown series %q", name), hint, "target")
+		p := Problem{Word: name, Msg: fmt.Sprintf("unknown series %q", name), Fields: []string{"target"}}
+		p.Hint = opHint(s.Stat, name, v.Ops)
+		if p.Hint == "" {
+			p.Suggestion = nearest.Suggest(name, SeriesNames())
+			p.Hint = cmp.Or(p.Suggestion.Hint(), "for a Prometheus series, set target.metrics")
+		}
+		v.problems = append(v.problems, p)
 	}
 	if s.Nodes == "" || s.Nodes == "host" {
 		return

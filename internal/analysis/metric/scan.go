@@ -20,6 +20,8 @@ type Error struct {
 	Width int    // length of that word, in characters; at least 1
 	Msg   string // what is wrong and what was expected
 	Hint  string // suggested fix; may be empty
+
+	Suggestion nearest.Suggestion // the words that Hint proposes, if any
 }
 
 // Error returns the message and the text, with carets under the offending word.
@@ -137,7 +139,8 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 		e.Hint = "a percentile is above p0 and at most p100" // a spelling hint would suggest an unrelated percentile
 		return e
 	}
-	e.Hint = nearest.Hint(w.Text, known)
+	e.Suggestion = nearest.Suggest(w.Text, known)
+	e.Hint = e.Suggestion.Hint()
 	return e
 }
 
@@ -145,6 +148,7 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 func (p *Parser) wrongWithHint(w Word, expected, hint string) error {
 	e := p.Wrong(w, expected).(*Error)
 	e.Hint = hint
+	e.Suggestion = nearest.Suggestion{}
 	return e
 }
 

@@ -26,12 +26,6 @@ var foreignMessageReaders = []string{
 	"kvserver/config.go",                             // errors of encoding/json
 }
 
-// sentenceParsers lists the functions that search the text of brownout's own messages. Do not add entries.
-var sentenceParsers = []string{
-	"scenarios/hint.go:notEnough",
-	"scenarios/hint.go:values",
-}
-
 // searchFunctions are the functions of package strings whose second argument is a pattern.
 var searchFunctions = []string{
 	"Contains", "HasPrefix", "HasSuffix", "Cut", "CutPrefix", "CutSuffix", "Replace", "ReplaceAll", "Index",
@@ -131,13 +125,8 @@ func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
 	}
 	for _, site := range found {
 		covers := func(prefix string) bool { return strings.HasPrefix(site, prefix) }
-		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(sentenceParsers, site) {
+		if !slices.ContainsFunc(foreignMessageReaders, covers) {
 			t.Errorf("%s searches a message for its wording: add a field or a code, and read that", site)
-		}
-	}
-	for _, site := range sentenceParsers {
-		if !slices.Contains(found, site) {
-			t.Errorf("%s parses no message: remove it from sentenceParsers", site)
 		}
 	}
 }

@@ -34,7 +34,10 @@ type Setting struct {
 }
 
 // An Error describes an invalid value of a setting, with a hint on how to correct it.
-type Error struct{ Msg, Hint string }
+type Error struct {
+	Msg, Hint  string
+	Suggestion nearest.Suggestion // the words that Hint proposes, if any
+}
 
 func (e *Error) Error() string { return e.Msg }
 
@@ -44,15 +47,14 @@ func (s Setting) Canonical(t string) (string, error) {
 	switch s.Form {
 	case Word:
 		if !slices.Contains(s.Words, t) {
-			return "", &Error{
-				fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", ")),
-				nearest.Hint(strings.ToLower(t), s.Words),
-			}
+			similar := nearest.Suggest(t, s.Words)
+			msg := fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", "))
+			return "", &Error{msg, similar.Hint(), similar}
 		}
 		return t, nil
 	case Text:
 		if strings.TrimSpace(t) == "" {
-			return "", &Error{"the value is empty", "leave " + s.Name + " out"}
+			return "", &Error{Msg: "the value is empty", Hint: "leave " + s.Name + " out"}
 		}
 		return t, nil
 	case Time:
