@@ -53,6 +53,7 @@ func TestBankSetAndCounterVerdicts(t *testing.T) {
 		{"set", "fail add 1; ok read 1", "illegal: unexpected"},
 		{"set", "ok read 1; ok add 1", "illegal: unexpected"},
 		{"set", "ok add 1; ok read 1 1", "illegal: duplicate"},
+		{"set", "ok add 1; ok read 1; ok add 1; ok read 1 1", "ok"},
 		{"set", "ok add 1; ok read 1; ok add 2; ok add 3; fail read", "unknown"},
 		{"set", "ok add 1; unknown read", "not_checked"},
 		{"counter", "ok add 1 | unknown add 2; ok read 1; ok read 7 | ok add 4", "ok"},

@@ -95,6 +95,11 @@ func TestStreamAnomalies(t *testing.T) {
 			s.consume(4000, 2).Phase = history.Final
 		}},
 		{"no final read", "undecided", func(*script) {}},
+		{"a consumer skips the second message", "skipped message", func(s *script) {
+			s.publish(25, 3, history.OK, 3)
+			s.consume(30, 0, 1, 1, 3, 3)
+			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
+		}},
 		{"a consumer skips", "skipped message", func(s *script) {
 			s.consume(30, 0, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)

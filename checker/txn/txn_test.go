@@ -165,6 +165,27 @@ func TestEvidenceAndDurability(t *testing.T) {
 	}
 }
 
+// The append has an unknown outcome, and the final read lacks it.
+func TestOnlyAFinalReadProvesACommitAtReadUncommitted(t *testing.T) {
+	for _, tt := range []struct {
+		history  string
+		level    Level
+		wantLoss bool
+	}{
+		{"x+1 unknown; x=1; x= final", ReadCommitted, true},
+		{"x+1 unknown; x=1; x= final", ReadUncommitted, false},
+		{"x+1 y+1 unknown; x=1 final | y= final", ReadUncommitted, true},
+	} {
+		found, err := Check(t.Context(), parseScript(tt.history), Options{Levels: []Level{tt.level}})
+		lost := slices.ContainsFunc(found, func(f checker.Finding) bool {
+			return f.Name == "durable" && f.Verdict == checker.Illegal
+		})
+		if err != nil || lost != tt.wantLoss {
+			t.Errorf("%s at %s: lost = %t, error %v; want %t", tt.history, tt.level, lost, err, tt.wantLoss)
+		}
+	}
+}
+
 func TestRepeatedValuesAreInvalid(t *testing.T) {
 	_, err := Check(t.Context(), parseScript("x+1 unknown; x+1"), Options{})
 	if e, ok := errors.AsType[*checker.InvalidError](err); !ok || e.Op != 2 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -18,6 +19,10 @@ func TestHostSecurityPolicyDenialExcusesRelatedFailure(t *testing.T) {
 		down       = nodeNotReady("n1", "is not ready")
 		check      = withExpectation("check sum")
 	)
+	refusals := func(st *fakeRun) {
+		withExpectation("errors during f1 < 1%")(st)
+		st.setOutcomes(6*s, 7*s, history.Fail, ms, "permission denied")
+	}
 	for _, tt := range []struct {
 		name  string
 		edits []edit
@@ -30,6 +35,9 @@ func TestHostSecurityPolicyDenialExcusesRelatedFailure(t *testing.T) {
 		{"a denied check fails", []edit{checkExits(1), check, denied(13*s, tool)}, run.HostPolicy},
 		{"a check fails, and the load tool was denied", []edit{checkExits(1), check, denied(s, tool)}, run.CheckFailed},
 		{"slow without errors", []edit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
+		{"errors, and a node was denied", []edit{refusals, denied(6*s, node)}, run.HostPolicy},
+		{"errors, and the load tool was denied", []edit{refusals, denied(6*s, tool)}, run.Missed},
+		{"errors, and a node was denied at its start", []edit{refusals, denied(-s, node)}, run.Missed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := healthyRun()

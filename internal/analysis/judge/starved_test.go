@@ -159,3 +159,25 @@ func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 		}
 	}
 }
+
+func TestStarvationExcusesOnlyTimeoutsAndOverloadErrors(t *testing.T) {
+	rec := &record{plan: plan.Plan{Load: plan.Load{Timeout: time.Second}}}
+	starved := []span{{0, 2 * s}}
+	for _, tt := range []struct {
+		name string
+		op   history.Op
+		want bool
+	}{
+		{"a success", history.Op{Outcome: history.OK, Return: s}, false},
+		{"a timeout", history.Op{Outcome: history.Unknown, Return: s}, true},
+		{"a timeout mostly after the starvation", history.Op{Outcome: history.Unknown, Call: 1900 * ms, Return: 3 * s}, false},
+		{"a connection reset at once", history.Op{Outcome: history.Unknown, Return: ms, Error: "reset"}, false},
+		{"an election", history.Op{Outcome: history.Fail, Return: ms, Error: "No leader"}, true},
+		{"a slow refusal", history.Op{Outcome: history.Fail, Return: s, Error: "space exceeded"}, false},
+	} {
+		tt.op.Kind = history.Put
+		if got := rec.failedByStarvation(&tt.op, starved); got != tt.want {
+			t.Errorf("%s: excused = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package lease
+
+import (
+	"testing"
+
+	"brownout/checker/internal/anomaly"
+)
+
+func TestCloselyObservedNeedsNearSightingsOnBothSides(t *testing.T) {
+	refusal := anomaly.Ref{Sent: 50, Returned: 55}
+	const leaseLength = 30
+	for _, tt := range []struct {
+		name   string
+		sentAt []int64 // each sighting takes 5 ns
+		want   bool
+	}{
+		{"close on both sides", []int64{0, 40, 60, 90}, true},
+		{"a lease fits between them", []int64{35, 60}, false},
+		{"none before", []int64{60}, false},
+		{"none after", []int64{40}, false},
+		{"the one before overlaps the refusal", []int64{48, 60}, false},
+		{"the one after overlaps the refusal", []int64{40, 52}, false},
+	} {
+		var lock lockLog
+		for _, at := range tt.sentAt {
+			lock.sightings = append(lock.sightings, sighting{Ref: anomaly.Ref{Sent: at, Returned: at + 5}, notBefore: at})
+		}
+		if got := lock.closelyObserved(refusal, leaseLength); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
