@@ -31,7 +31,8 @@ type Monitor struct {
 	done   chan struct{}
 
 	mu        sync.Mutex
-	lastSeen  time.Time // when the signal was last seen
+	lastSeen  time.Time     // when the signal was last seen
+	lastLag   time.Duration // how long before lastSeen that signal may have been sent
 	usualGaps stats.Hist
 	gaps      []gap
 }
@@ -61,9 +62,9 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 		began := time.Now()
 		present := alive()
 		if present && absent { // use the end of the sample, so that the gap does not seem shorter than it was
-			p.record(time.Now(), true)
+			p.record(time.Now(), 0, true)
 		} else if present {
-			p.record(began, false)
+			p.record(began, 0, false)
 		}
 		absent = !present
 		// back off when sampling is slow, as with many threads
@@ -74,20 +75,25 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 }
 
 // record notes that the signal was seen at now. missed is true if it may have been absent since the previous call.
-func (p *Monitor) record(now time.Time, missed bool) {
+// lag is how much earlier the node may have sent the signal. A gap after this signal counts from that earlier time,
+// so that reading a signal late, as on a busy host, does not shorten the gap.
+func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch d := now.Sub(p.lastSeen); {
 	case p.lastSeen.IsZero():
+		lag = 0 // the node may not have been ready for the first ping
 	case d < p.minGap:
 		p.usualGaps.Record(int64(d))
 	case missed:
 		if len(p.gaps) == maxGaps {
 			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
 		}
-		p.gaps = append(p.gaps, gap{p.lastSeen, now})
+		p.gaps = append(p.gaps, gap{p.lastSeen.Add(-p.lastLag), now})
+		lag = 0 // it is part of this gap
 	}
 	p.lastSeen = now
+	p.lastLag = lag
 }
 
 // State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
@@ -143,7 +149,7 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 	var errs []error
 	for i, p := range g.Of {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
-			p.record(time.Now(), false) // a gap is measured from this moment
+			p.record(time.Now(), 0, false) // a gap is measured from this moment
 		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
 		}

@@ -60,13 +60,15 @@ func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 	tick := time.NewTicker(m.interval)
 	defer tick.Stop()
 	for {
+		sent := time.Now()
 		if _, err := c.Write([]byte(request.Request)); err != nil {
 			return
 		}
 		if err := readAnswer(in, request.Answers); err != nil {
 			return
 		}
-		m.record(time.Now(), true)
+		now := time.Now()
+		m.record(now, now.Sub(sent), true)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
