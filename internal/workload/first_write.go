@@ -27,7 +27,9 @@ type FirstWrite struct {
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
 type firstWriter struct {
-	client      Client
+	// clients take turns after each error, because a server with a connection limit may serve only some of them.
+	clients     []Client
+	failures    int
 	timeout     time.Duration
 	errorCounts map[Refusal]int
 }
@@ -42,16 +44,18 @@ func (p *pool) firstWrite(ctx context.Context, timeout time.Duration) (out First
 	if key == "" && (p.workload.First == nil || beginsIdle) {
 		return out, nil
 	}
-	// The server may not accept another connection, so reuse a client of the load if it reaches the leader.
-	client := p.clients[0]
+	// The server may not accept another connection, so reuse the load's clients if they reach the leader.
+	clients := p.clients[:p.size]
 	if len(p.spec.Endpoints) > 1 && p.spec.Load.Endpoints != "leader" {
-		if client, err = p.dialer.Dial(ctx, p.spec.leaderCluster()); err != nil {
+		client, err := p.dialer.Dial(ctx, p.spec.leaderCluster())
+		if err != nil {
 			return out, fmt.Errorf("create client: %w", err)
 		}
 		defer client.Close()
+		clients = []Client{client}
 	}
 	w := &firstWriter{
-		client: client, timeout: max(minFinalTimeout, p.spec.Load.Timeout),
+		clients: clients, timeout: max(minFinalTimeout, p.spec.Load.Timeout),
 		errorCounts: map[Refusal]int{},
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
@@ -193,7 +197,10 @@ func (w *firstWriter) sendUntilOK(ctx context.Context, req history.Request) (rep
 func (w *firstWriter) send(ctx context.Context, req history.Request) history.Reply {
 	once, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
-	rep := w.client.Do(once, req)
+	rep := w.clients[w.failures%len(w.clients)].Do(once, req)
+	if rep.Outcome != history.OK {
+		w.failures++
+	}
 	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errorCounts) == 0) {
 		w.errorCounts[Refusal{rep.Node, errorText(rep.Err)}]++
 	}
