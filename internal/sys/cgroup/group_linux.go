@@ -81,7 +81,7 @@ func (g *Group) createOrRollBack() error {
 		defer unlock()
 		top = t
 		if top != nil && len(top.delegatedControllers()) > 0 {
-			if err := top.moveToLeaf(); err != nil {
+			if err := top.delegateControllers(); err != nil {
 				return err
 			}
 		}

@@ -59,6 +59,28 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	return top, func() { f.Close() }, nil
 }
 
+// delegateControllers moves the processes of the top cgroup to [Leaf], and enables the controllers for its children.
+// The caller must hold the lock of lockTop.
+//
+// A process that is exiting cannot be moved and is not listed in cgroup.procs, but the kernel still counts it and
+// returns EBUSY. delegateControllers retries until such a process is gone.
+func (h *hierarchy) delegateControllers() error {
+	file := filepath.Join(h.dir, "cgroup.subtree_control")
+	enable := "+" + strings.Join(h.delegatedControllers(), " +")
+	for deadline := time.Now().Add(moveTimeout); ; time.Sleep(time.Millisecond) {
+		if err := h.moveToLeaf(); err != nil {
+			return err
+		}
+		err := write(file, enable)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, syscall.EBUSY) || time.Now().After(deadline) {
+			return errors.Join(enableError(h.dir, err), h.restore())
+		}
+	}
+}
+
 // moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
 // caller must hold the lock of lockTop.
 func (h *hierarchy) moveToLeaf() error {

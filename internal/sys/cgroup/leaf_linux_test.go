@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -47,7 +48,13 @@ func TestRunsInAContainer(t *testing.T) {
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestRunsInAContainer")) {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if err := unix.Rmdir(dir); err != nil {
+	// A child of the container's first process may still be exiting.
+	err = unix.Rmdir(dir)
+	for deadline := time.Now().Add(10 * time.Second); errors.Is(err, unix.EBUSY) && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+		err = unix.Rmdir(dir)
+	}
+	if err != nil {
 		t.Errorf("remove the container's group: %v", err)
 	}
 }
