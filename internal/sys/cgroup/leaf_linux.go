@@ -67,7 +67,9 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 func (h *hierarchy) delegateControllers() error {
 	file := filepath.Join(h.dir, "cgroup.subtree_control")
 	enable := "+" + strings.Join(h.delegatedControllers(), " +")
-	for deadline := time.Now().Add(moveTimeout); ; time.Sleep(time.Millisecond) {
+	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
+	defer cancel()
+	for {
 		if err := h.moveToLeaf(); err != nil {
 			return err
 		}
@@ -75,7 +77,7 @@ func (h *hierarchy) delegateControllers() error {
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, syscall.EBUSY) || time.Now().After(deadline) {
+		if !errors.Is(err, syscall.EBUSY) || sleepContext(ctx, time.Millisecond) != nil {
 			return errors.Join(enableError(h.dir, err), h.restore())
 		}
 	}
