@@ -7,7 +7,7 @@
 // repository. The exit code is 1 if fewer than -min percent of the mutants were killed.
 //
 // The usual mutation tools compile and run a whole package for each mutant, which takes hours here. This one compiles
-// all mutants into one test binary for each package, and runs only the tests that reach a mutant.
+// all mutants into one test binary for each package, and runs only the tests in which a mutant changes something.
 package main
 
 import (

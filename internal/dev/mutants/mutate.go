@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"slices"
 	"strings"
 )
 
@@ -14,10 +12,25 @@ import (
 type mutant struct {
 	file        string
 	line        int
-	start, end  int    // byte offsets of the original
 	original    string // source text
 	replacement string // the other condition; "" for a statement that is left out
+
+	change     change
+	start, end int // byte offsets of the expression or statement that the change applies to
+	operator   token.Token
+	operatorAt int // byte offset of operator; both are set only for [moveBoundary]
 }
+
+// A change is what a mutant does to an expression or a statement.
+type change int
+
+const (
+	moveBoundary change = iota // invert a comparison's result for equal operands
+	negate
+	forceTrue  // evaluate a condition, but use true
+	forceFalse // evaluate a condition, but use false
+	leaveOut   // skip a statement
+)
 
 func (m mutant) String() string {
 	oneLine := func(s string) string { return fmt.Sprintf("%.120s", strings.Join(strings.Fields(s), " ")) }
@@ -39,16 +52,24 @@ func mutantsOf(file string, source []byte) (all []mutant, err error) {
 	}
 	offset := func(p token.Pos) int { return fset.Position(p).Offset }
 	text := func(n ast.Node) string { return string(source[offset(n.Pos()):offset(n.End())]) }
-	add := func(n ast.Node, replacement string) {
-		if !handlesErrors(n) {
-			line := fset.Position(n.Pos()).Line
-			all = append(all, mutant{file, line, offset(n.Pos()), offset(n.End()), text(n), replacement})
+	// add records the mutant that turns n into replacement by changing target, which is n or one of its operands.
+	add := func(n ast.Node, replacement string, c change, target ast.Node) {
+		if handlesErrors(n) {
+			return
 		}
+		m := mutant{
+			file: file, line: fset.Position(n.Pos()).Line, original: text(n), replacement: replacement,
+			change: c, start: offset(target.Pos()), end: offset(target.End()),
+		}
+		if comparison, ok := n.(*ast.BinaryExpr); ok && c == moveBoundary {
+			m.operator, m.operatorAt = comparison.Op, offset(comparison.OpPos)
+		}
+		all = append(all, m)
 	}
-	leaveOut := func(list []ast.Stmt) {
+	addStatements := func(list []ast.Stmt) {
 		for _, s := range list {
 			if isRemovable(s) {
-				add(s, "")
+				add(s, "", leaveOut, s)
 			}
 		}
 	}
@@ -57,21 +78,24 @@ func mutantsOf(file string, source []byte) (all []mutant, err error) {
 		case *ast.GenDecl:
 			return n.Tok != token.CONST
 		case *ast.BlockStmt:
-			leaveOut(n.List)
+			addStatements(n.List)
 		case *ast.CaseClause:
-			leaveOut(n.Body)
+			addStatements(n.Body)
 		case *ast.IfStmt:
-			add(n.Cond, "false")
+			add(n.Cond, "false", forceFalse, n.Cond)
 		case *ast.BinaryExpr:
 			switch n.Op {
 			case token.LSS, token.LEQ, token.GTR, token.GEQ:
-				add(n, text(n.X)+" "+otherBoundary[n.Op]+" "+text(n.Y))
-				add(n, "!("+text(n)+")")
+				add(n, text(n.X)+" "+otherBoundary[n.Op]+" "+text(n.Y), moveBoundary, n)
+				add(n, "!("+text(n)+")", negate, n)
 			case token.EQL, token.NEQ:
-				add(n, "!("+text(n)+")")
-			case token.LAND, token.LOR:
-				add(n, text(n.X))
-				add(n, text(n.Y))
+				add(n, "!("+text(n)+")", negate, n)
+			case token.LAND:
+				add(n, text(n.X), forceTrue, n.Y)
+				add(n, text(n.Y), forceTrue, n.X)
+			case token.LOR:
+				add(n, text(n.X), forceFalse, n.Y)
+				add(n, text(n.Y), forceFalse, n.X)
 			}
 		}
 		return true
@@ -110,66 +134,4 @@ func handlesErrors(n ast.Node) bool {
 		}
 	}
 	return false
-}
-
-// switchPackage exists only in the overlay of a build. Its source is [switchSource].
-const switchPackage = "internal/dev/mutants/mutantswitch"
-
-// switchSource selects the mutant whose id is in BROWNOUT_MUTANT. It also appends the id of each mutant that the process
-// reaches to the file that BROWNOUT_REACHED names.
-const switchSource = `package mutantswitch
-
-import (
-	"fmt"
-	"os"
-	"strconv"
-	"sync/atomic"
-)
-
-var (
-	active, _ = strconv.Atoi(os.Getenv("BROWNOUT_MUTANT"))
-	log, _    = os.OpenFile(os.Getenv("BROWNOUT_REACHED"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	reached   [1 << 16]atomic.Bool
-)
-
-func On(id int) bool {
-	if log != nil && !reached[id].Load() && !reached[id].Swap(true) {
-		fmt.Fprintln(log, id)
-	}
-	return id == active
-}
-`
-
-// instrument returns a file with the mutants built in, by their ids. Each is inactive unless the switch selects it.
-func instrument(source []byte, mutants map[int]mutant) []byte {
-	type insertion struct {
-		at    int
-		order int // among those at one offset: ends come first, from the inside out, then starts from the outside in
-		id    int
-		text  string
-	}
-	var insertions []insertion
-	for id, m := range mutants {
-		on := fmt.Sprintf("mutantswitch.On(%d)", id)
-		before, after := fmt.Sprintf("(%s && (%s) || !%[1]s && (", on, m.replacement), "))"
-		length := 2 * (m.end - m.start)
-		if m.replacement == "" {
-			before, after = "if !"+on+" {", "}"
-			length++ // a statement encloses a condition of its own extent
-		}
-		insertions = append(insertions,
-			insertion{m.start, 4*len(source) - length, id, before}, insertion{m.end, length, -id, after})
-	}
-	slices.SortFunc(insertions, func(a, b insertion) int {
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.order, b.order), cmp.Compare(a.id, b.id))
-	})
-	fset := token.NewFileSet()
-	clause, _ := parser.ParseFile(fset, "", source, parser.PackageClauseOnly) // mutantsOf has parsed the file
-	at := fset.Position(clause.Name.End()).Offset
-	out := fmt.Appendf(slices.Clone(source[:at]), "; import %q", "brownout/"+switchPackage)
-	for _, i := range insertions {
-		out = append(append(out, source[at:i.at]...), i.text...)
-		at = i.at
-	}
-	return append(out, source[at:]...)
 }

@@ -48,11 +48,11 @@ func TestMutantsOfAFunction(t *testing.T) {
 
 func TestInstrumentNestsOverlappingMutants(t *testing.T) {
 	all, _ := mutantsOf("p.go", []byte(example))
-	got := string(instrument([]byte(example), map[int]mutant{1: all[0], 2: all[3], 3: all[6]}))
+	got := string(instrument([]byte(example), map[int]mutant{1: all[0], 2: all[3], 3: all[6], 4: all[2], 5: all[4]}))
 	if _, err := parser.ParseFile(token.NewFileSet(), "p.go", got, 0); err != nil {
 		t.Fatalf("%v\n%s", err, got)
 	}
-	const want = "if (On(1) && (false) || !On(1) && ((On(2) && (a <= b) || !On(2) && (a < b)) && b != 3)) {\n" +
+	const want = "if ((((((Less(2, a , b)) != On(5))) || On(4)) && b != 3) && !On(1)) {\n" +
 		"\t\tif !On(3) {n++}"
 	if !strings.Contains(strings.ReplaceAll(got, "mutantswitch.", ""), want) {
 		t.Errorf("got\n%s\nwant it to contain\n%s", got, want)

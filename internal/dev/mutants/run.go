@@ -31,18 +31,18 @@ const (
 type testCase struct {
 	binary, dir, name string
 	took              time.Duration // without a mutant
-	reaches           map[int]bool  // ids of mutants
+	reaches           map[int]bool  // ids of the mutants that would change a value or skip a statement in it
 }
 
 // A survivor is a mutant that no test noticed.
 type survivor struct {
 	mutant
-	reached bool // some test executes it
+	reached bool // it changes a value or skips a statement in some test
 }
 
 func (s survivor) String() string {
 	if !s.reached {
-		return s.mutant.String() + "  (no test reaches it)"
+		return s.mutant.String() + "  (no test has an input for it)"
 	}
 	return s.mutant.String()
 }
