@@ -14,7 +14,7 @@ import (
 // each read, a query asks which write the read observed. A query has few alternatives: the writes of that value that
 // had been called when the read returned, and that were not certainly overwritten when the read was called. Once an
 // alternative is chosen for every query, each write can be given a unique value, and each read the value of its write.
-// The block engine (blocks.go) then decides the history.
+// The block engine (blocks.go), which requires unique values, then decides the history.
 //
 // The method is exact. If some choices yield a linearizable history, the same order is a linearization of the original
 // history, in which the same values are read. Conversely, in a linearization of the original history every read
@@ -23,51 +23,55 @@ import (
 // some choices make it so.
 //
 // The choices are not enumerated. The block engine returns a few operations that contradict each other
-// ([blockEngine.cores]). These operations contradict each other as long as the choices for them stay the same, whatever
-// the other choices are, so that combination is forbidden permanently. A [choiceSolver] either finds choices that avoid
-// all forbidden combinations, or proves that none are left, in which case the history is not linearizable.
+// ([blockEngine.contradictions]). These operations contradict each other as long as the choices for them stay the same,
+// whatever the other choices are, so that combination is forbidden permanently. A [choiceSolver] either finds choices
+// that avoid all forbidden combinations, or proves that none are left, in which case the history is not linearizable.
 //
-// The state after a swap or an append consists of several writes: a base value and the elements appended to it. For a
-// read of such a state, the alternatives are all derivations of the observed value.
+// The state after a compare-and-swap (cas) or an append consists of several writes: a base value and the elements
+// appended to it. For a read of such a state, the alternatives are all sequences of writes that produce the observed
+// value.
 //
-// A blind cas (history.Op.Blind) is a refused swap that did not return the value it found. Blind operations are left
-// out at first, since a history that is not linearizable without them is not linearizable with them. If a linearization
-// is found, it shows when the state differed from the value that each blind cas expected. If each blind cas overlaps
-// such a time, the history is linearizable. Otherwise this method cannot decide.
+// A cas without a result (history.Op.Blind) was rejected and did not return the value that it found. Such operations
+// are left out at first, since a history that is not linearizable without them is not linearizable with them. If a
+// linearization is found, it shows when the state differed from the value that each of them expected. If each of them
+// overlaps such a time, the history is linearizable. Otherwise this method cannot decide.
 
-// Limits of the assignment method: the derivations of one observed list, the alternatives of all queries, and the
-// literals in forbidden or learned clauses (about 100 MB).
+// These constants limit the work of a [readWriteMatcher]. They bound the sequences of writes that can explain one
+// observed list, the candidates of all reads together, and the literals in the SAT solver's clauses (about 100 MB).
 const (
 	maxDerivations    = 64
 	maxAlternatives   = 1_000_000
 	maxClauseLiterals = 16 << 20
 )
 
-// An assignment is the problem of matching each read to the write that it observed.
+// A readWriteMatcher checks a part of a key's history in which values repeat, by matching each read to the write that
+// it observed. Each read becomes a solver query, whose alternatives are the read's candidate writes.
 type assignment struct {
 	segment segment
-	// ops holds the segment's operations, except for blind ones. If the segment has an initial value, the last entry is
-	// a synthetic put of that value.
+	// ops holds the segment's operations, except for each rejected cas that returned no value. If the segment has an
+	// initial value, the last entry is a synthetic put of that value.
 	ops []op
 	// uniqueValues holds, for each of ops, the unique value that replaces the value it wrote.
 	uniqueValues []*string
 
-	queryOps         []int32      // by query: the index in ops of the operation that the query is about
-	solver           choiceSolver // chooses one alternative for each query
-	candidates       [][][]int32  // by query and alternative: the writes that produce the value, base first
-	firstAlternative []int32      // by query: the solver's number for its first alternative
-	queryOf          []int32      // by operation: the index of its query, or -1 if it has none
+	queryOps []int32      // for each solver query, the index in ops of the read that it is about
+	solver   choiceSolver // chooses one candidate write (an alternative) for each read (a query)
+	// candidateWrites[q][i] lists the writes that produce the value of query q under its alternative i, in the order in
+	// which they are applied.
+	candidates       [][][]int32
+	firstAlternative []int32 // for each solver query, the solver's number for its first alternative
+	queryOf          []int32 // for each of ops, the index of its solver query, or -1 if it has none
 }
 
-// newAssignment lists the candidate writes of each read in a segment. applicable is false if the block engine cannot
-// decide the segment.
+// newReadWriteMatcher lists the candidate writes of each read in a part of a key's history. applicable is false if this
+// method cannot decide whether that part is linearizable.
 func newAssignment(p segment) (a *assignment, applicable bool) {
 	a = &assignment{segment: p}
 	return a, a.buildQueries()
 }
 
-// decide tries assignments until it has a verdict or stop returns true. After a stop, it can be called again to
-// continue. applicable is false, and the verdict is Unknown, if the block engine cannot decide this segment.
+// decide tries ways of matching reads to writes until it has a verdict or stop returns true. After a stop, it can be
+// called again to continue. applicable is false, and the verdict is Unknown, if this method cannot decide the history.
 func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 	for {
 		ok, stopped := a.solver.solve(stop)
@@ -110,8 +114,8 @@ func (a *assignment) hasBlindCAS() bool {
 	return slices.ContainsFunc(a.segment.ops, func(o op) bool { return o.Blind })
 }
 
-// buildQueries creates the queries and their alternatives. applicable is false if there are too many alternatives, or
-// if an append has an empty value.
+// buildQueries adds a query to the solver for each read, with the read's candidate writes as its alternatives.
+// applicable is false if there are too many alternatives, or if an append has an empty value.
 func (a *assignment) buildQueries() (applicable bool) {
 	p := a.segment
 	appends := false
@@ -152,11 +156,11 @@ func (a *assignment) buildQueries() (applicable bool) {
 			return false
 		}
 		if len(ways) == 0 && o.completed() {
-			a.solver.forbid(nil) // an empty clause: no write can have produced the observed value
+			a.solver.forbid(nil) // forbidding nothing adds an empty clause: no write can have produced the value
 			return true
 		}
 		if len(ways) == 0 {
-			continue // a swap with an unknown outcome that cannot have taken effect
+			continue // this cas has an unknown outcome, and cannot have taken effect
 		}
 		a.queryOf[i] = int32(len(a.queryOps))
 		a.queryOps = append(a.queryOps, int32(i))
@@ -221,8 +225,8 @@ func (a *assignment) joinValues(writes []int32) *string {
 	return &v
 }
 
-// chosenAlternatives returns the current choices on which the contradiction between the operations in core depends. It
-// skips queries that have only one alternative, and operations for which ignore returns true.
+// chosenAlternatives returns the solver's current choices for a set of operations that contradict each other. It skips
+// reads that have only one candidate write, and operations for which ignore returns true.
 func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) bool) []int32 {
 	var out []int32
 	for i := range core {
@@ -239,13 +243,13 @@ func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) 
 // A writeIndex finds the writes that can have produced an observed value.
 type writeIndex struct {
 	ops               []op
-	startsAbsent      bool               // the key was absent at the start
+	startsAbsent      bool               // set if the key was absent at the start
 	hasAppends        bool               // set if some operations append; then no write is ruled out as overwritten
 	bases             map[string][]int32 // the writes that replace the whole value, by value
 	deletes           []int32            // the deletes that leave the key absent
 	elems             map[string][]int32 // the appends, by appended element
 	elemLens          []int              // the distinct lengths of the appended elements
-	overwrittenBefore []int64            // the result of [overwriteBounds]; nil if hasAppends is set
+	overwrittenBefore []int64            // the result of [computeMinWriteReturns]; nil if hasAppends is set
 }
 
 func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
@@ -271,9 +275,9 @@ func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
 	return f
 }
 
-// overwriteBounds returns a time for each read: the read cannot have observed a write that returned before that time.
-// The time is the latest call among the operations that returned before the read was called, and that left or found a
-// different state than the read found.
+// computeMinWriteReturns returns a time for each read: the read cannot have observed a write that returned before that
+// time. The time is the latest call among the operations that returned before the read was called, and that left or
+// found a different state than the read found.
 func overwriteBounds(ops []op) []int64 {
 	var done, byCallTime []int32
 	for i := range ops {
@@ -301,8 +305,8 @@ func overwriteBounds(ops []op) []int64 {
 	return since
 }
 
-// derivations returns every sequence of writes that can have produced the value that operation i found, the most likely
-// first. complete is false if there are too many.
+// candidateSequences returns every sequence of writes that can have produced the value that operation i found, the most
+// likely first. complete is false if there are too many.
 func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, complete bool) {
 	z := &f.ops[i]
 	isCandidate := func(w int32) bool {
@@ -369,8 +373,8 @@ func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, comple
 	return ways, true
 }
 
-// sortByLikelihood orders the derivations by how long the value must have lasted for z to observe it. The shortest
-// comes first, because it constrains the other operations least.
+// sortByLikelihood sorts the candidate write sequences of a read by how long their value must have lasted for the read
+// to observe it. The shortest time comes first, because it constrains the other operations least.
 func (f *writeIndex) sortByLikelihood(z *op, ways [][]int32) {
 	minLifetime := func(writes []int32) float64 {
 		if len(writes) == 0 {
@@ -384,15 +388,16 @@ func (f *writeIndex) sortByLikelihood(z *op, ways [][]int32) {
 	}
 }
 
-// canPlaceBlindCAS reports whether every blind cas overlaps a moment at which the state differed from its expected
-// value. The other operations take effect in the given order, each at the latest call time up to that point.
+// canLinearizeRejectedCAS reports whether every rejected cas that returned no value overlaps a moment at which the
+// state differed from its expected value. The other operations take effect in the given order, each at the latest call
+// time up to that point.
 func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
 	}
 	p := a.segment
-	values := make([]*string, len(ops)) // the original values, not the unique ones
+	values := make([]*string, len(ops)) // the values as recorded, before they were replaced by unique values
 	n := 0
 	for i := range p.ops {
 		if !p.ops[i].Blind {

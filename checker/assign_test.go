@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// repeatedValueFamilies configure random histories that write only a few distinct values.
+// repeatedValueConfigs configure random histories that write only a few distinct values.
 var repeatedValueFamilies = []struct {
 	name string
 	c    genConfig
@@ -19,7 +19,7 @@ var repeatedValueFamilies = []struct {
 	{"appends that can be told apart", genConfig{ops: 10, clients: 4, keys: 1, maxDuration: 8, maxPause: 2, unknown: 0.15, appends: true, deletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
 }
 
-// hideCASResults makes about half of the refused swaps blind: it removes the value that they found.
+// hideCASResults removes the value that was found from about half of the rejected cas operations.
 func hideCASResults(rng *rand.Rand, ops []history.Op) {
 	for i := range ops {
 		if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.OK && !o.Swapped && !equal(o.Expect, o.Result) &&
@@ -29,7 +29,7 @@ func hideCASResults(rng *rand.Rand, ops []history.Op) {
 	}
 }
 
-// The assignment method must give the same verdict as plain porcupine on histories whose values repeat.
+// A readWriteMatcher must give the same verdict as plain porcupine on histories whose values repeat.
 func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	never := func() bool { return false }
@@ -105,7 +105,7 @@ func TestBlockEngineDecidesDuplicateValuesWithManyClients(t *testing.T) {
 }
 
 // duplicateValue replaces the value of write j with the value of write i, also in every operation that found or
-// expected it.
+// expected the replaced value.
 func duplicateValue(ops []history.Op, i, j int) {
 	from, to := *ops[j].Value, ops[i].Value
 	for n := range ops {
@@ -115,7 +115,7 @@ func duplicateValue(ops []history.Op, i, j int) {
 			}
 		}
 		if o := &ops[n]; o.Kind == history.CAS && !o.Swapped && o.Outcome == history.OK && equal(o.Expect, o.Result) {
-			o.Expect = ptr("another") // the swap was refused, so the values must still differ
+			o.Expect = ptr("another") // the cas was rejected, so its expected and found values must still differ
 		}
 	}
 }
@@ -146,7 +146,7 @@ func TestAppendOnlyVerdictsAgreeWithPorcupine(t *testing.T) {
 		if got != OK {
 			continue
 		}
-		for _, q := range cutIntoSegments(p.ops, 2) { // these segments can start from a non-empty list
+		for _, q := range cutIntoSegments(p.ops, 2) { // a segment after the first can start from a non-empty list
 			if v := decideAppendOnly(q); v != OK {
 				t.Fatalf("a part of it is %s, from %s\n%s", v, quoteValue(q.init), dump(ops))
 			}

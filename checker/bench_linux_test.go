@@ -23,8 +23,8 @@ func millionOpsConfig(clients int, unknown float64) genConfig {
 	return genConfig{ops: 1_000_000, clients: clients, keys: 1, maxDuration: 1000, maxPause: 1000, unknown: unknown}
 }
 
-// BenchmarkCheck checks histories that are already in memory. All are linearizable, except one with a stale read, whose
-// time includes the explanation.
+// BenchmarkCheck checks histories that are already in memory. All histories are linearizable, except for one with a
+// stale read. The time for that history includes explaining the violation.
 func BenchmarkCheck(b *testing.B) {
 	huge := millionOpsConfig(50, 0.05)
 	huge.ops *= 10
@@ -52,7 +52,7 @@ func BenchmarkCheck(b *testing.B) {
 			var cpu time.Duration
 			named := 0
 			for b.Loop() {
-				runtime.GC() // do not charge the previous check's garbage to this one
+				runtime.GC() // do not count the collection of the previous iteration's garbage
 				before := cpuTime()
 				res, err := Check(context.Background(), ops, Options{Workers: 1})
 				if err != nil || res.Verdict != want {

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A blind cas only reports that it did not find the expected value. Check must give the same verdict for such histories
-// as the search without any reductions.
+// In histories from other tools, a rejected cas may report only that it did not find the expected value. Check must
+// give the same verdict for such histories as porcupine's search on the unreduced history.
 func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -30,7 +30,8 @@ func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 	}
 }
 
-// blindHistory generates a few operations on one key with random results, so that many histories are not linearizable.
+// randomHistoryWithRejectedCAS generates a few operations on one key with random results, so that many histories are
+// not linearizable. Its rejected cas operations do not return the value that they found.
 func blindHistory(rng *rand.Rand) []history.Op {
 	unique := rng.IntN(2) == 0
 	value := func(i int) *string {

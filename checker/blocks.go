@@ -9,16 +9,16 @@ import (
 	"brownout/internal/history"
 )
 
-// The block engine decides a key whose written values are unique. It is exact and takes O(n log n) time, regardless of
-// the number of clients and of unknown outcomes.
+// The block engine decides whether a key with unique written values is linearizable. It is exact and takes O(n log n)
+// time, regardless of the number of clients and of unknown outcomes.
 //
 // A version is a state of the key: the initial absent value, the value of a put or a delete, or the result of applying
-// a swap or an append to the previous version. Because values are unique, a read identifies its version, and a swap or
-// an append identifies its predecessor. Versions that are linked in this way form a chain. A chain with its operations
-// is called a block: in any linearization its versions follow each other with no other write in between, because each
-// version must last until its successor is derived from it. Let f be the earliest return (minReturn) and s the latest
-// call (maxCall) of a block's operations. Block A must precede block B if and only if f(A) < s(B). The key is
-// linearizable if and only if all of the following hold:
+// a swap (a successful compare-and-swap, or cas) or an append to the previous version. Because values are unique, a
+// read identifies its version, and a swap or an append identifies its predecessor. Versions that are linked in this way
+// form a chain. A chain with its operations is called a block: in any linearization its versions follow each other with
+// no other write in between, because each version must last until its successor is derived from it. Let f be the
+// earliest return (minReturn) and s the latest call (maxCall) of a block's operations. Block A must precede block B if
+// and only if f(A) < s(B). The key is linearizable if and only if all of the following hold:
 //
 //   - Every observed value was written, no version is produced twice or has two successors, and every chain begins with
 //     a put, a delete or the absent value.
@@ -34,29 +34,34 @@ import (
 // write was observed, it did take effect, but its own return time is no constraint. A version counts as observed if a
 // completed operation found it, if a swap that took effect expected it, or if an observed version is derived from it.
 //
-// The engine cannot decide a key that has a blind cas (a refused swap that did not return the value it found), a delete
-// without a tombstone, a value that is written twice, or a value that can be parsed into writes in two ways.
+// The engine cannot decide a key that has a rejected cas that did not return the value it found, a delete without a
+// tombstone, a value that is written twice, or a value that can be parsed into writes in two ways.
 
 // A blockResult is the block engine's result for one key.
 type blockResult struct {
-	verdict     Verdict // Unknown if the block engine cannot decide the key
-	why         string  // the reason for an Unknown or Illegal verdict
-	core        []op    // if Illegal: operations that are not linearizable by themselves, see [blockEngine.buildCore]
-	fullCore    []op    // if Illegal: core plus the writes that its versions derive from, up to a size limit
-	relevantOps []op    // if Illegal: the first contradictions and the writes they derive from; nil if too many
-	omitted     int     // if Illegal: the number of contradictions that relevantOps leaves out
+	verdict Verdict // Unknown if the block engine cannot decide the key
+	why     string  // the reason for an Unknown or Illegal verdict
+	// counterexample holds a few operations that are not linearizable by themselves, if the verdict is Illegal. See
+	// [blockEngine.buildCounterexample].
+	core []op
+	// fullCounterexample is counterexample plus the earlier writes that its values are built on, up to a size limit.
+	fullCore []op
+	// relevantOps holds the operations of the first contradictions and the earlier writes that their values are built
+	// on. It is nil if there are too many, or if the verdict is not Illegal.
+	relevantOps []op
+	omitted     int     // the number of contradictions that relevantOps leaves out
 	dropped     int     // the number of writes with an unknown outcome that were left out
 	bounded     int     // the number of writes with an unknown outcome that took effect
-	order       []int32 // if OK and requested: the indexes of the operations in linearization order
+	order       []int32 // the operation indexes in a valid order, if the verdict is OK and the caller asked for it
 }
 
 // A versionNode is one version (state) of a key in the block engine. Version 0 is the initial absent value.
 type versionNode struct {
 	writer int32 // the index of the operation that wrote the version; -1 for version 0
-	// pred and succ are the previous and the next version in the chain. pred is valid only if linked is set. succ is 0
+	// pred and succ are the previous and the next version in the chain. pred is valid only if hasPred is set. succ is 0
 	// if there is no successor, since version 0 never follows another version.
 	pred, succ  int32
-	linked      bool // set once pred is known; the writer is then a swap or an append
+	linked      bool // set once pred is known; the writer is then a cas or an append
 	effective   bool // set if the version certainly existed
 	visited     bool
 	firstReader int32 // the index of the reader with the earliest return, or -1 if there is no reader
@@ -67,8 +72,8 @@ type versionNode struct {
 // histories with millions of operations.
 type packedOp struct {
 	call, ret       int64
-	wrote           int32 // the version that the operation wrote; valid if writes is set
-	found           int32 // the version that the operation found; valid if observes is set
+	wrote           int32 // the version that the operation wrote; valid if mayWrite is set
+	found           int32 // the version that the operation found; valid if observesState is set
 	writes          bool
 	observes        bool
 	swapped         bool
@@ -95,21 +100,29 @@ type blockEngine struct {
 	values         *valueIndex      // parses observed values; nil unless the key has appends
 	elemFirstBytes [256]bool        // marks the first byte of each appended element
 	versionByValue map[string]int32 // caches the version of each observed value, if the key has appends
-	worklist       []int32          // versions known to exist, whose predecessors are still to be examined
-	collisionOps   []int32          // the operations involved in the collisions found so far
+	worklist       []int32          // the versions that existed, and whose predecessors are still to be examined
+	collisionOps   []int32          // the operations that prove the ordering contradictions (collisions) found so far
 	collisions     int
-	collidedBlocks map[int32]bool // blocks that are part of a collision, keyed by their minReturnOp
+	collidedBlocks map[int32]bool // the blocks that are already part of a reported pair, keyed by their minReturnOp
 	parsingOp      int32          // the operation whose value is being parsed
-	linkedBy       []int32        // by version, if the key has appends: the operation whose value revealed pred
-	anySuccessor   []int32        // by version: a version derived from it; built on demand by witnesses
-	failure        *blockResult
+	// predRevealedBy holds, for each version, the operation whose result showed the version's predecessor. It is nil
+	// unless the key has appends.
+	linkedBy []int32
+	// anySuccessor holds, for each version, some version that is derived from it. opsProvingVersion builds it on
+	// demand.
+	anySuccessor []int32
+	failure      *blockResult
 
 	// If collectAll is set, the engine collects contradictions in the fields below instead of building a counterexample
 	// for the first one.
-	collectAll     bool
-	cores          []map[int32]bool // for each contradiction, the set of operations involved
-	elementClashes []map[int32]bool // like cores, but the value that each operation found is always relevant
-	clashingOp     map[string]int32 // by value with a misplaced element: the operation that found the element elsewhere
+	collectAll bool
+	cores      []map[int32]bool // for each contradiction, the set of operations involved
+	// misplacedElementOps holds a set of operations for each appended element that was found in two positions. Unlike
+	// in contradictions, the value that each operation found is always relevant.
+	elementClashes []map[int32]bool
+	// otherPositionReader maps a value that contains a misplaced element to the operation that found the element in
+	// another position.
+	clashingOp map[string]int32
 }
 
 // registerVersions assigns a version to every write and looks up the version of every value that was read. It returns a
@@ -163,7 +176,7 @@ func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why str
 				if f.wrote == 0 {
 					return "a value is written twice"
 				}
-				// An acknowledged put or delete certainly created its version, even if no read observed it.
+				// An acknowledged put or delete certainly created its version, even if no read observed that version.
 				resets := o.Kind == history.Put || o.Kind == history.Delete
 				e.versions = append(e.versions, versionNode{
 					writer: int32(from + i), effective: resets && o.completed(),
@@ -224,7 +237,8 @@ const (
 	misplacedElement = -3 // an appended element was also observed after a different predecessor
 )
 
-// versionOf returns the version of a value that was found or expected, or one of the negative constants above.
+// versionOf returns the version of a value that was found or expected. If there is no such version, it returns
+// unwrittenValue, ambiguousValue or misplacedElement.
 func (e *blockEngine) versionOf(v *string) int32 {
 	if v == nil {
 		return 0
@@ -252,8 +266,8 @@ func (e *blockEngine) mayHoldElement(v string) bool {
 	return false
 }
 
-// parseVersion returns the version of a value that may consist of a base and appended elements. It links the version of
-// each append to its predecessor.
+// parseVersion returns the version of a value that may consist of a put's value followed by appended elements. It links
+// the version of each append to its predecessor.
 func (e *blockEngine) parseVersion(v string) int32 {
 	p := e.values.parse(&v)
 	switch {
@@ -285,7 +299,8 @@ func (e *blockEngine) parseVersion(v string) int32 {
 	return at
 }
 
-// decideByBlocks decides a key with the block engine. If order is set, an OK result includes a linearization.
+// decideByBlocks uses a [blockEngine] to decide whether a key is linearizable. If order is set, an OK result includes a
+// linearization.
 func decideByBlocks(k *keyHistory, order bool) blockResult {
 	return (&blockEngine{ops: k.ops}).decide(k, order)
 }
@@ -348,8 +363,8 @@ func (e *blockEngine) giveUp(why string) {
 	e.failure = &blockResult{verdict: Unknown, why: why}
 }
 
-// applyObservations processes the values that completed operations found. It marks their versions as effective, links
-// each successful swap to its predecessor, and records each version's first and last reader.
+// applyObservations processes the values that completed operations found. It marks their versions as having existed,
+// links each successful cas to its predecessor, and records each version's first and last reader.
 func (e *blockEngine) applyObservations() {
 	for i := range e.packed {
 		f := &e.packed[i]
@@ -399,7 +414,7 @@ func (e *blockEngine) applyObservations() {
 	}
 }
 
-// markEffective records that version v existed, and queues it so that linkVersions examines its predecessor.
+// markExisted records that version v existed, and queues it so that linkVersions examines its predecessor.
 func (e *blockEngine) markEffective(v int32) {
 	if x := &e.versions[v]; !x.effective {
 		x.effective = true
@@ -407,7 +422,7 @@ func (e *blockEngine) markEffective(v int32) {
 	}
 }
 
-// linkVersions marks the predecessors of all effective versions as effective too, and then sets each version's
+// linkVersions marks the predecessor of each version that existed as having existed too, and then sets each version's
 // successor.
 func (e *blockEngine) linkVersions() {
 	e.anySuccessor = nil
@@ -428,7 +443,7 @@ func (e *blockEngine) linkVersions() {
 					e.closure(append(e.witnesses(v), e.clashingOp[*o.Expect]), 0))
 				e.failure = &blockResult{verdict: Illegal, why: "expected an element in two places"}
 				return
-			case p < 0: // the swap expected an impossible value, yet its new value was observed
+			case p < 0: // the cas expected an impossible value, yet its new value was observed
 				e.recordContradiction("found what a swap cannot have written", e.witnesses(v)...)
 				return
 			}
@@ -461,8 +476,8 @@ func (e *blockEngine) linkVersions() {
 	}
 }
 
-// witnesses returns the operations that prove that version v existed: its writer, plus a reader of v or the writer of a
-// version derived from v. [blockEngine.closure] adds the proof that the latter write took effect.
+// opsProvingVersion returns the operations that prove that version v existed: its writer, plus a reader of v or the
+// writer of a version derived from v. [blockEngine.withSupportingOps] adds the proof that the latter write took effect.
 func (e *blockEngine) witnesses(v int32) []int32 {
 	x := &e.versions[v]
 	out := []int32{}
@@ -483,7 +498,8 @@ func (e *blockEngine) witnesses(v int32) []int32 {
 			}
 		}
 	}
-	if u := e.anySuccessor[v]; u != 0 { // a successor proves that an unknown write or an append took effect
+	// a successor version proves that an append or a write with an unknown outcome took effect
+	if u := e.anySuccessor[v]; u != 0 {
 		out = append(out, e.versions[u].writer)
 	}
 	return out
@@ -492,16 +508,16 @@ func (e *blockEngine) witnesses(v int32) []int32 {
 // minTime is earlier than every timestamp.
 const minTime = int64(math.MinInt64)
 
-// A blockSpan summarizes a block: its first version, the earliest return and the latest call of its operations, and the
-// two operations that have those times.
+// A blockSpan summarizes a block, which is a chain of versions that are derived from each other. It holds the first
+// version, the earliest return and the latest call of the chain's operations, and the operations with those two times.
 type blockSpan struct {
 	root                   int32 // the first version, or -1 for an unobserved append, which forms its own block
 	minReturn, maxCall     int64
 	minReturnOp, maxCallOp int32
 }
 
-// buildBlocks checks the order of the operations along each chain, and returns a block for each chain that has no
-// internal contradiction.
+// buildBlocks checks the order of the operations along each chain of derived versions. It returns a blockSpan for each
+// chain that has no internal contradiction.
 func (e *blockEngine) buildBlocks() []blockSpan {
 	n := 0
 	for root := range e.versions {
@@ -515,8 +531,8 @@ chains:
 		x := &e.versions[root]
 		switch {
 		case !x.effective:
-			// An acknowledged append that was never observed took effect at the end of some block, just before a put.
-			// It forms a block of its own.
+			// An acknowledged append that was never observed took effect at the end of some chain of versions, just
+			// before a put. It gets a blockSpan of its own.
 			if f := &e.packed[x.writer]; f.appends && !f.unknown {
 				out = append(out, blockSpan{-1, f.ret, f.call, x.writer, x.writer})
 			}
@@ -566,10 +582,10 @@ chains:
 }
 
 // recordChainViolation records that operation i of version v returned before operation earlier was called, although
-// earlier wrote v or belongs to a predecessor of v. The caller goes on to the other chains, so that the clearest
-// conflict can be reported.
+// earlier wrote v or belongs to a predecessor of v. The caller goes on to the other chains of versions, so that the
+// clearest conflict can be reported.
 func (e *blockEngine) recordChainViolation(v, i, earlier int32) {
-	for u := v; u != 0; u = e.versions[u].succ { // so that the rest of the chain is not taken for a cycle
+	for u := v; u != 0; u = e.versions[u].succ { // mark the rest of the chain, so that it is not reported as a cycle
 		e.versions[u].visited = true
 	}
 	e.collisions++
@@ -611,7 +627,8 @@ func (e *blockEngine) writersBetween(start, v int32) (out []int32) {
 	}
 }
 
-// cycleWitnesses returns the witnesses of version v and of its predecessors, which form a cycle.
+// opsProvingCycle returns the operations that prove that version v and its predecessors existed. These versions form a
+// cycle.
 func (e *blockEngine) cycleWitnesses(v int32) (out []int32) {
 	for seen := map[int32]bool{}; !seen[v]; v = e.versions[v].pred {
 		seen[v] = true
@@ -623,8 +640,8 @@ func (e *blockEngine) cycleWitnesses(v int32) (out []int32) {
 	return out
 }
 
-// findCollisions looks for pairs of blocks that must each precede the other. A forward block is one whose earliest
-// return is before its latest call.
+// findCollisions looks for pairs of blocks (chains of versions) that must each precede the other. It calls a block
+// forward if its earliest return is before its latest call.
 func (e *blockEngine) findCollisions(blocks []blockSpan) {
 	forward := make([]blockSpan, 0, len(blocks))
 	for _, b := range blocks {
@@ -671,7 +688,7 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 	}
 }
 
-// maxCollisions limits the collisions that are examined to find the clearest one to report.
+// maxCollisions limits how many ordering contradictions of a key are examined to find the clearest one to report.
 const maxCollisions = 32
 
 // linearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and maxCall.

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// finishCollisions adds the operations of the recorded collisions to the engine's result.
+// attachCollisionOps adds the operations of the recorded ordering contradictions (collisions) to the engine's result.
 func (e *blockEngine) finishCollisions() {
 	if e.collisions == 0 {
 		return
@@ -20,7 +20,8 @@ func (e *blockEngine) finishCollisions() {
 
 // recordCollision records that blocks a and b must each precede the other.
 func (e *blockEngine) recordCollision(a, b blockSpan) {
-	// A single wrong read makes its block collide with every block that it spans. Count that as one contradiction.
+	// A single wrong read makes its block contradict every block that it spans. Count all of these as one
+	// contradiction.
 	known := e.collidedBlocks[a.minReturnOp] || e.collidedBlocks[b.minReturnOp]
 	e.collidedBlocks[a.minReturnOp] = true
 	e.collidedBlocks[b.minReturnOp] = true
@@ -72,14 +73,14 @@ func (e *blockEngine) orderByVersion(root int32, indexes []int32) (first, last i
 	}
 }
 
-// unwrittenValueCore returns operation i, which found a value that no operation wrote, and the writes that could be
-// parts of that value.
+// unwrittenValueCounterexample returns operation i, which found a value that no operation wrote, and the writes that
+// could be parts of that value.
 func (e *blockEngine) unwrittenValueCore(i int32) []op {
 	if e.values == nil {
 		return e.opsAt([]int32{i})
 	}
 	indexes, other := e.writersOfFoundValue(i)
-	if other >= 0 { // the contradiction is that other found one of the elements in a different position
+	if other >= 0 { // another operation found one of the elements in a different position
 		more, _ := e.writersOfFoundValue(other)
 		indexes = append(indexes, more...)
 	}
@@ -119,14 +120,15 @@ func (e *blockEngine) opsAt(indexes []int32) (out []op) {
 	return out
 }
 
-// Limits on the number of operations in a counterexample, and in the set that is searched for one.
+// These constants limit the number of operations in a counterexample, and in the set that is searched for a
+// counterexample.
 const (
 	maxCounterexampleOps = 200
 	maxRelevantOps       = 20_000
 )
 
-// lacksPredecessor reports whether operation i is a swap or an append whose predecessor's writer is not in core. The
-// contradiction then does not depend on which version i was applied to.
+// lacksPredecessor reports whether operation i is a cas or an append that was applied to a version whose writer is not
+// in contradiction. The contradiction then does not depend on which version i was applied to.
 func (e *blockEngine) lacksPredecessor(i int32, core map[int32]bool) bool {
 	if !e.packed[i].writes {
 		return false
@@ -135,9 +137,9 @@ func (e *blockEngine) lacksPredecessor(i int32, core map[int32]bool) bool {
 	return x.linked && x.pred != 0 && !core[e.versions[x.pred].writer]
 }
 
-// buildCore extends the given operations to a history that is not linearizable by itself. It adds the writers of
-// predecessor versions until it has maxOps operations. A swap or an append whose predecessor is left out is replaced by
-// a put of the resulting value, which is a weaker constraint.
+// buildCounterexample extends the given operations to a history that is not linearizable by itself. It adds the writers
+// of predecessor versions until it has maxOps operations. A cas or an append whose predecessor is left out is replaced
+// by a put of the resulting value, which is a weaker constraint.
 func (e *blockEngine) buildCore(indexes []int32, maxOps int) []op {
 	in := e.closure(indexes, maxOps)
 	var out []op
@@ -172,9 +174,9 @@ func (e *blockEngine) withAncestors(indexes []int32) (out []op) {
 	return sortAndDeduplicate(out)
 }
 
-// closure returns the given operations, the writers of the versions that they read, and the witnesses of appends and of
-// writes with an unknown outcome. While the set is smaller than maxOps, it also adds the writers of predecessor
-// versions.
+// withSupportingOps returns the given operations, the writers of the versions that they read, and the operations that
+// prove that appends and writes with an unknown outcome took effect. While the set is smaller than maxOps, it also adds
+// the writers of predecessor versions.
 func (e *blockEngine) closure(indexes []int32, maxOps int) map[int32]bool {
 	in := map[int32]bool{}
 	for len(indexes) > 0 {
@@ -189,13 +191,14 @@ func (e *blockEngine) closure(indexes []int32, maxOps int) map[int32]bool {
 			continue
 		}
 		if w := e.versions[v].writer; w >= 0 {
-			indexes = append(indexes, w) // a read without its write would be a different contradiction
+			indexes = append(indexes, w) // without its write, the read would seem to have found an unwritten value
 		}
 		if x := &e.versions[v]; x.linked && x.pred != 0 && len(in) < maxOps {
 			indexes = append(indexes, e.versions[x.pred].writer)
 		}
 		if o := &e.ops[i]; o.writes() && (!o.completed() || (o.Kind == history.Append && e.versions[v].linked)) {
-			indexes = append(indexes, e.witnesses(v)...) // these prove that the write took effect, and after which version
+			// These operations prove that the write took effect, and which version it followed.
+			indexes = append(indexes, e.witnesses(v)...)
 		}
 	}
 	return in

@@ -16,7 +16,7 @@ func verifyLinearization(ops []op, order []int32) string {
 	state := (*string)(nil)
 	same := func(a, b *string) bool { return (a == nil && b == nil) || (a != nil && b != nil && *a == *b) }
 	placed := make([]bool, len(ops))
-	latest := int64(-1 << 63) // the latest call so far
+	latest := int64(-1 << 63) // the latest call time among the operations replayed so far
 	for _, i := range order {
 		o := ops[i]
 		if placed[i] {
@@ -58,8 +58,8 @@ func verifyLinearization(ops []op, order []int32) string {
 	return ""
 }
 
-// TestBlocksAgreeWithPorcupine compares the block engine with plain porcupine. It also replays every linearization that
-// the engine returns, and confirms every contradiction with a search.
+// TestUniqueValueVerdictsAgreeWithPorcupine compares decideByBlocks with plain porcupine. It also replays every
+// linearization that decideByBlocks returns, and confirms every counterexample with a search.
 func TestBlocksAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	all := append(slices.Clone(historyFamilies),
@@ -140,8 +140,8 @@ func opsOfKey(ops []history.Op, key string) (out []history.Op) {
 	return out
 }
 
-// scramble corrupts a history in ways that no bug of the simulated register does. It gives a read another operation's
-// value, or moves a call or return time.
+// corruptHistory changes a history in ways that no bug of the simulated register does. It gives a read another
+// operation's value, or moves a call or return time.
 func scramble(rng *rand.Rand, ops []history.Op) {
 	i, j := rng.IntN(len(ops)), rng.IntN(len(ops))
 	switch a, b := &ops[i], &ops[j]; rng.IntN(4) {
@@ -255,8 +255,8 @@ func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 	}
 }
 
-// A core leaves out the writes that an append was applied to. The append then becomes a put of the whole value, so that
-// the omission adds no other contradiction.
+// A counterexample leaves out the writes that an append was applied to. The append then becomes a put of the whole
+// value, so that the omission adds no other contradiction.
 func TestCoreReplacesAppendWithPutOfWholeValue(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("v1"), Outcome: history.OK, Call: 1, Return: 2},

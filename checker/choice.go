@@ -8,27 +8,29 @@ import "slices"
 // be added between calls of solve.
 type choiceSolver struct {
 	queries       []query
-	order         []int32 // query indexes, the most recently conflicting first
-	lastConflict  []int64 // by query: the value of conflictCount when it was last part of a conflict
+	order         []int32 // the query indexes, starting with the query that was most recently part of a conflict
+	lastConflict  []int64 // for each query, the value of conflictCount at its last conflict
 	conflictCount int64
 
-	clauses        [][]literal
-	literalCount   int       // the total number of literals in clauses
-	watched        [][]int32 // by literal: the clauses that watch it
-	units          []literal // clauses with a single literal, which the next solve applies
-	value          []int8    // by alternative: 1 if chosen, -1 if ruled out, 0 if unassigned
-	level          []int32   // by alternative: the decision level at which it was assigned
-	reason         []int32   // by alternative: the clause that forced its value, or [noClause]
-	savedPhase     []bool    // by alternative: whether it was chosen when it was last assigned
-	queryOf        []int32   // by alternative: the query that it belongs to
-	trail          []literal
-	levelStarts    []int // by decision level: the length of trail before the decision
-	orderPositions []int // by decision level: the position in order before which all queries are decided
-	propagated     int   // the number of trail entries that have been propagated
-	unsatisfiable  bool  // set once the clauses are known to have no solution
+	clauses      [][]literal
+	literalCount int       // the total number of literals in clauses
+	watched      [][]int32 // for each literal, the clauses that watch it
+	units        []literal // clauses with a single literal, which the next solve applies
+	value        []int8    // for each alternative: 1 if chosen, -1 if ruled out, 0 if unassigned
+	level        []int32   // for each alternative, the decision level at which it was assigned
+	reason       []int32   // for each alternative, the clause that forced its value, or [noClause]
+	savedPhase   []bool    // for each alternative, whether its last assignment chose it
+	queryOf      []int32   // for each alternative, the query that it belongs to
+	trail        []literal
+	levelStarts  []int // for each decision level, the length of trail before the decision
+	// orderPositions holds, for each decision level, the position in queryOrder before which all queries are decided.
+	orderPositions []int
+	propagated     int  // the number of trail entries that have been propagated
+	unsatisfiable  bool // set once the clauses are known to have no solution
 }
 
-// A query is a choice among the alternatives numbered first to first+n-1. The most likely alternative comes first.
+// A solverQuery is a choice of one of count alternatives, which are numbered consecutively from first. The most likely
+// alternative comes first.
 type query struct{ first, n int32 }
 
 // A literal l states that alternative l/2 is chosen if l is even, and that it is not chosen if l is odd.
@@ -37,7 +39,8 @@ type literal int32
 func chosenLiteral(a int32) literal { return literal(2 * a) }
 func (l literal) negate() literal   { return l ^ 1 }
 
-// noClause is the clause index that stands for no clause. decideNext also uses it for no alternative.
+// noClause is the clause index that stands for no clause. decideNext also uses it to mean that no alternative was
+// found.
 const noClause = -1
 
 // addQuery adds a query with n alternatives and returns the number of its first alternative.
@@ -158,7 +161,7 @@ func (c *choiceSolver) propagate() int32 {
 // sets stopped.
 func (c *choiceSolver) solve(stop func() bool) (ok, stopped bool) {
 	c.backtrack(0)
-	c.propagated = 0 // clauses added since the last call have not seen the level-0 assignments
+	c.propagated = 0 // propagate again, since new clauses have not been checked against level 0
 	for _, l := range c.units {
 		if c.truthValue(l) == -1 {
 			c.unsatisfiable = true
@@ -218,8 +221,8 @@ func (c *choiceSolver) decideNext() bool {
 	return false
 }
 
-// learn analyzes a conflicting clause. It derives a new clause from the first unique implication point, backtracks, and
-// assigns the literal that the new clause forces.
+// learnClause analyzes a conflicting clause. It derives a new clause from the first unique implication point,
+// backtracks, and assigns the literal that the new clause forces.
 func (c *choiceSolver) learn(conflict int32) {
 	c.conflictCount++
 	currentLevel := int32(len(c.levelStarts))
