@@ -12,7 +12,7 @@ type Others []run.HostPart
 // assumed to have affected a measurement.
 const busyMargin = 0.08
 
-// ReadOthers reads the series from a run's events.
+// ReadOthers extracts the CPU usage of other processes on the host from a run's events.
 func ReadOthers(events []run.Event) (out Others, err error) {
 	for _, e := range events {
 		if e.Type != run.HostNoise {
@@ -27,7 +27,7 @@ func ReadOthers(events []run.Event) (out Others, err error) {
 	return out, nil
 }
 
-// Busy reports whether other processes used more CPU than usual in an interval.
+// Busy reports whether other processes used clearly more CPU from start to end than their median usage.
 func (o Others) Busy(start, end int64) bool {
 	var all []float64
 	for _, p := range o {

@@ -10,7 +10,7 @@ import (
 const (
 	// Calm is the fault-free period before each fault.
 	Calm = 4200 * time.Millisecond
-	// Stretch is the last part of Calm, which serves as the fault's baseline.
+	// Stretch is the length of the last part of [Calm], which serves as the fault's baseline.
 	Stretch = 4 * time.Second
 )
 
