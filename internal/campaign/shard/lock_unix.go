@@ -15,7 +15,8 @@ import (
 // LockFile is the file that [Lock] creates.
 const LockFile = ".lock"
 
-// Lock keeps a second campaign out of a directory until the file is closed or the process ends.
+// Lock takes an exclusive lock on a directory, so that no second campaign runs in it. The lock lasts until the returned
+// file is closed or the process ends.
 func Lock(dir string) (*os.File, error) {
 	if err := run.Inside(dir, LockFile); err != nil {
 		return nil, err

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// An Identity names the campaign that a directory belongs to, and its shard.
+// An Identity identifies the campaign (a sweep, hunt, crash test or test suite) and the shard whose results a directory
+// holds.
 type Identity struct {
 	Name    string  `json:"name"`
 	Hash    string  `json:"hash"`           // hash of the scenarios and their overrides
@@ -24,7 +25,8 @@ func Hash(inputs ...any) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%#v", inputs)))
 }
 
-// Differs returns why two directories do not hold the same shard of one campaign, or "" if they do.
+// Differs describes the first difference between two identities. It returns "" if both identify the same shard of the
+// same campaign.
 func (id Identity) Differs(o Identity) string {
 	switch {
 	case id.Name != o.Name:
@@ -41,8 +43,8 @@ func (id Identity) Differs(o Identity) string {
 	return ""
 }
 
-// campaignDiffers returns why id does not belong to the same campaign as o, or "" if it does. Unlike Differs, it
-// ignores the shard's index.
+// campaignMismatch returns why id does not belong to the same campaign as o, or "" if it does. Unlike
+// [Identity.Differs], it ignores the shard's index.
 func (id Identity) campaignDiffers(o Identity) string {
 	of := max(1, o.Shard.Of)
 	o.Shard = id.Shard
@@ -52,8 +54,8 @@ func (id Identity) campaignDiffers(o Identity) string {
 	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", id.Shard, of)
 }
 
-// Find returns the directories, among dirs and their direct subdirectories, that contain the named file. none lists the
-// elements of dirs in which no such directory was found.
+// Find returns the directories, among dirs and their direct subdirectories, that contain the named file. unmatched
+// lists the elements of dirs in which no such directory was found.
 func Find(dirs []string, file string) (found, none []string, err error) {
 	has := func(dir string) bool {
 		_, err := os.Lstat(filepath.Join(dir, file))
@@ -89,8 +91,9 @@ type Part[T any] struct {
 
 // A Set holds the shards of one campaign.
 type Set[T any] struct {
-	Parts   []Part[T]
-	Skipped []string // a message for each duplicate and for each shard of another campaign
+	Parts []Part[T]
+	// a message for each directory that was skipped, because it repeats a shard or belongs to another campaign
+	Skipped []string
 	Missing []string // a message for each shard that was not found
 }
 

@@ -9,7 +9,8 @@ import (
 
 // A Shard is the part of a campaign that one machine runs; the zero value is the whole campaign.
 type Shard struct {
-	I  int `json:"i,omitempty"` // index, from 1
+	I int `json:"i,omitempty"` // index of the shard, counted from 1
+	// total number of shards
 	Of int `json:"of,omitempty"`
 }
 
@@ -24,7 +25,7 @@ func (s Shard) Has(item int) bool { return s.Of <= 1 || item%s.Of == s.I-1 }
 // Item returns the index in the whole campaign of the shard's nth item. Both count from 0.
 func (s Shard) Item(n int) int { return n*max(1, s.Of) + max(0, s.I-1) }
 
-// Dir returns the shard's variant of a campaign's default directory.
+// Dir returns the shard's output directory, given the default directory of the whole campaign.
 func (s Shard) Dir(whole string) string {
 	if s.Of <= 1 {
 		return whole
@@ -40,14 +41,18 @@ var schedulers = []struct {
 	firstVar     string // the variable that holds the first index, if there is one
 	first        int    // the first index, if it is constant
 }{
-	{index: "JOB_COMPLETION_INDEX", count: "BROWNOUT_SHARDS"},                                         // Kubernetes
-	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", firstVar: "SLURM_ARRAY_TASK_MIN"}, // Slurm
-	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},                                        // GitLab
-	// any other scheduler
+	// Kubernetes indexed jobs
+	{index: "JOB_COMPLETION_INDEX", count: "BROWNOUT_SHARDS"},
+	// Slurm job arrays
+	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", firstVar: "SLURM_ARRAY_TASK_MIN"},
+	// GitLab parallel jobs
+	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},
+	// Any other scheduler can set brownout's own variables.
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
 }
 
-// Of parses "2/4" or, if text is empty, reads the job scheduler's environment.
+// Of returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job scheduler's
+// environment variables.
 func Of(text string, env func(string) string) (Shard, error) {
 	if text != "" {
 		i, of, _ := strings.Cut(text, "/")
@@ -72,6 +77,8 @@ func Of(text string, env func(string) string) (Shard, error) {
 	return Shard{}, nil
 }
 
+// parse returns the shard with the given index and count. first is the index of the first shard, and source names the
+// input in errors.
 func parse(source, index, count string, first int) (Shard, error) {
 	i, e1 := strconv.Atoi(index)
 	of, e2 := strconv.Atoi(count)
