@@ -59,7 +59,7 @@ func matchPattern(pattern string) ([]string, error) {
 		return filepath.Glob(pattern)
 	}
 	all := append(scenarios.List(), scenarios.ListLessons()...)
-	// The bug scenarios cause violations on purpose, so only a pattern with this prefix selects them.
+	// The bug-* scenarios violate consistency on purpose, so only a pattern with this prefix selects them.
 	if strings.HasPrefix(pattern, "bug-") {
 		all = scenarios.ListBugs()
 	}

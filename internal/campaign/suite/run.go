@@ -14,16 +14,16 @@ import (
 	"brownout/internal/runner"
 )
 
-// A Job is one run of a suite.
+// A Job is one run of a scenario within a suite.
 type Job struct {
-	Index   int // position of its plan in the run order, from 0
-	Number  int // ordinal among the runs of this scenario, from 1
+	Index   int // index of the run's plan among the suite's plans, from 0
+	Number  int // ordinal of the run among the runs of the same scenario, from 1
 	Dir, ID string
 }
 
 // A Runner executes plans in sequence.
 type Runner struct {
-	Out     string // output directory; "" for the default store
+	Out     string // output directory; "" for the default directory, run.StoreDir
 	Subdirs bool   // whether each run gets its own directory in Out
 
 	Retries  int  // maximum number of retries of an inconclusive run
@@ -40,7 +40,7 @@ func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcom
 	if r.execute == nil {
 		r.execute = runner.Run
 	}
-	runsByName := map[string]int{} // two files may have the same scenario name
+	runsByName := map[string]int{} // Runs are counted by scenario name, because two files may have the same name.
 	for i, p := range plans {
 		for retries := 0; ; retries++ {
 			runsByName[p.Scenario]++
@@ -73,7 +73,8 @@ func (r Runner) runOnce(ctx context.Context, p *plan.Plan, job Job) text.Outcome
 	outcome.Took = time.Since(began)
 	if outcome.Code == runner.ExitInterrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		outcome.Code = run.Inconclusive.ExitCode()
-		if outcome.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
+		// The result may be complete, if the time limit expired while the run was being judged.
+		if outcome.Result.Schema != "" {
 			outcome.Code = outcome.Result.ExitCode
 		}
 	}
@@ -83,7 +84,7 @@ func (r Runner) runOnce(ctx context.Context, p *plan.Plan, job Job) text.Outcome
 // stopsSuite reports whether no more runs should start after a run with this exit code.
 func (r Runner) stopsSuite(code int) bool {
 	switch code {
-	case runner.ExitUsage, runner.ExitInterrupted: // later runs would end the same way
+	case runner.ExitUsage, runner.ExitInterrupted: // Later runs would end in the same way.
 		return true
 	case run.Fail.ExitCode(), run.Violation.ExitCode():
 		return r.FailFast
@@ -91,12 +92,12 @@ func (r Runner) stopsSuite(code int) bool {
 	return false
 }
 
-// RunDir returns the directory of a single run: out, or by default the run's directory in the store.
+// RunDir returns the directory of a single run. That is out, or the subdirectory id of [run.StoreDir] if out is empty.
 func RunDir(out, id string) string {
 	if out == "" {
 		return filepath.Join(run.StoreDir, id)
 	}
-	return filepath.Clean(out) // clean the path as the run does: x/../y means y, even if x does not exist
+	return filepath.Clean(out) // Clean the path as the runner does: x/../y means y, even if x does not exist.
 }
 
 // ExitCode returns the combined exit code of a suite. A plan that was not started counts as inconclusive, and a run

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/runner"
 )
 
-// StateFile is the name of the [State] in a suite's output directory.
+// StateFile is the name of the file that holds the [State] in a suite's output directory.
 const StateFile = "test.json"
 
 // A State lists the runs of one shard of a suite, for brownout merge.
@@ -22,7 +22,7 @@ type State struct {
 	NotStarted int            `json:"not_started"`
 }
 
-// A Run is a stored [text.Outcome]. Its result is in its directory.
+// A Run is the stored form of a [text.Outcome]. The run's full result is stored separately, in the run's directory.
 type Run struct {
 	Scenario string        `json:"scenario"`
 	File     string        `json:"file,omitempty"`
@@ -61,7 +61,7 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 	inconclusive := run.Inconclusive.ExitCode()
 	numbers := map[string]int{}
 	add := func(o text.Outcome) {
-		numbers[o.Scenario]++ // JUnit needs distinct names, and each shard counts from 1
+		numbers[o.Scenario]++ // JUnit needs distinct names, but each shard numbers its runs from 1.
 		o.Number = numbers[o.Scenario]
 		o.Result.Number = numbers[o.Scenario]
 		all = append(all, o)
