@@ -11,8 +11,9 @@ import (
 	"brownout/internal/run"
 )
 
-// JUnit writes one test case for each answer and one for the verdict. As in a single run's report, a failed gate is a
-// failure and an inconclusive answer is an error. In a comparison of two stored runs, each metric is a skipped case.
+// JUnit writes the report as JUnit XML, with one test case for each compared metric and one for the verdict. As in a
+// single run's report, a failed gate is a failure and an inconclusive answer is an error. In a comparison of two stored
+// runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
 	type outcome struct {
 		XMLName xml.Name
@@ -89,11 +90,12 @@ func (r *Report) GitHub(w io.Writer) error {
 	return err
 }
 
-// maxSummary is the size above which GitHub drops a step summary.
+// maxStepSummaryBytes is the size above which GitHub Actions drops a step summary.
 const maxSummary = 1 << 20
 
-// StepSummary writes the report as Markdown for a GitHub Actions step summary. before is the summary's current size in
-// bytes. If the report would exceed GitHub's size limit, it omits the tables, or writes nothing.
+// StepSummary writes the report as Markdown for a GitHub Actions step summary. currentSize is the size in bytes that
+// the summary already has. If the report would exceed GitHub's size limit, StepSummary omits the tables, or writes
+// nothing.
 func (r *Report) StepSummary(w io.Writer, before int64) error {
 	var b strings.Builder
 	md := escape.Markdown
@@ -134,7 +136,8 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 	return nil
 }
 
-// restates reports whether the verdict c only repeats an answer, which has its own annotation.
+// repeatsAnswer reports whether c, the test case of the overall verdict, only repeats the test case of one metric,
+// which has its own annotation.
 func (c check) restates(answer check) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

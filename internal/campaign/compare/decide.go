@@ -9,18 +9,20 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Look is an interim analysis: a number of pairs at which an experiment may stop, and its share of the error rate.
+// A Look is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs after
+// which the analysis is due, and the probability of a false answer that the analysis may use.
 type Look struct {
 	Pairs int     `json:"pairs"`
 	Risk  float64 `json:"risk"`
 }
 
-// minPairs is the smallest number of pairs for an early look. With fewer pairs, Student's t quantiles are very large.
+// minInterimPairs is the smallest number of pairs of runs for an early interim analysis. With fewer pairs, Student's t
+// quantiles are very large.
 const minPairs = 4
 
-// Looks plans the interim analyses of an experiment in advance, since stopping at will inflates false positives: at the
-// maximum number of pairs, at half of it, at a quarter, and so on. The last look gets half of risk and the others share
-// the rest, so that the total error rate is at most risk (Bonferroni).
+// Looks plans the interim analyses of an experiment in advance, since stopping at an arbitrary point inflates false
+// positives. Analyses are due at the maximum number of pairs, at half of it, at a quarter, and so on. The last analysis
+// gets half of risk and the others share the rest, so that the total error rate is at most risk (Bonferroni).
 func Looks(pairs int, risk float64) []Look {
 	looks := []Look{{pairs, risk}}
 	for n := (pairs + 1) / 2; n >= minPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
@@ -35,35 +37,38 @@ func Looks(pairs int, risk float64) []Look {
 	return looks
 }
 
-// A Finding is the conclusion about one question: a metric, with or without a gate, that is compared between a and b.
+// A Finding is the conclusion about one question. A question is a metric that is compared between targets a and b. It
+// may have a gate, which is a limit on the metric's change.
 type Finding string
 
-// Findings. A gate is Kept or Broken. A question without a gate is More, Less or Same, which describes b relative to a.
-// Either can be Unclear.
+// Values of [Finding]. A question with a gate is [Kept] or [Broken]. A question without a gate is [More], [Less] or
+// [Same], which describes target b relative to target a. Any question can be [Unclear].
 const (
 	More    Finding = "more"
 	Less    Finding = "less"
-	Same    Finding = "same"    // equivalent within the margin
+	Same    Finding = "same"    // a and b are equivalent within the margin
 	Kept    Finding = "kept"    // the gate passed
 	Broken  Finding = "broken"  // the gate failed
-	Unclear Finding = "unclear" // inconclusive
+	Unclear Finding = "unclear" // the measurements do not decide the question
 )
 
-// An Answer is the current estimate for a question. Changes are from a to b, in percent of a, or in percentage points
-// for error rates.
+// An Answer is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent
+// of a, or in percentage points for error rates.
 type Answer struct {
 	Question string   `json:"question"`
 	Finding  Finding  `json:"finding"`
-	A        string   `json:"a,omitempty"` // medians of a and b, formatted
+	A        string   `json:"a,omitempty"` // A and B are the formatted medians of the two targets.
 	B        string   `json:"b,omitempty"`
 	Change   *float64 `json:"change_pct,omitempty"`
-	Low      *float64 `json:"low_pct,omitempty"` // bounds of the change's confidence interval
+	Low      *float64 `json:"low_pct,omitempty"` // Low and High are the bounds of the change's confidence interval.
 	High     *float64 `json:"high_pct,omitempty"`
-	Risk     float64  `json:"risk"`                 // 1 minus the confidence level
-	Pairs    int      `json:"pairs"`                // number of usable pairs
-	Needed   int      `json:"more_pairs,omitempty"` // estimated further pairs needed, if Unclear
-	Why      string   `json:"why,omitempty"`        // why some pairs were unusable
-	// why the finding is Unclear whatever the interval shows, such as failed operations
+	Risk     float64  `json:"risk"`  // 1 minus the confidence level
+	Pairs    int      `json:"pairs"` // number of pairs of runs in which both runs have a value
+	// estimated number of further pairs needed, if the finding is [Unclear]
+	Needed int    `json:"more_pairs,omitempty"`
+	Why    string `json:"why,omitempty"` // why some pairs of runs had no usable value
+	// Withheld is the reason why the finding is [Unclear] regardless of the confidence interval, such as failed
+	// operations.
 	Withheld string `json:"withheld,omitempty"`
 
 	Unit Unit `json:"unit,omitempty"`
@@ -71,15 +76,15 @@ type Answer struct {
 	Absolute bool `json:"absolute,omitempty"`
 	// whether higher values are better, as the gate on a telemetry series implies
 	Higher   bool     `json:"higher_is_better,omitempty"`
-	SummaryA *Summary `json:"a_summary,omitempty"` // nil without a usable pair
+	SummaryA *Summary `json:"a_summary,omitempty"` // SummaryA and SummaryB are nil if no pair of runs is usable.
 	SummaryB *Summary `json:"b_summary,omitempty"`
 }
 
 // maxExtraPairs is the upper limit of [Answer.Needed].
 const maxExtraPairs = 1000
 
-// decide answers a question from the measurements of a and b in each pair. within is the equivalence margin in percent,
-// which applies to questions without a gate.
+// answerQuestion compares the metric q between targets a and b, given their measurements in each pair of runs. margin
+// is the equivalence margin in percent, which applies to questions without a gate.
 func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stallCounts
@@ -92,7 +97,8 @@ func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answ
 	return out
 }
 
-// estimate answers a question from the pairs in which both a and b have a value.
+// estimateChange computes the change of the metric q, its confidence interval and the finding. It uses only the pairs
+// in which both a and b have a value.
 func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Query)}
 	out.Higher = q.IsSeries() && q.Cmp == ">"
@@ -189,7 +195,7 @@ func meanChange(as, bs []float64, change func(a, b float64) float64) stats.Mean 
 	return stats.NewMean(changes)
 }
 
-// A scale defines how the change from a to b is expressed for computing confidence intervals, and converts such a
+// A changeScale defines how the change from a to b is expressed for computing confidence intervals, and converts such a
 // change to and from percent.
 type scale struct {
 	change      func(a, b float64) float64

@@ -13,24 +13,25 @@ import (
 	"brownout/internal/run"
 )
 
-// File is the name of a stored comparison in the directory of its runs.
+// File is the name of the file that stores a comparison, in the directory of its runs.
 const File = "compare.json"
 
-// Schema is the version of that file.
+// Schema is the format version of [File].
 const Schema = "brownout.comparison/1"
 
 // An Experiment compares two targets by pairs of runs.
 type Experiment struct {
 	Schema   string   `json:"schema"`
 	Scenario string   `json:"scenario"`
-	A        []string `json:"a"` // the overrides of target a; B holds those of target b
+	A        []string `json:"a"` // A and B hold the scenario overrides of targets a and b.
 	B        []string `json:"b"`
-	Risk     float64  `json:"risk"`       // allowed probability of any false answer
-	Within   float64  `json:"within_pct"` // equivalence margin
-	Looks    []Look   `json:"looks"`      // interim analyses; the last one ends the experiment
-	Pairs    []Pair   `json:"pairs"`
-	Answers  []Answer `json:"answers"`
-	Details  []Answer `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
+	Risk     float64  `json:"risk"` // allowed probability of any false answer
+	// equivalence margin: the largest change, in percent, that counts as no difference
+	Within  float64  `json:"within_pct"`
+	Looks   []Look   `json:"looks"` // interim analyses; the last one ends the experiment
+	Pairs   []Pair   `json:"pairs"`
+	Answers []Answer `json:"answers"`
+	Details []Answer `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
@@ -40,20 +41,21 @@ type Experiment struct {
 	hasFaultPhase      bool // whether the plan has a fault phase
 }
 
-// A Pair is two concurrent runs whose loads alternate.
+// A Pair is two concurrent runs, one for each target, whose loads take turns in short time slices.
 type Pair struct {
 	First string `json:"first"` // the side whose load started first: "a" or "b"
 	A     Arm    `json:"a"`
 	B     Arm    `json:"b"`
 }
 
-// An Arm is one run of a pair.
+// An Arm is the run of one target within a [Pair].
 type Arm struct {
-	Dir     string      `json:"dir"` // relative to the experiment's directory
+	Dir     string      `json:"dir"` // the run's directory, relative to the experiment's directory
 	Verdict run.Verdict `json:"verdict"`
 	Reason  run.Reason  `json:"reason,omitempty"`
 	Why     string      `json:"why"`
-	// the run's measurements for the Answers, followed by those for the Details
+	// Figures holds the run's measurements: one for each of [Experiment.Answers], followed by one for each of
+	// [Experiment.Details].
 	Figures []metric.Measurement `json:"figures"`
 }
 
@@ -64,7 +66,7 @@ func (a Arm) storeFailed() bool {
 	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
 }
 
-// New starts an experiment on gates, or on the plan's default questions if there are none.
+// New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.
 func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 	defaults, details := Questions(p)
 	if len(gates) > 0 {
@@ -83,10 +85,11 @@ func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 	return e
 }
 
-// minOpShare is the share of the load that an operation kind needs to get its own default questions.
+// minOpShare is the fraction of the load that an operation kind needs for its latency to be compared by default.
 const minOpShare = 0.2
 
-// Questions returns a plan's default questions and its secondary metrics.
+// Questions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that it
+// only reports.
 func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
@@ -116,7 +119,7 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 	return asked, details
 }
 
-// Measure sets arm.Figures from the judged run in dir.
+// Measure sets [Arm.Figures] of arm from the finished run in dir.
 func (e *Experiment) Measure(dir string, arm *Arm) error {
 	figures, err := Figures(run.FS(dir), slices.Concat(e.questions, e.details))
 	arm.Figures = figures
@@ -127,7 +130,7 @@ func (e *Experiment) Measure(dir string, arm *Arm) error {
 func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
 
 // Look runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
-// findings that earlier looks decided.
+// findings that earlier analyses decided.
 func (e *Experiment) Look() (done bool) {
 	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
@@ -137,7 +140,7 @@ func (e *Experiment) Look() (done bool) {
 	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
 }
 
-// End computes the final answers and the verdict, even if the last look was not reached.
+// End computes the final answers and the verdict, even if the experiment stopped before its last planned analysis.
 func (e *Experiment) End() {
 	if len(e.Looks) == 0 {
 		e.Plan(max(1, len(e.Pairs)))
@@ -153,7 +156,7 @@ func (e *Experiment) End() {
 
 func isUnclear(a Answer) bool { return a.Finding == Unclear }
 
-// updateAnswers decides, at the given risk, each question that is still undecided.
+// updateAnswers evaluates each question that is still undecided. risk is the allowed probability of a false answer.
 func (e *Experiment) updateAnswers(risk float64) {
 	if e.Answers == nil {
 		e.Answers = make([]Answer, len(e.questions))
@@ -167,6 +170,7 @@ func (e *Experiment) updateAnswers(risk float64) {
 	e.withhold()
 }
 
+// computeDetails compares the secondary metrics, each at 95 % confidence.
 func (e *Experiment) computeDetails() {
 	e.Details = make([]Answer, len(e.details))
 	for i, q := range e.details {
@@ -178,7 +182,7 @@ func (e *Experiment) computeDetails() {
 // measurements returns element i of [Arm.Figures] from each pair, for a and for b.
 func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
-		// The pair was logged by a version that measured fewer details.
+		// Skip a pair that was stored by a version of brownout that measured fewer secondary metrics.
 		if i >= min(len(p.A.Figures), len(p.B.Figures)) {
 			continue
 		}
@@ -187,8 +191,8 @@ func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	return a, b
 }
 
-// conclude sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks the
-// performance results.
+// setVerdict sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks
+// the performance results.
 func (e *Experiment) conclude() {
 	const noDifference = "no significant difference"
 	verdict := run.Pass
@@ -268,7 +272,7 @@ func CheckPlans(a, b *plan.Plan) error {
 	return nil
 }
 
-// Latest returns a one-line summary of the newest pair.
+// Latest returns a one-line summary of the newest pair of runs.
 func (e *Experiment) Latest() string {
 	p := e.Pairs[len(e.Pairs)-1]
 	var parts []string
@@ -281,8 +285,8 @@ func (e *Experiment) Latest() string {
 	return strings.Join(parts, "; ")
 }
 
-// showMeasurement formats the measurement f of one run of a pair, whose other run measured other. It returns "" if the
-// run has no usable value.
+// formatMeasurement formats the measurement f of one run of a pair. other is the measurement of the pair's other run.
+// It returns "" if the run has no usable value.
 func showMeasurement(q metric.Gate, f, other metric.Measurement) string {
 	switch {
 	case stalled(f, other):

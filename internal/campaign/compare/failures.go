@@ -12,25 +12,27 @@ import (
 )
 
 // A target that refuses work or stalls must not look as good as one that does the work. The rules in this file only
-// change findings to Unclear. That is never a false answer, so they do not add to the experiment's error rate.
+// change findings to [Unclear]. An inconclusive finding is never a false answer, so the rules do not add to the
+// experiment's error rate.
 
 // Thresholds on the share of operations that failed or have an unknown outcome, in percentage points.
 const (
-	errorTolerance  = 1  // tolerated excess over the other side, unless a gate on errors allows more
-	meanErrorMargin = 10 // A mean excess this far above the tolerance counts, however much the pairs vary.
-	// An excess this far above the tolerance counts even in a single pair. Above this error rate, a latency mostly
-	// measures failed operations.
+	// by how much one target's error rate may exceed the other's, unless a gate on errors allows more
+	errorTolerance  = 1
+	meanErrorMargin = 10 // A mean difference this far above the tolerance is significant, however much the pairs vary.
+	// A difference this far above the tolerance is significant even in a single pair. Above this error rate, a latency
+	// mostly measures failed operations.
 	severeErrorRate = 50
 )
 
-// errorsOf returns the question about the error rate of an operation kind in a period.
+// errorRateQuestion returns the question about the error rate of an operation kind in a period.
 func errorsOf(op string, during metric.Period) metric.Gate {
 	return metric.Gate{Query: metric.Of(metric.Errors, cmp.Or(op, metric.All), during)}
 }
 
 var wholeRun = metric.Phase("run")
 
-// guardQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
+// extraErrorQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
 // period of each question, and for each operation kind over the whole run.
 func guardQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
@@ -42,7 +44,8 @@ func guardQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	return out
 }
 
-// errorShares returns the values of detail i in the pairs that have them.
+// errorRates returns the values of the secondary metric i for targets a and b, from the pairs in which both have a
+// value.
 func (e *Experiment) errorShares(i int) (as, bs []float64) {
 	a, b := e.measurements(len(e.questions) + i)
 	for i := range a {
@@ -54,8 +57,8 @@ func (e *Experiment) errorShares(i int) (as, bs []float64) {
 	return as, bs
 }
 
-// higherErrorRate describes the operations and period in which side, "a" or "b", has clearly more errors than the other
-// side. It returns "" if there are none.
+// describeHigherErrorRate describes the operations and period in which side, "a" or "b", has clearly more errors than
+// the other side. It returns "" if there are none.
 func (e *Experiment) higherErrorRate(side string) (why string) {
 	worst := 0.0
 	for i, q := range e.details {
@@ -86,8 +89,8 @@ func clearlyExceeds(excess []float64, tolerance float64) bool {
 		(m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95))
 }
 
-// tolerance returns by how many percentage points an error rate may differ between a and b: the default, or more if a
-// gate that covers those errors allows it.
+// allowedErrorDifference returns by how many percentage points an error rate may differ between a and b: the default,
+// or more if a gate that covers those errors allows it.
 func (e *Experiment) tolerance(errors metric.Gate) float64 {
 	points := float64(errorTolerance)
 	for _, g := range e.questions {
@@ -113,8 +116,8 @@ func (e *Experiment) phaseOf(p metric.Period) string {
 	return p.Name
 }
 
-// mostlyFailed returns a reason to withhold q if one side failed most of the operations whose latency q compares, and
-// otherwise "".
+// whyLatencyIsUnreliable returns a reason to treat q as inconclusive if one target failed most of the operations whose
+// latency q compares. Otherwise it returns "".
 func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	errors := errorsOf(q.Metric.Op, q.Period)
 	i := slices.Index(e.details, errors)
@@ -131,8 +134,9 @@ func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	return ""
 }
 
-// withhold changes answers to Unclear if errors make them unreliable: those that a lack of clients may explain, and
-// those that rate b as good as a although b has more errors or most operations failed.
+// withholdUnreliableAnswers changes answers to [Unclear] if errors make them unreliable. That applies to an answer that
+// a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
+// operations failed.
 func (e *Experiment) withhold() {
 	bFails := e.higherErrorRate("b")
 	for i, q := range e.questions {
@@ -152,13 +156,14 @@ func (e *Experiment) withhold() {
 	}
 }
 
+// markInconclusive changes the finding to [Unclear], whatever the confidence interval shows, and records the reason.
 func (a *Answer) withhold(why string) {
 	a.Finding = Unclear
 	a.Withheld = why
 	a.Needed = 0
 }
 
-// stalled reports whether a run has no value because its target completed nothing, or far less than the other run's
+// hasStalled reports whether a run has no value because its target completed nothing, or far less than the other run's
 // target. Such a pair is strong evidence about the target, so it must not be ignored.
 func stalled(f, other metric.Measurement) bool {
 	return f.Idle || (f.TooFew && other.Problem == "" && 2*f.N < other.N)
@@ -170,11 +175,11 @@ func idleThroughput(other metric.Measurement) metric.Measurement {
 	return metric.Measurement{Value: other.Value / float64(2*max(1, other.N))}
 }
 
-// stallCounts counts the pairs in which each side stalled.
+// stallCounts counts the pairs of runs in which target a stalled, those in which target b stalled, and all pairs.
 type stallCounts struct{ a, b, pairs int }
 
-// count records the stalls of a pair and returns its measurements. For throughput, a stalled side gets [idleThroughput]
-// as its value.
+// recordPair counts the stalls in a pair of runs and returns the pair's measurements. For throughput, a stalled target
+// gets [idleThroughput] as its value.
 func (s *stallCounts) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
@@ -195,7 +200,8 @@ func (s *stallCounts) count(q metric.Gate, a, b metric.Measurement) (metric.Meas
 	return a, b
 }
 
-// withholdIfInconsistent withholds an answer if a side stalled, unless the answer finds that side to be the worse one.
+// withholdIfInconsistent marks an answer as inconclusive if a target stalled, unless the answer finds that target to be
+// the worse one.
 func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return

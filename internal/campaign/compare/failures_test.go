@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A store simulates a target: it returns the outcome and the latency of an operation in a pair. A latency of 0 means
-// that the operation is never sent, as in a closed loop that hangs.
+// A fakeStore simulates a target: it returns the outcome and the latency of an operation in the given pair of runs. A
+// latency of 0 means that the operation is never sent, as in a closed loop that hangs.
 type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
 
 func healthyStore(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
@@ -41,6 +41,7 @@ func hangingStore(n int) store {
 	}
 }
 
+// compareStores runs an experiment of up to 8 pairs on two simulated targets, with the given gates.
 func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 	t.Helper()
 	var gates []metric.Gate

@@ -14,11 +14,12 @@ import (
 	"brownout/internal/run"
 )
 
-// policy requires ten operations above a percentile, because with fewer, single operations determine it. Every answer
-// depends on the whole run's error rate, so that rate is measured even if a fault was not verified.
+// measurementPolicy sets how many operations a measurement needs. It requires ten operations above a percentile,
+// because with fewer, single operations determine the percentile. Every answer depends on the whole run's error rate,
+// so that rate is measured even if a fault was not verified.
 var policy = metric.Policy{Latencies: 20, Tail: 10, Outcomes: 20, UnverifiedRun: true}
 
-// Figures returns the value of each question's metric in the judged run in fsys.
+// Figures returns the value of each question's metric in the finished run in fsys.
 func Figures(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
 	res, err := run.ReadResult(fsys)
 	if err != nil {
@@ -45,7 +46,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 		case q.IsOutcome():
 			m = m.Share()
 		case q.IsLatency():
-			m.Value = max(m.Value, 1) // 0 has no logarithm
+			m.Value = max(m.Value, 1) // Changes are computed from logarithms, so a latency must not be 0.
 		case q.Name == metric.Throughput && m.N == 0:
 			_, period := q.Spans(rec.Source)
 			m = metric.Measurement{Idle: true, Problem: "no operation completed " + period}
@@ -55,7 +56,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 	return all, rec.Close()
 }
 
-// showValue formats a value that [Figures] returned.
+// formatValue formats a value that [Figures] returned.
 func showValue(q metric.Gate, v float64) string {
 	if q.IsOutcome() {
 		return metric.Show(v, "%")

@@ -14,8 +14,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestMeasureCountsOnlyOwnTimeSlices issues one operation every 10 ms. Operations in the load's own time slices take 1
-// ms. Those in the first 50 ms of a slice, and in the other run's slices, take a second and must not count.
+// TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices issues one operation every 10 ms. Operations in the run's own
+// time slices take 1 ms. Operations in the first 50 ms of a slice, and in the other run's slices, take a second and
+// must not count.
 func TestMeasureCountsOnlyOwnTimeSlices(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op

@@ -23,7 +23,7 @@ type Outline struct {
 	Load      time.Duration `json:"load_ns"` // duration of one pair's load, without setup and judging
 }
 
-// Outline describes the experiment, whose first pair has the plans a and b.
+// Outline returns a description of the experiment before it runs. a and b are the plans of its first pair of runs.
 func (e *Experiment) Outline(a, b *plan.Plan) Outline {
 	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Same: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
 	for _, q := range e.questions {

@@ -31,7 +31,7 @@ var pageTemplate = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New(PageFile).Funcs(funcs).Parse(pageSource))
 })
 
-// link returns the relative URL of a run's report from a page in dir, or "" if the run has none.
+// runReportURL returns the relative URL of a run's report from a page in dir, or "" if the run has no report.
 func link(dir, runDir string) string {
 	from, errFrom := filepath.Abs(dir)
 	to, errTo := filepath.Abs(filepath.Join(runDir, "report.html"))

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-// requirePrecision withholds a gate's finding if values that are only known within bounds could reverse it: two
-// percentiles in one bucket of a histogram, or a recovery that outlasted its run.
+// withholdIfImprecise marks a gate's finding as inconclusive if values that are only known within bounds could reverse
+// it. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
 func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, out *Answer) {
 	unbounded := func(m metric.Measurement) bool { return m.AtLeast }
 	if out.Finding == Unclear && out.Withheld == "" && q.FromHeal() &&

@@ -6,10 +6,11 @@ import (
 	"brownout/internal/quantity"
 )
 
-// whyClientsBusy returns a reason to withhold the answer to question i, an error rate, if operations that waited for a
-// free brownout client could change it. Otherwise it returns "".
+// whyClientsBusy returns a reason to treat question i, an error rate, as inconclusive if operations that waited for a
+// free brownout client could change its answer. Otherwise it returns "".
 func (e *Experiment) whyClientsBusy(i int) string {
-	// mean queueing errors of a and of b, and the mean of b's errors minus a's, in percentage points
+	// queuedA and queuedB are the mean percentages of operations that failed only by waiting for a client. increase is
+	// the mean of b's error rate minus a's, in percentage points.
 	var inA, inB, more float64
 	a, b := e.measurements(i)
 	for k := range a {
@@ -17,7 +18,7 @@ func (e *Experiment) whyClientsBusy(i int) string {
 		inB += b[k].Queued / float64(len(a))
 		more += (b[k].Value - a[k].Value) / float64(len(a))
 	}
-	// With enough clients, the difference is between more-inB and more+inA.
+	// With enough clients, the difference would be between increase-queuedB and increase+queuedA.
 	limit := e.questions[i].Limit
 	if inA+inB == 0 || more-inB > limit || more+inA < limit {
 		return ""

@@ -16,7 +16,7 @@ import (
 // A Report is a comparison prepared for printing. All output formats show the same cells.
 type Report struct {
 	name    string
-	verdict run.Verdict // empty for two stored runs, which decide nothing
+	verdict run.Verdict // empty when two stored runs are compared, because a single pair gives no verdict
 	why     string
 	sides   [2]string
 	notes   []string
@@ -35,15 +35,15 @@ type table struct {
 
 type row struct {
 	Cells []string
-	Class string         // good, bad, unsure or empty: the color of the last cell
-	Bar   *bar           // nil without a confidence interval
+	Class string         // CSS class that colors the last cell: good, bad, unsure or empty
+	Bar   *bar           // the drawn confidence interval; nil if the row has none
 	Dirs  map[int]string // directories of the runs that cells link to, by column
 }
 
-// A bar places a change and its confidence interval on an axis from 0 to 100, with no change at 50.
+// An intervalBar places a change and its confidence interval on an axis from 0 to 100, where 50 means no change.
 type bar struct{ Low, Mid, High float64 }
 
-// A check is one test case for CI systems.
+// A ciCase is one test case for CI systems.
 type check struct {
 	name, text string
 	verdict    run.Verdict // run.NotChecked if the case is only informational
@@ -100,6 +100,7 @@ func (e *Experiment) Report(dir string) *Report {
 	return r
 }
 
+// tableRow returns the answer as a row of the report. result is the text of the last cell.
 func (a Answer) row(result string) row {
 	change := "~"
 	if a.significant() || a.SummaryA == nil {
@@ -128,10 +129,10 @@ func (a Answer) row(result string) row {
 	return r
 }
 
-// maxListedRuns is the most runs without a pass that get a note of their own.
+// maxListedRuns is how many of the runs that did not pass are listed in the report's notes.
 const maxListedRuns = 5
 
-// addPairs adds each run's values, and a note about the runs that did not pass.
+// addPairs fills the table of runs with each run's values, and adds notes about the runs that did not pass.
 func (r *Report) addPairs(e *Experiment, dir string) {
 	r.runs = table{Title: "Runs", Columns: []string{"run"}}
 	for _, a := range e.Answers {
@@ -234,7 +235,7 @@ func (t RunComparison) Report() *Report {
 	return r
 }
 
-// cells returns a row of the table of metrics.
+// metricCells returns the cells of one row of the table of metrics.
 func (t RunComparison) cells(m Row) []string {
 	u := notation{Unit: unitOf(metric.Of(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}

@@ -28,7 +28,8 @@ import (
 
 var printedNumber = regexp.MustCompile(`^([-+]?[0-9.]+)(ns|µs|ms|s|/s|%|pp)`)
 
-// readCell returns the number at the start of a cell, in ns for a time, and half the size of its last digit.
+// parseCell returns the number at the start of a table cell, in ns for a time, and the largest rounding error that its
+// printed digits allow.
 func readCell(t *testing.T, cell string) (v, rounding float64) {
 	t.Helper()
 	m := printedNumber.FindStringSubmatch(cell)
@@ -172,7 +173,7 @@ func TestReportsForCI(t *testing.T) {
 	}
 }
 
-// TestReadRestoresSummariesOfOlderComparison includes an answer that an early look decided, and a side that stalled.
+// The stored comparison includes an answer that an early interim analysis decided, and a target that stalled.
 func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
 	e := compareStores(t, healthyStore,
 		func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {

@@ -45,28 +45,32 @@ type RunComparison struct {
 	B       StoredRun    `json:"b"`
 	Differs []Difference `json:"differs"` // settings that differ
 	Rows    []Row        `json:"rows"`
-	Repeats int          `json:"repeats"` // number of runs behind Row.Usual; 0 for built-in estimates
+	// number of repeated runs from which [Row.Usual] was estimated; 0 for built-in estimates
+	Repeats int `json:"repeats"`
 }
 
-// A Difference is a setting that two runs do not share.
+// A Difference is a setting that has different values in two runs.
 type Difference struct {
 	Path string `json:"path"`
 	A    string `json:"a"`
 	B    string `json:"b"`
 }
 
-// A Row compares one metric. Times are in ns.
+// A Row compares one metric between two stored runs. Times are in nanoseconds.
 type Row struct {
-	Phase string   `json:"phase"`
-	Op    string   `json:"op"`
-	Name  string   `json:"name"` // p50, p90, p99 or throughput; or errors, in percent, if there were any
-	A     *float64 `json:"a"`    // nil if the run has no value
+	Phase string `json:"phase"`
+	Op    string `json:"op"`
+	// the metric: p50, p90, p99, throughput, or errors (in percent, and only if there were any)
+	Name  string   `json:"name"`
+	A     *float64 `json:"a"` // A and B are the values in the two runs. Each is nil if its run has no value.
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
-	Usual float64  `json:"usual"`           // run-to-run variation: the factor that covers two of three repeats
+	// Usual is the run-to-run variation. Two runs of the same target differ by less than this factor in two of three
+	// cases.
+	Usual float64 `json:"usual"`
 }
 
-// defaultSpreads holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
+// defaultLogStdDevs holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
 // scenarios on quiet hosts.
 var defaultSpreads = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
 
@@ -153,8 +157,8 @@ func phaseValue(res run.Result, phase, kind string, of func(run.Ops) float64) *f
 	return nil
 }
 
-// pooledSpread returns the standard deviation of a metric's logarithm, pooled over groups of repeated runs. It returns
-// fallback if no group has enough runs.
+// pooledLogStdDev returns the standard deviation of a metric's logarithm, pooled over groups of repeated runs. It
+// returns fallback if no group has enough runs.
 func pooledSpread(groups [][]run.Result, value func(run.Result) *float64, fallback float64) float64 {
 	squares := 0.0
 	freedom := 0

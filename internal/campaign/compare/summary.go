@@ -13,17 +13,20 @@ import (
 // A Unit is the unit of a metric's values.
 type Unit string
 
-// Units.
+// Values of [Unit].
 const (
 	Nanoseconds Unit = "ns"
 	PerSecond   Unit = "per_s"
 	Percent     Unit = "percent" // an error rate, which may be 0: its changes are differences, not ratios
 
-	Count           Unit = "count"
-	Bytes           Unit = "bytes"
-	BytesPerSecond  Unit = "bytes_per_s"
-	EventsPerSecond Unit = "events_per_s" // rate of a telemetry series; unlike for throughput, more need not be better
-	// percentage from a telemetry series; unlike for Percent, its changes are ratios
+	Count          Unit = "count"
+	Bytes          Unit = "bytes"
+	BytesPerSecond Unit = "bytes_per_s"
+	// EventsPerSecond is the unit of the rate of a telemetry series. Unlike throughput, a higher rate need not be
+	// better.
+	EventsPerSecond Unit = "events_per_s"
+	// Share is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of Percent are
+	// differences.
 	Share Unit = "%"
 )
 
@@ -38,7 +41,7 @@ func unitOf(q metric.Query) Unit {
 	}
 }
 
-// A notation summarizes and prints the values and changes of one metric.
+// A metricFormat summarizes and prints the values and changes of one metric.
 type notation struct {
 	Unit
 	absolute bool // whether changes are in Unit instead of percent
@@ -49,11 +52,11 @@ func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
 // usesDifferences reports whether changes are differences and not ratios.
 func (u notation) usesDifferences() bool { return u.absolute || u.Unit == Percent }
 
-// A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
-// means of its two summaries.
+// A Summary describes one target's values over the usable pairs of runs. The change of an [Answer] is the change
+// between the means of its two summaries.
 type Summary struct {
 	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
-	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in points for error rates
+	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates
 }
 
 func (u notation) summarize(values []float64) *Summary {
@@ -104,7 +107,7 @@ func (u Unit) format(v float64) string {
 	return strconv.FormatFloat(v, 'f', decimals, 64) + name
 }
 
-// change returns the change from a to b between their printed values, so that a reader can recompute it.
+// printedChange returns the change from a to b between their printed values, so that a reader can recompute it.
 func (u notation) change(a, b float64) float64 {
 	a, b = u.round(a), u.round(b)
 	if u.usesDifferences() {
@@ -113,7 +116,7 @@ func (u notation) change(a, b float64) float64 {
 	return 100 * (b/a - 1)
 }
 
-// signed formats a change with its sign.
+// formatSigned formats a change with its sign.
 func (u notation) signed(v float64) string {
 	layout := "%+.1f%%"
 	switch {
@@ -167,7 +170,7 @@ const (
 	improvement = "improvement"
 )
 
-// significant reports whether the confidence interval excludes 0.
+// isSignificant reports whether the confidence interval excludes 0.
 func (a Answer) significant() bool {
 	return (a.Low != nil && *a.Low > 0) || (a.High != nil && *a.High < 0)
 }
@@ -197,7 +200,7 @@ func (a Answer) interval() string {
 	return "[" + a.notation().formatBound(a.Low) + ", " + a.notation().formatBound(a.High) + "]"
 }
 
-// result returns the answer's conclusion in a few words. within is the equivalence margin.
+// resultText returns the answer's conclusion in a few words. margin is the equivalence margin in percent.
 func (a Answer) result(within float64) string {
 	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
@@ -231,7 +234,7 @@ func (a Answer) whyInconclusive() string {
 	return fmt.Sprintf("needs about %d more pairs", a.Needed)
 }
 
-// Text returns the answer as a phrase. within is the equivalence margin.
+// Text returns the answer as a phrase. margin is the equivalence margin in percent.
 func (a Answer) Text(within float64) string {
 	if a.Low == nil || a.Withheld != "" {
 		return a.result(within)
@@ -239,7 +242,8 @@ func (a Answer) Text(within float64) string {
 	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), formatConfidence(a.Risk), a.interval())
 }
 
-// restoreSummaries computes the summaries of a stored experiment whose version did not write them.
+// restoreSummaries computes the summaries of an experiment that was stored by a version of brownout that did not write
+// them.
 func (e *Experiment) restoreSummaries() {
 	for i := range len(e.Answers) + len(e.Details) {
 		out := e.answerAt(i)
@@ -257,7 +261,7 @@ func (e *Experiment) restoreSummaries() {
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
 			}
 		}
-		// Find the number of pairs that the answer used, since an early look used only the first ones.
+		// Find the number of pairs that the answer used, since an early interim analysis used only the first pairs.
 		for n := max(out.Pairs, 1); n <= len(a); n++ {
 			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA

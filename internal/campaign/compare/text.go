@@ -39,7 +39,7 @@ func (r *Report) conclusion() string {
 	return strings.TrimSpace(strings.ToUpper(string(r.verdict)) + "  " + r.why)
 }
 
-// text prints the table with its numbers aligned to the right.
+// writeText prints the table with its numbers aligned to the right.
 func (t table) text(b *strings.Builder) {
 	lines := [][]string{slices.Clone(t.Columns)}
 	for _, r := range t.Rows {
