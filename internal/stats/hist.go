@@ -20,15 +20,16 @@ const maxExactValues = 4096
 // Max stays exact.
 const maxHistValue = int64(24 * 3600 * 1e9)
 
-// A Hist is a distribution of times in ns. The zero value is empty.
+// A Hist is a histogram of durations in nanoseconds. The zero value is an empty histogram.
 type Hist struct {
+	// raw holds the exact values until there are more than maxExactValues. Then hdr holds all values.
 	raw    []int64
 	sorted bool
 	hdr    *hdr.Histogram
 	n, max int64
 }
 
-// Record adds one value; negative ones count as 0.
+// Record adds one value to the histogram. A negative value counts as 0.
 func (h *Hist) Record(v int64) {
 	v = max(v, 0)
 	h.n++

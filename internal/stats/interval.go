@@ -7,8 +7,8 @@ import (
 	moremath "github.com/aclements/go-moremath/stats"
 )
 
-// A Mean summarises repeated measurements of one quantity. Each must come from its own run: the operations of one run
-// are not independent.
+// A Mean summarises repeated measurements of one quantity. Each measurement must come from its own run, because the
+// operations within one run are not independent.
 type Mean struct {
 	N    int
 	Mean float64
@@ -27,8 +27,8 @@ func NewMean(values []float64) Mean {
 	return m
 }
 
-// HalfWidth returns the half-width of the Student's t confidence interval for the mean of n measurements with this
-// standard deviation. It is infinite for fewer than 2.
+// HalfWidth returns the half-width of the Student's t confidence interval for the mean of n measurements with the
+// standard deviation m.SD. The result is infinite for fewer than 2 measurements.
 func (m Mean) HalfWidth(n int, confidence float64) float64 {
 	if n < 2 || m.N < 2 {
 		return math.Inf(1)

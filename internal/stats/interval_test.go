@@ -31,8 +31,8 @@ func TestIntervalOfFewValues(t *testing.T) {
 	}
 }
 
-// TestIntervalCoverageMatchesConfidenceLevel checks that about 5 % of the 95 % intervals miss the true mean. A
-// bootstrap interval of so few values would fail this test.
+// TestIntervalCoverageMatchesConfidenceLevel checks that about 5 % of the 95 % confidence intervals miss the true mean.
+// A bootstrap interval of so few values would fail this test.
 func TestIntervalCoverageMatchesConfidenceLevel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	const tries = 4000

@@ -11,7 +11,8 @@ import (
 // A Log writes distributions in the format that HdrHistogram's tools read.
 type Log struct{ out *hdr.HistogramLogWriter }
 
-// NewLog starts a log. started is the wall-clock start time, or zero if unknown; comment is free text.
+// NewLog writes the header of a histogram log to w. started is the wall-clock start time, or zero if it is unknown.
+// comment is free text for the header.
 func NewLog(w io.Writer, started time.Time, comment string) (*Log, error) {
 	l := &Log{hdr.NewHistogramLogWriter(w)}
 	for _, write := range []func() error{

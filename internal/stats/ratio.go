@@ -9,7 +9,7 @@ import (
 // A Ratio counts successes (Hits) among N trials.
 type Ratio struct{ Hits, N int }
 
-// Add counts one trial.
+// Add counts one trial, which is a success if hit is true.
 func (r *Ratio) Add(hit bool) {
 	r.N++
 	if hit {

@@ -10,29 +10,30 @@ import (
 const (
 	windowLen        = int64(500 * time.Millisecond)
 	windowStep       = int64(100 * time.Millisecond)
-	minStableTime    = int64(time.Second) // how long the windows must stay within the band
+	minStableTime    = int64(time.Second) // how long consecutive windows must perform normally to count as a recovery
 	latencyTolerance = 1.25               // factor by which latencies may exceed those of the baseline's worst window
 
 	stepsPerWindow  = int(windowLen / windowStep)
-	maxStepsPerPass = 80 // most steps whose samples are read in one pass
+	maxStepsPerPass = 80 // maximum number of window steps whose samples are read in one pass
 )
 
-// RecoveryShown is how long the samples must continue after a recovery for [Band.Recovery] to detect it.
+// RecoveryShown is how long, in nanoseconds, the samples must continue after a recovery for [Band.Recovery] to detect
+// the recovery.
 const RecoveryShown = minStableTime + windowStep
 
-// notRecovered is the result of Band.Recovery if the windows never stay within the band.
+// notRecovered is the result of [Band.Recovery] if latency and throughput never return to normal for long enough.
 const notRecovered = -1
 
-// A Band holds the limits of normal performance, taken from the baseline's windows: the largest p50 and p99 latency and
-// the fewest completions, each with a tolerance. Windows are compared with windows of the same length, so a low request
-// rate widens the band.
+// A Band holds the limits of normal performance. They come from sliding time windows over the fault-free baseline: the
+// largest p50 and p99 latency of any window and the fewest completed operations, each with a tolerance. Windows are
+// compared with windows of the same length, so a low request rate widens the band.
 type Band struct {
 	p50, p99       int64
 	minCompletions float64
 	empty          bool // whether the baseline had no operations
 }
 
-// NewBand measures the baseline [start, end).
+// NewBand returns the limits of normal performance, measured over the fault-free baseline period [start, end).
 func NewBand(samples Samples, start, end int64) Band {
 	b := Band{minCompletions: math.Inf(1), empty: true}
 	record := func(all *[]int64, latency int64) { *all = append(*all, latency) }
@@ -54,8 +55,9 @@ func NewBand(samples Samples, start, end int64) Band {
 	return b
 }
 
-// Recovery returns the time from heal until p50 latency, p99 latency and throughput stay within the band for at least a
-// second. It returns -1 if that does not happen before end or the baseline is unusable. The resolution is 100 ms.
+// Recovery returns the time from heal, when the fault ended, until p50 latency, p99 latency and throughput stay within
+// the band for at least a second. It returns -1 if that does not happen before end or the baseline is unusable. The
+// resolution is 100 ms.
 func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
 	if b.empty || heal < 0 {
 		return notRecovered
@@ -91,7 +93,7 @@ type latencyCounts struct {
 	atOrBelow [4]int
 }
 
-// roundDown returns the largest value that a histogram does not round up beyond v.
+// roundDown returns the largest value that an HDR histogram with three significant digits reports as v or less.
 func roundDown(v int64) int64 {
 	unit := int64(1) << max(bits.Len64(uint64(v))-11, 0)
 	return (v+1)&^(unit-1) - 1
@@ -125,7 +127,8 @@ func (b Band) containsWindow(steps []latencyCounts, done float64) bool {
 func visitWindows[T any](samples Samples, start, end int64, add func(*T, int64), visit func(int64, []T, float64) bool) {
 	var steps []T // one accumulator per step, starting at t
 	var done []float64
-	n := int(minStableTime / windowStep) // steps in the first pass, which finds most recoveries
+	// number of steps to read in the first pass, which is enough to find most recoveries
+	n := int(minStableTime / windowStep)
 	for t := start; t+windowLen <= end; t, steps, done = t+windowStep, steps[1:], done[1:] {
 		if len(steps) < stepsPerWindow {
 			from := t + int64(len(steps))*windowStep

@@ -206,8 +206,8 @@ func samplesFromSlice(all []Sample) Samples {
 	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
 }
 
-// TestRoundDownMatchesTheHistogram checks roundDown against a real Hist. Windows with more than maxExactValues samples
-// are judged by the histogram's rounded quantiles.
+// TestRoundDownMatchesHistogramRounding checks roundDown against a real Hist. Windows with more than maxExactValues
+// samples are judged by the histogram's rounded quantiles.
 func TestRoundDownMatchesTheHistogram(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist

@@ -12,19 +12,21 @@ import (
 type Sample struct {
 	Due     int64 // when the request should have been sent
 	Done    int64 // when the reply arrived
-	Latency int64 // measured from Due
+	Latency int64 // time from Due until the reply
 	OK      bool
 }
 
 // Samples yields, in any order, at least the samples that were due or done in [from, to).
 type Samples func(from, to int64) iter.Seq[Sample]
 
-// Thresholds of [Steady].
+// Limits within which [Steady] considers a load stable. A bucket is one of the equal time intervals that it divides the
+// period into.
 const (
-	maxRateCV = 0.25 // coefficient of variation of completions per bucket, beyond counting noise
-	// coefficient of variation of the buckets' median latencies; loose, because disk latency fluctuates
+	maxRateCV = 0.25 // limit on the coefficient of variation of completions per bucket, beyond counting noise
+	// Limit on the coefficient of variation of the buckets' median latencies. It is loose, because disk latency
+	// fluctuates.
 	maxMedianCV = 0.60
-	maxDrift    = 0.50 // change of the buckets' trend line from start to end, relative to their mean
+	maxDrift    = 0.50 // limit on the change of the buckets' trend line from start to end, relative to their mean
 	minBuckets  = 4
 )
 
@@ -82,6 +84,7 @@ func Steady(samples Samples, start, end int64) (ok bool, why string) {
 	return true, ""
 }
 
+// meanAndCV returns the mean of xs and their coefficient of variation.
 func meanCV(xs []float64) (mean, cv float64) {
 	for _, x := range xs {
 		mean += x / float64(len(xs))
@@ -102,7 +105,7 @@ func excessCV(counts []float64, mean float64) float64 {
 	return math.Sqrt(max(cv*cv-1/mean, 0))
 }
 
-// drift returns how much the trend line of ys changes from the first value to the last. The line's slope is the
+// trendChange returns how much the trend line of ys changes from the first value to the last. The line's slope is the
 // Theil-Sen estimate, the median of the slopes of all pairs. A long series is sampled at about 1000 evenly spaced
 // values.
 func drift(ys []float64) float64 {
