@@ -22,7 +22,7 @@ func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
 var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
 // ValidGroup reports whether name is valid as the name of a node group. It must not be a node's name or another
-// selector term. The exceptions are cache and leaders: a group with such a name replaces that term.
+// selector term. The exceptions are "cache" and "leaders": a group with such a name replaces that term.
 func ValidGroup(name string) bool {
 	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
 }
@@ -32,7 +32,7 @@ type Error struct {
 	Msg  string
 	Hint string // a suggested correction; may be empty
 
-	Suggestion nearest.Suggestion // the words that Hint proposes, if any
+	Suggestion nearest.Suggestion // the valid names, similar to the invalid one, that Hint proposes; may be empty
 }
 
 func (e *Error) Error() string { return e.Msg }
@@ -47,7 +47,8 @@ func (e *Error) withHint(format string, a ...any) *Error {
 // commonTerms lists the terms that are valid in every selector.
 var commonTerms = []string{Leader, Follower, Followers, OneFollower, All, AllButLeader, Minority, Majority}
 
-// Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
+// Check validates a selector against a cluster. The terms [Client], [EveryPair] and [Others] are accepted only if
+// extraTerms lists them.
 func (s Selector) Check(in Cluster, also ...string) error {
 	known := slices.Concat(commonTerms, also)
 	seen := map[string]bool{}
@@ -69,6 +70,7 @@ func (s Selector) Check(in Cluster, also ...string) error {
 	return nil
 }
 
+// check validates one term of a selector. known lists the built-in terms that are allowed.
 func (w Word) check(in Cluster, known []string) error {
 	switch {
 	case in.Nodes.Named(w.Text) != nil:
@@ -111,7 +113,7 @@ func (w Word) check(in Cluster, known []string) error {
 	return nil
 }
 
-// unknownTermError returns the error for a word that is not a selector. Its hint suggests only terms that are valid in
+// unknownTermError returns the error for an unrecognized selector term. Its hint suggests only terms that are valid in
 // this cluster.
 func (in Cluster) unknownTermError(w Word, known []string) error {
 	terms := slices.DeleteFunc(slices.Clone(known), func(term string) bool {
@@ -131,7 +133,7 @@ func (in Cluster) unknownTermError(w Word, known []string) error {
 	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint, similar}
 }
 
-// labels returns the names of the declared groups and of the replica sets, sorted.
+// groupAndSetNames returns the names of the declared node groups and of the replica sets, sorted.
 func (l Layout) labels() []string {
 	all := slices.DeleteFunc(append(l.Groups(), l.Sets()...), func(name string) bool { return name == "" })
 	return slices.Compact(slices.Sorted(slices.Values(all)))
@@ -173,7 +175,7 @@ func (in Cluster) CheckShard(number string) error {
 	return err.withHint("add shards with target.config.shards; for your own Redis Cluster, write target.shards")
 }
 
-// Check validates the sides of a split.
+// Check validates the sides of a network partition against a cluster.
 func (s Split) Check(in Cluster) error {
 	last := len(s.Groups) - 1
 	if last < 1 {

@@ -22,10 +22,10 @@ type Member struct {
 	// name of the node's replica set; "" if the node is not a replica, or if the only set has no name
 	Set     string
 	Leaders Leadership // how many leaders the node's replica set has
-	Serves  bool       // the node is a replica of the store
-	Job     bool       // the node runs once and exits before the load starts
-	Spare   bool       // the node starts only when a member.add action adds it
-	// the node's group comes from target.nodes or target.downstream, not from the scenario's groups
+	Serves  bool       // whether the node is a replica of the store under test
+	Job     bool       // whether the node runs once and exits before the load starts
+	Spare   bool       // whether the node starts only when a member.add action adds it
+	// whether the node's group comes from target.nodes or target.downstream, and not from the scenario's groups
 	Shorthand bool
 }
 
@@ -79,6 +79,7 @@ func (l Layout) Sets() []string {
 	return l.Replicas().distinct(func(n Member) string { return n.Set })
 }
 
+// distinctValues returns the distinct values of a field of the nodes, in order of first appearance.
 func (l Layout) distinct(of func(Member) string) (names []string) {
 	for _, n := range l {
 		if !slices.Contains(names, of(n)) {
@@ -113,8 +114,8 @@ func (n Member) isNumbered() bool {
 	return ok
 }
 
-// Named returns the nodes of the node, group or replica set called name. A node or group takes precedence over a
-// replica set.
+// Named returns the nodes that name refers to: a single node, a group or a replica set. A node or a group takes
+// precedence over a replica set of the same name.
 func (l Layout) Named(name string) Layout {
 	if name == "" {
 		return nil
@@ -125,8 +126,8 @@ func (l Layout) Named(name string) Layout {
 	return l.InSet(name)
 }
 
-// Scope returns the replicas among which a role or a quorum is resolved: those of the replica set or the group after
-// "of", and by default those of the first set. [Leaders] spans all sets.
+// Scope returns the replicas from which a term such as "leader" or "majority" selects. These are the replicas of the
+// set or group that the term names after "of", and by default those of the first replica set. [Leaders] spans all sets.
 func (l Layout) Scope(w Word) Layout {
 	replicas := l.Where(func(n Member) bool { return n.Serves })
 	switch {

@@ -22,7 +22,7 @@ const (
 	Client       = "client"     // the load generator; valid only in network faults
 	Cache        = "cache"      // the group that target.downstream adds
 	EveryPair    = "every pair" // valid only in the fields from and to
-	Others       = "others"     // all remaining nodes; valid only as the last group of a split
+	Others       = "others"     // all remaining nodes; valid only as the last side of a network partition
 )
 
 // A Kind describes how a term resolves to nodes. A group's name has the kind Unknown, because only a check against a
@@ -32,10 +32,10 @@ type Kind int
 // Kinds of terms.
 const (
 	Unknown Kind = iota
-	Node         // selects a node by name, as in n3
-	Role         // selects by role at injection time, as in leader
-	Drawn        // selects nodes at random, as in minority
-	Fixed        // always selects the same nodes, as in all or client
+	Node         // selects a node by name, as "n3" does
+	Role         // selects nodes by their role when the fault is injected, as "leader" does
+	Drawn        // selects nodes at random, as "minority" does
+	Fixed        // always selects the same nodes, as "all" and "client" do
 )
 
 var kinds = map[string]Kind{
@@ -44,13 +44,13 @@ var kinds = map[string]Kind{
 	All: Fixed, Client: Fixed, Cache: Fixed, EveryPair: Fixed, Others: Fixed,
 }
 
-// A Word is one term of a selector. Words are comparable.
+// A Word is one comma-separated term of a selector. Values of this type can be compared with ==.
 type Word struct {
 	Text  string // the term with white space normalized, as in "leader of shard 1"
 	Kind  Kind
-	Name  string // the part before "of": "leader", "n3"
-	Of    string // the part after "of": "shard 1", "key k7", a replica set, a group, or ""
-	Shard int    // 1 for "shard 1"; 0 if Of is empty; -1 if Of is not a shard
+	Name  string // the part of the term before "of", such as "leader" or "n3"
+	Of    string // the part of the term after "of": "shard 1", "key k7", a replica set, a group, or ""
+	Shard int    // the shard number that Of names; 0 if Of is empty, and -1 if Of is not a shard
 	Key   string // the key if Of names one, such as k7 for "key k7"
 }
 
@@ -94,7 +94,8 @@ func parseWord(text string) Word {
 	if w.Of == "" {
 		return w
 	}
-	// Only a role can be qualified by a shard or a key. A random term can be qualified by a replica set or a group.
+	// Only a role, such as "leader", can be followed by "of shard" or "of key". A term that selects at random, such as
+	// "minority", can be followed only by the name of a replica set or a group.
 	if w.Kind != Role && (w.Kind != Drawn || !w.hasGroupScope()) {
 		w.Kind = Unknown
 	}
@@ -110,7 +111,7 @@ func parseWord(text string) Word {
 	return w
 }
 
-// hasGroupScope reports whether the word is qualified by a replica set or a group.
+// hasGroupScope reports whether the term names a replica set or a group after "of".
 func (w Word) hasGroupScope() bool {
 	return w.Of != "" && !strings.HasPrefix(w.Of, "shard ") && !strings.HasPrefix(w.Of, "key ")
 }
@@ -135,7 +136,7 @@ func (s Selector) Has(name string) bool {
 	return slices.ContainsFunc(s.Words, func(w Word) bool { return w.Name == name })
 }
 
-// Is reports whether the selector consists of only this word.
+// Is reports whether word is the selector's only term.
 func (s Selector) Is(word string) bool { return len(s.Words) == 1 && s.Words[0].Text == word }
 
 // Without returns the selector without word and without empty terms, and reports whether it had word.
@@ -155,7 +156,7 @@ func (s Selector) Without(word string) (rest Selector, had bool) {
 	return rest, had
 }
 
-// Words returns the words of all groups.
+// Words returns the terms of all sides of the partition.
 func (s Split) Words() (out []Word) {
 	for _, g := range s.Groups {
 		out = append(out, g.Words...)
@@ -185,7 +186,7 @@ func (s Selector) Sole(nodes int) Word {
 	return Word{}
 }
 
-// minSelected returns the minimum number of nodes that the words select in a cluster of the given size.
+// minSelected returns the minimum number of nodes that the terms select in a cluster of the given size.
 func minSelected(words []Word, nodes int) int {
 	named := map[string]bool{}
 	largest := 0
@@ -225,7 +226,8 @@ func minSelected(words []Word, nodes int) int {
 // Least returns the minimum number of nodes that s selects in a cluster of the given size.
 func (s Selector) Least(nodes int) int { return minSelected(s.Words, nodes) }
 
-// InShards rewrites each "of key k7" in a selector or split to the key's shard, and keeps all other text.
+// InShards replaces each "of key K" in the text of a selector or a [Split] with "of shard N", where N is the key's
+// shard. It keeps all other text.
 func InShards(text string, shardOf func(key string) int) string {
 	groups := strings.Split(text, "|")
 	for i, g := range groups {

@@ -115,7 +115,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// Two selectors always select the same single node if Sole returns equal words for them.
+// Two selectors always select the same single node if [Selector.Sole] returns equal terms for them.
 func TestSoleReturnsCanonicalTermForSingleNode(t *testing.T) {
 	for _, tt := range []struct {
 		in    string
@@ -163,9 +163,9 @@ func TestInShardsReplacesKeysWithShards(t *testing.T) {
 	}
 }
 
-// FuzzSelector checks that no input causes a panic and that white space is insignificant. A split that is valid in a
-// cluster must also be valid in normalized form, must contain only known words, and must have no keys left after
-// InShards.
+// FuzzSelector checks that no input causes a panic and that white space is insignificant. A partition that is valid in
+// a cluster must also be valid in normalized form, must contain only known terms, and must have no keys left after
+// [InShards].
 func FuzzSelector(f *testing.F) {
 	for _, s := range []string{"leader of shard 1, n3", "minority | majority", "n1,client | others", "leader of key k7", "one follower", ",|,"} {
 		f.Add(s, 3, 2)
