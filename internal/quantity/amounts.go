@@ -89,7 +89,7 @@ func ParseFactor(s string) (float64, error) {
 // A Rate is an offered load: operations per second, or a share of the calibrated maximum throughput.
 type Rate struct {
 	PerS  float64
-	OfMax float64 // percent of the maximum; 0 if PerS applies
+	OfMax float64 // percentage of the maximum throughput; 0 if the rate is given by PerS
 }
 
 var (

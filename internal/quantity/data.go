@@ -32,6 +32,8 @@ type dataAmount struct {
 	isRate   bool
 }
 
+// parseData splits s into a number and a unit of bits or bytes. what names the quantity in errors, and example is a
+// valid value to suggest.
 func parseData(s, what, example string) (dataAmount, error) {
 	num, name, err := splitNumber(s, what, example)
 	if err != nil {
@@ -44,7 +46,7 @@ func parseData(s, what, example string) (dataAmount, error) {
 	return dataAmount{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
 }
 
-// spells reports whether the base unit is spelled out as word, which is "bit" or "byte".
+// hasBaseWord reports whether the base unit is spelled out as word, which is "bit" or "byte".
 func (d dataAmount) spells(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
 
 // withBase formats the amount with its number and prefix, followed by the given base unit.

@@ -88,8 +88,8 @@ func durationUnit(name string) (unit, int) {
 	return unit{}, -1
 }
 
-// Near adjusts the suggested units for a duration, given the typical value of its field. If that value is several
-// seconds, 4 can only mean 4s, while 500 may still mean 500ms.
+// Near narrows or reorders the suggested units for a duration, given the typical value of the duration's field. If that
+// value is several seconds, 4 can only mean 4s, while 500 may still mean 500ms.
 func (e *UnitError) Near(typical time.Duration) {
 	v, err := strconv.ParseFloat(e.Number, 64)
 	switch {
@@ -137,7 +137,7 @@ func formatDecimal(v, per int64) string {
 	return s + "." + strings.TrimRight(frac, "0")
 }
 
-// A Spread is a duration with a deviation, "5ms ± 1ms".
+// A Spread is a mean duration with a deviation, such as "5ms ± 1ms".
 type Spread struct{ Mean, Dev time.Duration }
 
 // ParseSpread parses "5ms", "5ms ± 1ms", "5ms +- 1ms" or "5ms +/- 1ms".

@@ -114,7 +114,7 @@ func splitNumber(s, what, example string) (num, rest string, err error) {
 	return decimal, rest, nil
 }
 
-// scaled returns num times size. num must be a result of splitNumber.
+// multiplyExact returns the decimal number num times size. num must be a result of splitNumber.
 func scaled(num string, size int64) *big.Rat {
 	r, _ := new(big.Rat).SetString(num)
 	return r.Mul(r, new(big.Rat).SetInt64(size))

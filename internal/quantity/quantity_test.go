@@ -75,7 +75,8 @@ func TestDurationFormatAndParseRoundTrip(t *testing.T) {
 	}
 }
 
-// roundTrips pairs each parser with its formatter. The result of print(parse(s)) must be a fixed point.
+// roundTrips pairs each parser with its formatter. Parsing and formatting an already formatted value must not change
+// it.
 var roundTrips = []struct {
 	name  string
 	again func(string) (string, error)
