@@ -1,4 +1,5 @@
-// Package pairs executes the paired runs of two targets that package compare evaluates.
+// Package pairs runs a scenario on two targets at the same time, one pair of runs after another. Package compare
+// evaluates the results.
 package pairs
 
 import (
@@ -25,16 +26,17 @@ import (
 
 // Options holds the settings of a comparison, as given on the command line.
 type Options struct {
-	Set, A, B    []string // PATH=VALUE overrides for both targets, for a, and for b
+	// PATH=VALUE overrides of the scenario: for both targets, for target a only, and for target b only
+	Set, A, B    []string
 	Gates        []string
 	Within, Risk string // equivalence margin and allowed probability of a false answer, as percentages
-	Pairs        int    // maximum number of pairs; 0 if a time limit decides
+	Pairs        int    // maximum number of pairs of runs; 0 if a time limit determines the number
 	Slice        time.Duration
-	Seed         *uint64 // seed of the first pair; nil for the scenario's
+	Seed         *uint64 // seed of the first pair of runs; nil to use the scenario's seed
 	Version      string  // brownout's version
 }
 
-// arms returns the run options of targets a and b for the pair with the given index. Both use the same seed.
+// runnerOptions returns the run options of targets a and b for the pair with the given index. Both use the same seed.
 func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err error) {
 	for i, set := range [][]string{opt.A, opt.B} {
 		sc, source, err := scenarios.Load(scenario, slices.Concat(opt.Set, set))
@@ -47,14 +49,15 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 		arms[i].Source = source
 		arms[i].Locate = scenarios.Locate
 	}
-	// Use slowfs on both sides, or only the side with a disk fault would run on it.
+	// If only one target has a disk fault, run both on the slowfs file system, so that its overhead affects both.
 	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() {
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
 	}
 	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
 }
 
-// attributeToFlag rewrites the errors that blame --set for one of the overrides in set, so that they name flag instead.
+// attributeToFlag corrects the errors about the overrides in set. The scenario loader attributes them to --set, and
+// this function makes them name flag instead.
 func attributeToFlag(err error, set []string, flag string) error {
 	if errs, ok := errors.AsType[scenarios.Errors](err); ok {
 		for _, e := range errs {
@@ -66,7 +69,7 @@ func attributeToFlag(err error, set []string, flag string) error {
 	return err
 }
 
-// Experiment plans a comparison.
+// Experiment validates the options and returns a new comparison of the scenario.
 func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	within, err := quantity.ParsePercent(opt.Within)
 	if err != nil || within <= 0 {
@@ -98,7 +101,7 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	return e, nil
 }
 
-// gates parses the gates, and returns an error unless both plans can measure each of them.
+// parseGates parses the --gate conditions. It returns an error unless both plans can measure each of them.
 func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	for _, text := range opt.Gates {
 		g, err := metric.ParseGate(text, metric.Operations(a.Load)...)
@@ -118,7 +121,7 @@ func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	return gates, nil
 }
 
-// Outline describes a planned comparison.
+// Outline returns a description of a comparison that has not run yet.
 func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outline, error) {
 	arms, err := opt.arms(scenario, 0)
 	if err != nil {
@@ -127,7 +130,7 @@ func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outl
 	return e.Outline(arms[0].Plan, arms[1].Plan), nil
 }
 
-// Run runs the next pair. The side that starts alternates between pairs.
+// Run executes the next pair of runs. The target whose load starts first alternates from pair to pair.
 func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario,
 	dir string,
 ) (compare.Pair, error) {
