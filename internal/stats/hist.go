@@ -22,11 +22,11 @@ const maxHistValue = int64(24 * 3600 * 1e9)
 
 // A Hist is a histogram of durations in nanoseconds. The zero value is an empty histogram.
 type Hist struct {
-	// raw holds the exact values until there are more than maxExactValues. Then hdr holds all values.
-	raw    []int64
-	sorted bool
-	hdr    *hdr.Histogram
-	n, max int64
+	// exactValues holds the exact values until there are more than maxExactValues. Then hdr holds all values.
+	exactValues []int64
+	sorted      bool
+	hdr         *hdr.Histogram
+	n, max      int64
 }
 
 // Record adds one value to the histogram. A negative value counts as 0.
@@ -34,8 +34,8 @@ func (h *Hist) Record(v int64) {
 	v = max(v, 0)
 	h.n++
 	h.max = max(h.max, v)
-	if h.hdr == nil && len(h.raw) < maxExactValues {
-		h.raw = append(h.raw, v)
+	if h.hdr == nil && len(h.exactValues) < maxExactValues {
+		h.exactValues = append(h.exactValues, v)
 		h.sorted = false
 		return
 	}
@@ -49,16 +49,16 @@ func (h *Hist) convertToHDR() {
 		return
 	}
 	h.hdr = hdr.New(1, maxHistValue, 3)
-	for _, v := range h.raw {
+	for _, v := range h.exactValues {
 		_ = h.hdr.RecordValue(min(v, maxHistValue))
 	}
-	h.raw = nil
+	h.exactValues = nil
 }
 
 // Merge adds all values of other.
 func (h *Hist) Merge(other *Hist) {
 	if other.hdr == nil {
-		for _, v := range other.raw {
+		for _, v := range other.exactValues {
 			h.Record(v)
 		}
 		return
@@ -84,10 +84,10 @@ func (h *Hist) Quantile(q float64) int64 {
 	q = min(max(q, 0), 1)
 	if h.hdr == nil {
 		if !h.sorted {
-			slices.Sort(h.raw)
+			slices.Sort(h.exactValues)
 			h.sorted = true
 		}
-		return h.raw[Rank(q, len(h.raw))]
+		return h.exactValues[Rank(q, len(h.exactValues))]
 	}
 	if q == 1 {
 		return h.max

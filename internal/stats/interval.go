@@ -71,11 +71,11 @@ func (g Geometric) Interval(confidence float64) (low, high float64) {
 func (g Geometric) logMean() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
 // StudentT returns the p-quantile of Student's t distribution.
-func StudentT(freedom int, p float64) float64 {
-	key := [2]float64{float64(freedom), p}
+func StudentT(degreesOfFreedom int, p float64) float64 {
+	key := [2]float64{float64(degreesOfFreedom), p}
 	t, ok := studentTCache.Load(key)
 	if !ok {
-		t = moremath.InvCDF(moremath.TDist{V: float64(freedom)})(p)
+		t = moremath.InvCDF(moremath.TDist{V: float64(degreesOfFreedom)})(p)
 		studentTCache.Store(key, t)
 	}
 	return t.(float64)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestRatioAgreesWithClopperPearsonTables(t *testing.T) {
+func TestRatioIntervalAgreesWithClopperPearsonTables(t *testing.T) {
 	for _, tt := range []struct {
 		of        Ratio
 		low, high float64
@@ -26,7 +26,7 @@ func TestRatioAgreesWithClopperPearsonTables(t *testing.T) {
 	}
 }
 
-func TestMedianAndQuantile(t *testing.T) {
+func TestMedianAndQuantileReturnExpectedValuesWithoutReorderingInput(t *testing.T) {
 	for _, tt := range []struct {
 		values           []float64
 		median, p50, p99 float64

@@ -99,7 +99,7 @@ func poissonSamples(rng *rand.Rand, rate float64, end int64, latency func(t int6
 
 func constantLatency(l int64) func(int64) int64 { return func(int64) int64 { return l } }
 
-func TestSteady(t *testing.T) {
+func TestSteadyRejectsVaryingOrDriftingThroughputAndLatency(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	gap := func(from, to int64) []Sample {
 		all := poissonSamples(rng, 500, 8*s, constantLatency(2*ms))
@@ -137,7 +137,7 @@ func TestSteady(t *testing.T) {
 	}
 }
 
-func TestRecovery(t *testing.T) {
+func TestRecoveryTimeEndsWhenPerformanceReturnsToBaseline(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const heal = 10 * s
 	slowUntil := func(end int64) func(int64) int64 {
@@ -208,7 +208,7 @@ func samplesFromSlice(all []Sample) Samples {
 
 // TestRoundDownMatchesHistogramRounding checks roundDown against a real Hist. Windows with more than maxExactValues
 // samples are judged by the histogram's rounded quantiles.
-func TestRoundDownMatchesTheHistogram(t *testing.T) {
+func TestRoundDownMatchesHistogramRounding(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist
 		for range maxExactValues {

@@ -70,22 +70,22 @@ func Steady(samples Samples, start, end int64) (ok bool, why string) {
 		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100,
 			maxRateCV*100)
 	}
-	mmean, cv := meanCV(medians)
+	meanOfMedians, cv := meanAndCV(medians)
 	if cv > maxMedianCV {
 		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width),
 			cv*100, maxMedianCV*100)
 	}
-	if d := drift(medians); math.Abs(d) > maxDrift*mmean {
-		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/mmean*100, maxDrift*100)
+	if d := trendChange(medians); math.Abs(d) > maxDrift*meanOfMedians {
+		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/meanOfMedians*100, maxDrift*100)
 	}
-	if d := drift(counts); math.Abs(d) > maxDrift*mean+3*math.Sqrt(mean) {
+	if d := trendChange(counts); math.Abs(d) > maxDrift*mean+3*math.Sqrt(mean) {
 		return false, fmt.Sprintf("throughput drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)
 	}
 	return true, ""
 }
 
 // meanAndCV returns the mean of xs and their coefficient of variation.
-func meanCV(xs []float64) (mean, cv float64) {
+func meanAndCV(xs []float64) (mean, cv float64) {
 	for _, x := range xs {
 		mean += x / float64(len(xs))
 	}
@@ -101,14 +101,14 @@ func meanCV(xs []float64) (mean, cv float64) {
 
 // excessCV returns the coefficient of variation of counts in excess of that of a Poisson stream with the same mean.
 func excessCV(counts []float64, mean float64) float64 {
-	_, cv := meanCV(counts)
+	_, cv := meanAndCV(counts)
 	return math.Sqrt(max(cv*cv-1/mean, 0))
 }
 
 // trendChange returns how much the trend line of ys changes from the first value to the last. The line's slope is the
 // Theil-Sen estimate, the median of the slopes of all pairs. A long series is sampled at about 1000 evenly spaced
 // values.
-func drift(ys []float64) float64 {
+func trendChange(ys []float64) float64 {
 	var slopes []float64
 	stride := len(ys)/1000 + 1
 	for i := 0; i < len(ys); i += stride {
