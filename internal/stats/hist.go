@@ -22,7 +22,8 @@ const maxHistValue = int64(24 * 3600 * 1e9)
 
 // A Hist is a histogram of durations in nanoseconds. The zero value is an empty histogram.
 type Hist struct {
-	// exactValues holds the exact values until there are more than maxExactValues. Then hdr holds all values.
+	// exactValues holds the values until there are more than maxExactValues of them. From then on, hdr holds all
+	// values.
 	exactValues []int64
 	sorted      bool
 	hdr         *hdr.Histogram
