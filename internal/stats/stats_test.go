@@ -113,17 +113,17 @@ func TestSteadyRejectsVaryingOrDriftingThroughputAndLatency(t *testing.T) {
 	}{
 		{"an even Poisson stream", poissonSamples(rng, 500, 8*s, constantLatency(2*ms)), 8 * s, ""},
 		{"a slow even stream, whose counts scatter by chance", poissonSamples(rng, 20, 8*s, constantLatency(2*ms)), 8 * s, ""},
-		{"two seconds are enough", poissonSamples(rng, 500, 2*s, constantLatency(2*ms)), 2 * s, ""},
-		{"half a second is not", poissonSamples(rng, 500, s/2, constantLatency(2*ms)), s / 2, "too short"},
-		{"nothing at all", nil, 8 * s, "only 0 completions"},
-		{"a standstill in the middle", gap(3*s, 5*s), 8 * s, "throughput per 1s varies"},
+		{"two seconds are long enough to assess", poissonSamples(rng, 500, 2*s, constantLatency(2*ms)), 2 * s, ""},
+		{"half a second is too short to assess", poissonSamples(rng, 500, s/2, constantLatency(2*ms)), s / 2, "too short"},
+		{"no samples", nil, 8 * s, "only 0 completions"},
+		{"no operations for two seconds", gap(3*s, 5*s), 8 * s, "throughput per 1s varies"},
 		{
 			"latency that doubles steadily", poissonSamples(rng, 500, 8*s,
 				func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
 			"median latency drifts",
 		},
 		{
-			"latency that jumps to and fro", poissonSamples(rng, 500, 8*s,
+			"latency that alternates every second", poissonSamples(rng, 500, 8*s,
 				func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
 			8 * s, "median latency per 1s varies",
 		},
@@ -154,25 +154,25 @@ func TestRecoveryTimeEndsWhenPerformanceReturnsToBaseline(t *testing.T) {
 		end      int64
 		from, to int64
 	}{
-		{"at once", poissonSamples(rng, 400, 16*s, slowUntil(heal)), 16 * s, 0, 200 * ms},
-		{"two seconds later", poissonSamples(rng, 400, 16*s, slowUntil(12*s)), 16 * s, 1900 * ms, 2200 * ms},
-		{"never", poissonSamples(rng, 400, 16*s, slowUntil(16*s)), 16 * s, -1, -1},
-		{"a relapse within the second does not count", poissonSamples(rng, 400, 16*s, func(t int64) int64 {
+		{"recovers immediately", poissonSamples(rng, 400, 16*s, slowUntil(heal)), 16 * s, 0, 200 * ms},
+		{"recovers two seconds after the fault ends", poissonSamples(rng, 400, 16*s, slowUntil(12*s)), 16 * s, 1900 * ms, 2200 * ms},
+		{"never recovers", poissonSamples(rng, 400, 16*s, slowUntil(16*s)), 16 * s, -1, -1},
+		{"a normal period shorter than a second is not a recovery", poissonSamples(rng, 400, 16*s, func(t int64) int64 {
 			if (t > 6*s && t < heal) || (t > 10700*ms && t < 13*s) {
 				return 40 * ms
 			}
 			return 2 * ms
 		}), 16 * s, 2900 * ms, 3200 * ms},
-		{"too little time left to tell", poissonSamples(rng, 400, 10700*ms, slowUntil(heal)), 10700 * ms, -1, -1},
+		{"samples end too soon after the fault", poissonSamples(rng, 400, 10700*ms, slowUntil(heal)), 10700 * ms, -1, -1},
 		{"no operation in the baseline", slices.DeleteFunc(poissonSamples(rng, 400, 16*s, constantLatency(2*ms)), func(x Sample) bool { return x.Due < 6*s }), 16 * s, -1, -1},
-		{"fast failures are no recovery", func() []Sample {
+		{"fast failures do not count as a recovery", func() []Sample {
 			all := poissonSamples(rng, 400, 16*s, constantLatency(2*ms))
 			for i := range all {
 				all[i].OK = all[i].Due < 6*s || all[i].Due > 12*s
 			}
 			return all
 		}(), 16 * s, 1700 * ms, 2200 * ms},
-		{"few operations widen the band", poissonSamples(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
+		{"a low request rate widens the tolerance", poissonSamples(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := NewBand(samplesFromSlice(tt.samples), 0, 6*s).Recovery(samplesFromSlice(tt.samples), heal, tt.end)
