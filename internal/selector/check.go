@@ -19,12 +19,12 @@ type Cluster struct {
 // Replicas returns the number of replicas that the cluster starts with.
 func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
 
-var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
+var groupNamePattern = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
 // ValidGroup reports whether name is valid as the name of a node group. It must not be a node's name or another
 // selector term. The exceptions are "cache" and "leaders": a group with such a name replaces that term.
 func ValidGroup(name string) bool {
-	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
+	return groupNamePattern.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
 }
 
 // An Error describes an invalid selector. All errors of this package have this type.
@@ -49,8 +49,8 @@ var commonTerms = []string{Leader, Follower, Followers, OneFollower, All, AllBut
 
 // Check validates a selector against a cluster. The terms [Client], [EveryPair] and [Others] are accepted only if
 // extraTerms lists them.
-func (s Selector) Check(in Cluster, also ...string) error {
-	known := slices.Concat(commonTerms, also)
+func (s Selector) Check(in Cluster, extraTerms ...string) error {
+	known := slices.Concat(commonTerms, extraTerms)
 	seen := map[string]bool{}
 	for _, w := range s.Words {
 		switch {
@@ -88,7 +88,7 @@ func (w Word) check(in Cluster, known []string) error {
 		}
 	}
 	scope := in.Nodes.Scope(w)
-	switch qualifiers := in.Nodes.Replicas().labels(); {
+	switch qualifiers := in.Nodes.Replicas().groupAndSetNames(); {
 	case w.Kind == Fixed:
 		scope = in.Nodes.Where(func(n Member) bool { return n.Serves || (!n.Job && !n.Shorthand) })
 	case w.hasGroupScope() && scope == nil && qualifiers == nil:
@@ -120,7 +120,7 @@ func (in Cluster) unknownTermError(w Word, known []string) error {
 		return parseWord(term).check(in, known) != nil
 	})
 	names := in.Nodes.Names()
-	for _, label := range in.Nodes.labels() {
+	for _, label := range in.Nodes.groupAndSetNames() {
 		if !slices.Contains(names, label) {
 			terms = append(terms, label)
 		}
@@ -134,7 +134,7 @@ func (in Cluster) unknownTermError(w Word, known []string) error {
 }
 
 // groupAndSetNames returns the names of the declared node groups and of the replica sets, sorted.
-func (l Layout) labels() []string {
+func (l Layout) groupAndSetNames() []string {
 	all := slices.DeleteFunc(append(l.Groups(), l.Sets()...), func(name string) bool { return name == "" })
 	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
@@ -190,14 +190,14 @@ func (s Split) Check(in Cluster) error {
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {
-		also := []string{Client}
+		extraTerms := []string{Client}
 		if i == last {
-			also = append(also, Others)
+			extraTerms = append(extraTerms, Others)
 		}
 		if g.Is("") {
 			return errorf("split %q: group %d is empty", s.Text, i+1)
 		}
-		if err := g.Check(in, also...); err != nil {
+		if err := g.Check(in, extraTerms...); err != nil {
 			return err
 		}
 		for _, w := range g.Words {

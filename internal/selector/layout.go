@@ -67,23 +67,23 @@ func (l Layout) Find(name string) (Member, bool) {
 }
 
 // Names returns the nodes' names.
-func (l Layout) Names() []string { return l.distinct(func(n Member) string { return n.Name }) }
+func (l Layout) Names() []string { return l.distinctValues(func(n Member) string { return n.Name }) }
 
 // Groups returns the names of the groups that the scenario declares.
 func (l Layout) Groups() []string {
-	return l.Where(func(n Member) bool { return !n.Shorthand }).distinct(func(n Member) string { return n.Group })
+	return l.Where(func(n Member) bool { return !n.Shorthand }).distinctValues(func(n Member) string { return n.Group })
 }
 
 // Sets returns the names of the replica sets.
 func (l Layout) Sets() []string {
-	return l.Replicas().distinct(func(n Member) string { return n.Set })
+	return l.Replicas().distinctValues(func(n Member) string { return n.Set })
 }
 
 // distinctValues returns the distinct values of a field of the nodes, in order of first appearance.
-func (l Layout) distinct(of func(Member) string) (names []string) {
+func (l Layout) distinctValues(field func(Member) string) (names []string) {
 	for _, n := range l {
-		if !slices.Contains(names, of(n)) {
-			names = append(names, of(n))
+		if !slices.Contains(names, field(n)) {
+			names = append(names, field(n))
 		}
 	}
 	return names

@@ -38,7 +38,7 @@ const (
 	Fixed        // always selects the same nodes, as "all" and "client" do
 )
 
-var kinds = map[string]Kind{
+var termKinds = map[string]Kind{
 	Leader: Role, Leaders: Role, Follower: Role, OneFollower: Role, Followers: Role, AllButLeader: Role,
 	Minority: Drawn, Majority: Drawn,
 	All: Fixed, Client: Fixed, Cache: Fixed, EveryPair: Fixed, Others: Fixed,
@@ -87,7 +87,7 @@ func ParseSplit(text string) Split {
 func parseWord(text string) Word {
 	w := Word{Text: strings.Join(strings.Fields(text), " ")}
 	w.Name, w.Of, _ = strings.Cut(w.Text, " of ")
-	w.Kind = kinds[w.Name]
+	w.Kind = termKinds[w.Name]
 	if _, ok := Number(w.Name); ok {
 		w.Kind = Node
 	}
@@ -190,18 +190,18 @@ func (s Selector) Sole(nodes int) Word {
 func minSelected(words []Word, nodes int) int {
 	named := map[string]bool{}
 	largest := 0
-	leads := false
-	follow := false
+	hasLeader := false
+	hasFollowers := false
 	for _, w := range words {
 		n := 1
 		switch w.Name {
 		case All:
 			n = nodes
 		case Leader:
-			leads = leads || w.Of == ""
+			hasLeader = hasLeader || w.Of == ""
 		case Followers, AllButLeader:
 			n = nodes - 1
-			follow = follow || w.Of == ""
+			hasFollowers = hasFollowers || w.Of == ""
 		case Majority:
 			n = nodes/2 + 1
 		case Minority:
@@ -217,7 +217,7 @@ func minSelected(words []Word, nodes int) int {
 		}
 		largest = max(largest, n)
 	}
-	if leads && follow {
+	if hasLeader && hasFollowers {
 		return nodes
 	}
 	return max(len(named), largest)

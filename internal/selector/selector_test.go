@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParse(t *testing.T) {
+func TestParseSplitsSelectorIntoTerms(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		want []Word
@@ -31,7 +31,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestNumberParsesNodeName(t *testing.T) {
+func TestNumberIsParsedFromNodeName(t *testing.T) {
 	for in, want := range map[string]int{"n1": 1, "n25": 25, "n0": 0, "n": -1, "n01": -1, "n-1": -1, "n12345": -1, "m1": -1, "": -1} {
 		got, ok := Number(in)
 		if !ok {
@@ -43,7 +43,7 @@ func TestNumberParsesNodeName(t *testing.T) {
 	}
 }
 
-func numberedCluster(nodes, shards int, more ...Member) Cluster {
+func newNumberedCluster(nodes, shards int, more ...Member) Cluster {
 	var l Layout
 	for i := range nodes {
 		l = append(l, Member{Name: fmt.Sprint("n", i+1), Group: "store", Serves: true, Shorthand: true})
@@ -51,11 +51,11 @@ func numberedCluster(nodes, shards int, more ...Member) Cluster {
 	return Cluster{Nodes: append(l, more...), Shards: shards}
 }
 
-func TestCheck(t *testing.T) {
-	three := numberedCluster(3, 2)
-	named := numberedCluster(0, 1, Member{Name: "web", Group: "web"},
+func TestCheckRejectsInvalidSelectorsWithHints(t *testing.T) {
+	three := newNumberedCluster(3, 2)
+	named := newNumberedCluster(0, 1, Member{Name: "web", Group: "web"},
 		Member{Name: "db", Group: "db", Serves: true, Leaders: NoLeader})
-	sets := numberedCluster(3, 1, Member{Name: "n4", Group: "far", Set: "west", Serves: true})
+	sets := newNumberedCluster(3, 1, Member{Name: "n4", Group: "far", Set: "west", Serves: true})
 	for _, tt := range []struct {
 		in   string
 		c    Cluster
@@ -63,8 +63,8 @@ func TestCheck(t *testing.T) {
 	}{
 		{"n1, leader of shard 1", three, ""},
 		{"leader of key k7", three, ""},
-		{"cache", numberedCluster(1, 1, Member{Name: Cache, Group: Cache}), ""},
-		{"pool, n4, leader of store", numberedCluster(3, 1, Member{Name: "n4", Group: "pool"}), ""},
+		{"cache", newNumberedCluster(1, 1, Member{Name: Cache, Group: Cache}), ""},
+		{"pool, n4, leader of store", newNumberedCluster(3, 1, Member{Name: "n4", Group: "pool"}), ""},
 		{"cache", three, "there is no cache in this cluster — add one with target.downstream"},
 		{"n4", three, "there is no n4: the cluster has 3 nodes — n1 to n3"},
 		{"leeder", three, `unknown selector "leeder" — did you mean "leader"?`},
@@ -75,13 +75,13 @@ func TestCheck(t *testing.T) {
 		{"leader of shard 2", three, "there is no shard 2: the cluster has 2 shards — shard 0 to shard 1"},
 		{
 			"leader of shard 1",
-			numberedCluster(3, 1),
+			newNumberedCluster(3, 1),
 			"there is no shard 1: the cluster has 1 shard — add shards with target.config.shards; " +
 				"for your own Redis Cluster, write target.shards",
 		},
 		{"leader of kings", three, `"kings" is neither a shard nor a key — write leader of shard 0, or leader of key k7`},
-		{"minority", numberedCluster(2, 1), "minority matches no node in a cluster of 2 nodes — "},
-		{"followers", numberedCluster(1, 1), "followers matches no node in a cluster of 1 node — "},
+		{"minority", newNumberedCluster(2, 1), "minority matches no node in a cluster of 2 nodes — "},
+		{"followers", newNumberedCluster(1, 1), "followers matches no node in a cluster of 1 node — "},
 		{"n1", named, "there is no n1: the nodes have names — use web, db"},
 		{"zzzz", named, `unknown selector "zzzz" — want web, db or one of all, majority`},
 		{"leader", named, "leader: brownout cannot determine this program's leader — select nodes by name, such as db, or set target.leader"},
@@ -116,7 +116,7 @@ func TestCheck(t *testing.T) {
 }
 
 // Two selectors always select the same single node if [Selector.Sole] returns equal terms for them.
-func TestSoleReturnsCanonicalTermForSingleNode(t *testing.T) {
+func TestSingleNodeSelectorHasCanonicalTerm(t *testing.T) {
 	for _, tt := range []struct {
 		in    string
 		nodes int
@@ -139,7 +139,7 @@ func TestSoleReturnsCanonicalTermForSingleNode(t *testing.T) {
 	}
 }
 
-func TestLeastReturnsMinimumSelectedNodes(t *testing.T) {
+func TestMinimumNumberOfNodesThatASelectorSelects(t *testing.T) {
 	for in, want := range map[string]int{
 		"n1,n2": 2, "leader": 1, "leader,n3": 1, "leader,followers": 5, "leader of shard 1,followers": 4,
 		"minority": 2, "majority": 3, "all": 5, "client": 0, "cache": 0,
@@ -150,7 +150,7 @@ func TestLeastReturnsMinimumSelectedNodes(t *testing.T) {
 	}
 }
 
-func TestInShardsReplacesKeysWithShards(t *testing.T) {
+func TestKeysInSelectorAreReplacedWithTheirShards(t *testing.T) {
 	for in, want := range map[string]string{
 		"leader of key k7":                          "leader of shard 2",
 		"n1, leader  of key k7 | others":            "n1, leader  of shard 2 | others",
@@ -171,7 +171,7 @@ func FuzzSelector(f *testing.F) {
 		f.Add(s, 3, 2)
 	}
 	f.Fuzz(func(t *testing.T, text string, nodes, shards int) {
-		in := numberedCluster(min(nodes, 25), shards)
+		in := newNumberedCluster(min(nodes, 25), shards)
 		s := ParseSplit(text)
 		var groups []string
 		for _, g := range s.Groups {
