@@ -35,15 +35,15 @@ func ParsePercent(s string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	name = normalize(name)
+	name = normalizeUnitName(name)
 	switch {
 	case name == "%" || name == "percent" || name == "pct" || (name == "" && isZero(num)):
-		return ratToFloat(scaled(num, 1))
+		return ratToFloat(multiplyExact(num, 1))
 	case name != "":
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)
 	}
-	e := noUnitError(num, "%")
-	if v, _ := scaled(num, 100).Float64(); v <= 100 { // The number may be meant as a fraction, as in 0.07 for 7%.
+	e := newUnitError(num, "%")
+	if v, _ := multiplyExact(num, 100).Float64(); v <= 100 { // The number may be meant as a fraction, as in 0.07 for 7%.
 		e.Choices = slices.Insert(e.Choices, 0, Percent(v))
 	}
 	return 0, e
@@ -59,8 +59,8 @@ func AsCPUPercent(s string) string {
 	if err != nil {
 		return s
 	}
-	r := scaled(num, 100)
-	switch strings.TrimSuffix(normalize(name), "s") {
+	r := multiplyExact(num, 100)
+	switch strings.TrimSuffix(normalizeUnitName(name), "s") {
 	case "cpu", "vcpu", "core":
 	case "m", "mcpu", "millicore", "millicpu":
 		if strings.EqualFold(name, "ms") {
@@ -80,10 +80,10 @@ func ParseFactor(s string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if !slices.Contains([]string{"x", "×", "*", "times"}, normalize(name)) {
+	if !slices.Contains([]string{"x", "×", "*", "times"}, normalizeUnitName(name)) {
 		return 0, fmt.Errorf("%q is not a ratio; write it as 3x", s)
 	}
-	return ratToFloat(scaled(num, 1))
+	return ratToFloat(multiplyExact(num, 1))
 }
 
 // A Rate is an offered load: operations per second, or a share of the calibrated maximum throughput.
@@ -115,9 +115,9 @@ func ParseRate(s string) (Rate, error) {
 	if err != nil {
 		return Rate{}, err
 	}
-	if m := rateUnitPattern().FindStringSubmatch(normalize(name)); m != nil {
+	if m := rateUnitPattern().FindStringSubmatch(normalizeUnitName(name)); m != nil {
 		if per, i := durationUnit(cmp.Or(m[2], "s")); i >= 0 {
-			r := scaled(num, prefixes[m[1]].size)
+			r := multiplyExact(num, unitPrefixes[m[1]].size)
 			v, err := ratToFloat(r.Mul(r, big.NewRat(int64(time.Second), per.size)))
 			return Rate{PerS: v}, err
 		}
@@ -127,7 +127,7 @@ func ParseRate(s string) (Rate, error) {
 		if isZero(num) {
 			return Rate{}, nil
 		}
-		return Rate{}, noUnitError(num+name, "/s")
+		return Rate{}, newUnitError(num+name, "/s")
 	case "%":
 		return Rate{}, fmt.Errorf("%s has no reference; write %s of max", s, s)
 	}

@@ -13,9 +13,9 @@ var (
 	byteRateUnits = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
 )
 
-// prefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i, and
+// unitPrefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i, and
 // decimal otherwise.
-var prefixes = map[string]unit{
+var unitPrefixes = map[string]unit{
 	"": {"", 1}, "k": {"k", 1e3}, "m": {"M", 1e6}, "g": {"G", 1e9}, "t": {"T", 1e12},
 	"ki": {"Ki", 1 << 10}, "mi": {"Mi", 1 << 20}, "gi": {"Gi", 1 << 30}, "ti": {"Ti", 1 << 40},
 }
@@ -40,19 +40,21 @@ func parseData(s, what, example string) (dataAmount, error) {
 		return dataAmount{}, err
 	}
 	m := dataUnitPattern().FindStringSubmatch(name)
-	if m == nil || prefixes[strings.ToLower(m[1])].size == 0 {
+	if m == nil || unitPrefixes[strings.ToLower(m[1])].size == 0 {
 		return dataAmount{}, fmt.Errorf("%q is not a %s: unknown unit %q; write it as %s", s, what, name, example)
 	}
-	return dataAmount{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
+	return dataAmount{num, unitPrefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
 }
 
 // hasBaseWord reports whether the base unit is spelled out as word, which is "bit" or "byte".
-func (d dataAmount) spells(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
+func (d dataAmount) hasBaseWord(word string) bool {
+	return strings.HasPrefix(strings.ToLower(d.base), word)
+}
 
 // withBase formats the amount with its number and prefix, followed by the given base unit.
 func (d dataAmount) withBase(base string) string { return d.num + d.prefix.name + base }
 
-func (d dataAmount) value(what string) (int64, error) {
+func (d dataAmount) inBaseUnits(what string) (int64, error) {
 	return toBaseUnits(d.num, unit{d.unitText, d.prefix.size}, what)
 }
 
@@ -63,11 +65,11 @@ func ParseSize(s string) (int64, error) {
 	case err != nil:
 		return 0, err
 	case d.unitText == "" && !isZero(d.num):
-		return 0, noUnitError(d.num, "B", "KiB", "MiB", "GiB")
-	case d.isRate || d.spells("bit"):
+		return 0, newUnitError(d.num, "B", "KiB", "MiB", "GiB")
+	case d.isRate || d.hasBaseWord("bit"):
 		return 0, fmt.Errorf("%q is not a size in bytes; write it as 256B, 64KiB or 1MB", s)
 	}
-	return d.value("size")
+	return d.inBaseUnits("size")
 }
 
 // Size formats a number of bytes in a form that [ParseSize] accepts.
@@ -80,11 +82,11 @@ func ParseBitRate(s string) (int64, error) {
 	case err != nil || (d.unitText == "" && isZero(d.num)):
 		return 0, err
 	case d.unitText == "":
-		return 0, noUnitError(d.num, "Mbit/s", "kbit/s", "Gbit/s")
-	case d.spells("bit") || (d.base == "b" && d.isRate):
-		return d.value("bit rate")
+		return 0, newUnitError(d.num, "Mbit/s", "kbit/s", "Gbit/s")
+	case d.hasBaseWord("bit") || (d.base == "b" && d.isRate):
+		return d.inBaseUnits("bit rate")
 	}
-	return 0, ambiguousError(s, d.withBase("bit/s"), d.withBase("B/s"))
+	return 0, newAmbiguousError(s, d.withBase("bit/s"), d.withBase("B/s"))
 }
 
 // BitRate formats bits per second in a form that [ParseBitRate] accepts.
@@ -97,12 +99,12 @@ func ParseByteRate(s string) (int64, error) {
 	case err != nil || (d.unitText == "" && isZero(d.num)):
 		return 0, err
 	case d.unitText == "":
-		return 0, noUnitError(d.num, "MiB/s", "KiB/s", "B/s")
-	case d.isRate && (d.spells("byte") || d.base == "B" ||
+		return 0, newUnitError(d.num, "MiB/s", "KiB/s", "B/s")
+	case d.isRate && (d.hasBaseWord("byte") || d.base == "B" ||
 		(d.base == "b" && d.unitText == strings.ToLower(d.unitText))):
-		return d.value("byte rate")
+		return d.inBaseUnits("byte rate")
 	}
-	return 0, ambiguousError(s, d.withBase("B/s"), d.withBase("bit/s"))
+	return 0, newAmbiguousError(s, d.withBase("B/s"), d.withBase("bit/s"))
 }
 
 // ByteRate formats bytes per second in a form that [ParseByteRate] accepts.
@@ -111,7 +113,7 @@ func ByteRate(v int64) string { return formatExact(v, byteRateUnits) }
 // AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
 func AsBitRate(s string) string {
 	d, _ := parseData(s, "", "")
-	clearlyBytes := d.spells("byte") ||
+	clearlyBytes := d.hasBaseWord("byte") ||
 		(d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2))
 	if v, err := ParseByteRate(s); err == nil && clearlyBytes && v <= math.MaxInt64/8 {
 		return BitRate(8 * v)
@@ -123,7 +125,7 @@ func AsBitRate(s string) string {
 // any other text unchanged.
 func AsByteRate(s string) string {
 	d, _ := parseData(s, "", "")
-	if v, err := ParseBitRate(s); err == nil && d.spells("bit") && v%8 == 0 {
+	if v, err := ParseBitRate(s); err == nil && d.hasBaseWord("bit") && v%8 == 0 {
 		return ByteRate(v / 8)
 	}
 	if _, err := ParseByteRate(s); err == nil && d.base == "b" {

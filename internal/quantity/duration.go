@@ -49,9 +49,9 @@ func ParseDuration(s string) (time.Duration, error) {
 		case after == "" && first && isZero(num):
 			return 0, nil
 		case after == "" && first:
-			return 0, noUnitError(num, "ms", "s")
+			return 0, newUnitError(num, "ms", "s")
 		case after == "":
-			return 0, noUnitError(s, durationUnits[max(prevUnit-1, 0)].name)
+			return 0, newUnitError(s, durationUnits[max(prevUnit-1, 0)].name)
 		case after == "M" && first:
 			return 0, fmt.Errorf("%s is ambiguous; write %sm for minutes or a number of days for months, such as 30d",
 				s, num)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestFormatMeasuredValues(t *testing.T) {
+func TestMeasuredValuesAreRoundedAndPrintedWithUnits(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
 		{Time(0), "0s"},
 		{Time(950), "950ns"},

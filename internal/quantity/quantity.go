@@ -53,7 +53,7 @@ func (e *UnitError) Keep(valid func(choice string) bool) {
 	}
 }
 
-func noUnitError(num string, units ...string) *UnitError {
+func newUnitError(num string, units ...string) *UnitError {
 	e := &UnitError{Number: num}
 	for _, u := range units {
 		e.Choices = append(e.Choices, num+u)
@@ -72,7 +72,7 @@ func (e *AmbiguousError) Error() string { return WithChoices(e.Problem(), e.Choi
 // Problem returns the error's message without the choices.
 func (e *AmbiguousError) Problem() string { return e.Value + " is ambiguous" }
 
-func ambiguousError(value string, choices ...string) error {
+func newAmbiguousError(value string, choices ...string) error {
 	return &AmbiguousError{value, choices}
 }
 
@@ -82,8 +82,8 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 }
 
 var (
-	leadingNumber    = lazyRegexp(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
-	thousandsPattern = lazyRegexp(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
+	leadingNumberPattern = lazyRegexp(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
+	thousandsPattern     = lazyRegexp(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
 )
 
 // splitNumber returns the number at the start of s, in a form that strconv accepts, and the remaining text with spaces
@@ -96,7 +96,7 @@ func splitNumber(s, what, example string) (num, rest string, err error) {
 	if strings.HasPrefix(s, "-") {
 		return "", "", fmt.Errorf("%s is negative", s)
 	}
-	if m := leadingNumber().FindStringSubmatchIndex(s); m != nil {
+	if m := leadingNumberPattern().FindStringSubmatchIndex(s); m != nil {
 		num = strings.ReplaceAll(s[m[2]:m[3]], "_", "")
 		rest = strings.TrimSpace(s[m[3]:])
 	}
@@ -105,7 +105,7 @@ func splitNumber(s, what, example string) (num, rest string, err error) {
 	_, decimalErr := strconv.ParseFloat(decimal, 64)
 	switch isGrouped := thousandsPattern().MatchString(num); {
 	case isGrouped && decimalErr == nil:
-		return "", "", ambiguousError(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
+		return "", "", newAmbiguousError(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
 	case isGrouped:
 		return grouped, rest, nil
 	case decimalErr != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
@@ -115,17 +115,17 @@ func splitNumber(s, what, example string) (num, rest string, err error) {
 }
 
 // multiplyExact returns the decimal number num times size. num must be a result of splitNumber.
-func scaled(num string, size int64) *big.Rat {
+func multiplyExact(num string, size int64) *big.Rat {
 	r, _ := new(big.Rat).SetString(num)
 	return r.Mul(r, new(big.Rat).SetInt64(size))
 }
 
-func isZero(num string) bool { return scaled(num, 1).Sign() == 0 }
+func isZero(num string) bool { return multiplyExact(num, 1).Sign() == 0 }
 
 // toBaseUnits converts num units of u to base units. It returns an error unless the result is a whole number that fits
 // in an int64.
 func toBaseUnits(num string, u unit, what string) (int64, error) {
-	r := scaled(num, u.size)
+	r := multiplyExact(num, u.size)
 	if !r.IsInt() {
 		return 0, fmt.Errorf("%s%s is below the resolution of a %s", num, u.name, what)
 	}
@@ -147,8 +147,8 @@ func ratToFloat(r *big.Rat) (float64, error) {
 
 func formatFloat(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// normalize returns s in lower case and without spaces.
-func normalize(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
+// normalizeUnitName returns s in lower case and without spaces.
+func normalizeUnitName(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
 
 func unitNames(units []unit) string {
 	words := make([]string, len(units))
