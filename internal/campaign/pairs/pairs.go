@@ -37,7 +37,7 @@ type Options struct {
 }
 
 // runnerOptions returns the run options of targets a and b for the pair with the given index. Both use the same seed.
-func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err error) {
+func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Options, err error) {
 	for i, set := range [][]string{opt.A, opt.B} {
 		sc, source, err := scenarios.Load(scenario, slices.Concat(opt.Set, set))
 		if err == nil {
@@ -71,8 +71,8 @@ func attributeToFlag(err error, set []string, flag string) error {
 
 // Experiment validates the options and returns a new comparison of the scenario.
 func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
-	within, err := quantity.ParsePercent(opt.Within)
-	if err != nil || within <= 0 {
+	margin, err := quantity.ParsePercent(opt.Within)
+	if err != nil || margin <= 0 {
 		return nil, fmt.Errorf("--within %q: want a percentage above 0, such as 10%%", opt.Within)
 	}
 	risk, err := quantity.ParsePercent(opt.Risk)
@@ -85,15 +85,15 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	if opt.Slice < 200*time.Millisecond || opt.Slice > 10*time.Second {
 		return nil, fmt.Errorf("--slice %v: want 200ms to 10s", opt.Slice)
 	}
-	arms, err := opt.arms(scenario, 0)
+	arms, err := opt.runnerOptions(scenario, 0)
 	if err != nil {
 		return nil, err
 	}
-	gates, err := opt.gates(arms[0].Plan, arms[1].Plan)
+	gates, err := opt.parseGates(arms[0].Plan, arms[1].Plan)
 	if err != nil {
 		return nil, err
 	}
-	e := compare.New(arms[0].Plan, gates, risk/100, within)
+	e := compare.New(arms[0].Plan, gates, risk/100, margin)
 	e.A, e.B = opt.A, opt.B
 	if opt.Pairs > 0 {
 		e.Plan(opt.Pairs)
@@ -102,7 +102,7 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 }
 
 // parseGates parses the --gate conditions. It returns an error unless both plans can measure each of them.
-func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
+func (opt Options) parseGates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	for _, text := range opt.Gates {
 		g, err := metric.ParseGate(text, metric.Operations(a.Load)...)
 		if err != nil {
@@ -123,7 +123,7 @@ func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 
 // Outline returns a description of a comparison that has not run yet.
 func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outline, error) {
-	arms, err := opt.arms(scenario, 0)
+	arms, err := opt.runnerOptions(scenario, 0)
 	if err != nil {
 		return compare.Outline{}, err
 	}
@@ -134,38 +134,38 @@ func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outl
 func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario,
 	dir string,
 ) (compare.Pair, error) {
-	arms, err := opt.arms(scenario, len(e.Pairs))
+	arms, err := opt.runnerOptions(scenario, len(e.Pairs))
 	if err != nil {
 		return compare.Pair{}, err
 	}
 	first := len(e.Pairs) % 2
 	out := compare.Pair{First: [...]string{"a", "b"}[first]}
-	together := session.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
-	var ran [2]text.Outcome
+	pairSession := session.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
+	var outcomes [2]text.Outcome
 	var runs sync.WaitGroup
 	for i, arm := range arms {
 		name := fmt.Sprintf("%d-%c", len(e.Pairs)+1, 'a'+i)
 		arm.Dir = filepath.Join(dir, name)
 		arm.ID = runner.NewID(arm.Plan.Scenario)
-		arm.Pair = together
+		arm.Pair = pairSession
 		arm.Watch = true
 		arm.Warn = func(err error) { fmt.Fprintf(progress, "brownout: %s: %v\n", name, err) }
-		runs.Go(func() { ran[i] = runner.Run(ctx, arm) })
+		runs.Go(func() { outcomes[i] = runner.Run(ctx, arm) })
 	}
 	runs.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		return out, cause
 	}
-	if err := cmp.Or(ran[0].Err, ran[1].Err); err != nil {
+	if err := cmp.Or(outcomes[0].Err, outcomes[1].Err); err != nil {
 		return out, err
 	}
 	for i, arm := range []*compare.Arm{&out.A, &out.B} {
-		arm.Dir = filepath.Base(ran[i].Dir)
-		arm.Verdict = ran[i].Result.Verdict
-		arm.Reason = ran[i].Result.Reason
-		arm.Why = strings.TrimSpace(ran[i].Result.Why)
-		if err := e.Measure(ran[i].Dir, arm); err != nil {
-			return out, fmt.Errorf("%s: %w", ran[i].Dir, err)
+		arm.Dir = filepath.Base(outcomes[i].Dir)
+		arm.Verdict = outcomes[i].Result.Verdict
+		arm.Reason = outcomes[i].Result.Reason
+		arm.Why = strings.TrimSpace(outcomes[i].Result.Why)
+		if err := e.Measure(outcomes[i].Dir, arm); err != nil {
+			return out, fmt.Errorf("%s: %w", outcomes[i].Dir, err)
 		}
 	}
 	return out, nil
