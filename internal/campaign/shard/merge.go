@@ -45,7 +45,7 @@ func (id Identity) Differs(o Identity) string {
 
 // campaignMismatch returns why id does not belong to the same campaign as o, or "" if it does. Unlike
 // [Identity.Differs], it ignores the shard's index.
-func (id Identity) campaignDiffers(o Identity) string {
+func (id Identity) campaignMismatch(o Identity) string {
 	of := max(1, o.Shard.Of)
 	o.Shard = id.Shard
 	if why := id.Differs(o); why != "" || max(1, id.Shard.Of) == of {
@@ -56,7 +56,7 @@ func (id Identity) campaignDiffers(o Identity) string {
 
 // Find returns the directories, among dirs and their direct subdirectories, that contain the named file. unmatched
 // lists the elements of dirs in which no such directory was found.
-func Find(dirs []string, file string) (found, none []string, err error) {
+func Find(dirs []string, file string) (found, unmatched []string, err error) {
 	has := func(dir string) bool {
 		_, err := os.Lstat(filepath.Join(dir, file))
 		return err == nil
@@ -77,10 +77,10 @@ func Find(dirs []string, file string) (found, none []string, err error) {
 			}
 		}
 		if len(found) == before {
-			none = append(none, dir)
+			unmatched = append(unmatched, dir)
 		}
 	}
-	return found, none, nil
+	return found, unmatched, nil
 }
 
 // A Part is the stored state of one shard.
@@ -109,7 +109,7 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 	wanted := majorityCampaign(ids)
 	taken := map[Shard]string{}
 	for i, dir := range dirs {
-		why := ids[i].campaignDiffers(wanted)
+		why := ids[i].campaignMismatch(wanted)
 		if other, twice := taken[ids[i].Shard]; why == "" && twice {
 			why = fmt.Sprintf("shard %s was already read from %s", ids[i].Shard, other)
 		}
@@ -134,7 +134,7 @@ func majorityCampaign(ids []Identity) (best Identity) {
 	for _, id := range ids {
 		shards := map[Shard]bool{}
 		for _, other := range ids {
-			if other.campaignDiffers(id) == "" {
+			if other.campaignMismatch(id) == "" {
 				shards[other.Shard] = true
 			}
 		}

@@ -26,17 +26,17 @@ func (s Shard) Has(item int) bool { return s.Of <= 1 || item%s.Of == s.I-1 }
 func (s Shard) Item(n int) int { return n*max(1, s.Of) + max(0, s.I-1) }
 
 // Dir returns the shard's output directory, given the default directory of the whole campaign.
-func (s Shard) Dir(whole string) string {
+func (s Shard) Dir(campaignDir string) string {
 	if s.Of <= 1 {
-		return whole
+		return campaignDir
 	}
-	return fmt.Sprintf("%s-%dof%d", whole, s.I, s.Of)
+	return fmt.Sprintf("%s-%dof%d", campaignDir, s.I, s.Of)
 }
 
-// schedulers lists the environment variables in which job schedulers give a job's shard index and the number of shards.
+// schedulerEnvVars lists the environment variables in which job schedulers give a job's shard index and the number of shards.
 // Kubernetes does not pass the number to a job's pods, and GitHub exposes these values only to the workflow file, so
 // they need brownout's own variables.
-var schedulers = []struct {
+var schedulerEnvVars = []struct {
 	index, count string
 	firstVar     string // the variable that holds the first index, if there is one
 	first        int    // the first index, if it is constant
@@ -58,7 +58,7 @@ func Of(text string, env func(string) string) (Shard, error) {
 		i, of, _ := strings.Cut(text, "/")
 		return parse("--shard "+text, i, of, 1)
 	}
-	for _, e := range schedulers {
+	for _, e := range schedulerEnvVars {
 		i := env(e.index)
 		of := env(e.count)
 		if i == "" {

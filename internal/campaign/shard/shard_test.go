@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestShardFromFlagOrEnvironment(t *testing.T) {
+func TestShardIsParsedFromFlagOrSchedulerEnvironment(t *testing.T) {
 	for _, tt := range []struct {
 		flag string
 		env  map[string]string
@@ -32,7 +32,7 @@ func TestShardFromFlagOrEnvironment(t *testing.T) {
 	}
 }
 
-func TestEachItemHasOneShard(t *testing.T) {
+func TestEachItemBelongsToExactlyOneShard(t *testing.T) {
 	var items []int
 	for i := 1; i <= 3; i++ {
 		s := Shard{i, 3}
