@@ -14,13 +14,13 @@ const (
 	Stretch = 4 * time.Second
 )
 
-// slowToSettle lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed pages, a
+// slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed pages, a
 // large heap, or a node that has to catch up.
-var slowToSettle = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
+var slowSettlingKinds = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
 // Settle returns how long the effects of a fault kind may last after it ends.
 func Settle(kind string) time.Duration {
-	for _, l := range slowToSettle {
+	for _, l := range slowSettlingKinds {
 		if strings.HasPrefix(kind, l) {
 			return 4 * time.Second
 		}
