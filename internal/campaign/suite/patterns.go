@@ -113,10 +113,10 @@ func exists(file string) bool {
 }
 
 var (
-	versionLine  = regexp.MustCompile(`(?m)^version\s*:`)
-	scenarioLine = regexp.MustCompile(`(?m)^(timeline|workload|expect)\s*:`)
-	extendsLine  = regexp.MustCompile(`(?m)^extends\s*:.*\.ya?ml\b`)
-	sweepLine    = regexp.MustCompile(`(?m)^vary:`)
+	versionLinePattern  = regexp.MustCompile(`(?m)^version\s*:`)
+	scenarioLinePattern = regexp.MustCompile(`(?m)^(timeline|workload|expect)\s*:`)
+	extendsLinePattern  = regexp.MustCompile(`(?m)^extends\s*:.*\.ya?ml\b`)
+	sweepLinePattern    = regexp.MustCompile(`(?m)^vary:`)
 )
 
 // looksLikeScenario reports whether a YAML file is a scenario, as opposed to a sweep or an unrelated file. An invalid
@@ -134,6 +134,6 @@ func looksLikeScenario(file string) (bool, error) {
 		return false, err
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	standalone := versionLine.Match(text) && scenarioLine.Match(text)
-	return (standalone || extendsLine.Match(text)) && !sweepLine.Match(text), err
+	standalone := versionLinePattern.Match(text) && scenarioLinePattern.Match(text)
+	return (standalone || extendsLinePattern.Match(text)) && !sweepLinePattern.Match(text), err
 }

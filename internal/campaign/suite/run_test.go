@@ -68,7 +68,7 @@ func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
 	}
 }
 
-func TestRunDirCleansOutPath(t *testing.T) {
+func TestRunDirCleansTheOutputPath(t *testing.T) {
 	for out, want := range map[string]string{"x/../y": "y", "./y/": "y", "/a/../b": "/b"} {
 		if dir := RunDir(out, "id"); dir != want {
 			t.Errorf("--out %s is %s, want %s", out, dir, want)

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/report/text"
 )
 
-func TestMerge(t *testing.T) {
+func TestMergeCountsMissingShardsAndResultsAsInconclusive(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
 	id := func(i int) shard.Identity { return shard.Identity{Shard: shard.Shard{I: i, Of: 3}} }
 	gone := text.Outcome{Scenario: "a", Dir: "a-1"}
