@@ -35,10 +35,10 @@ func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
 			name: "retries run out", runner: Runner{Retries: 1}, codes: []int{4, 4, 0, 0},
 			wantDirs: "a-1 a-2 b-1 a-3", wantCode: 4,
 		},
-		{name: "a usage error", codes: []int{2}, wantDirs: "a-1", wantNotStarted: 2, wantCode: 2},
-		{name: "an interrupt", codes: []int{0, 130}, wantDirs: "a-1 b-1", wantNotStarted: 1, wantCode: 130},
+		{name: "a usage error stops the suite", codes: []int{2}, wantDirs: "a-1", wantNotStarted: 2, wantCode: 2},
+		{name: "an interrupt stops the suite", codes: []int{0, 130}, wantDirs: "a-1 b-1", wantNotStarted: 1, wantCode: 130},
 		{
-			name: "the time limit", runner: Runner{Retries: 1}, timedOut: true, codes: []int{130},
+			name: "an expired time limit is inconclusive", runner: Runner{Retries: 1}, timedOut: true, codes: []int{130},
 			wantDirs: "a-1", wantNotStarted: 2, wantCode: 4,
 		},
 	} {
