@@ -39,8 +39,8 @@ func (r *Report) JUnit(w io.Writer) error {
 	s := &all.Suite
 	seen := map[string]int{}
 	s.Name = "brownout.compare." + escape.Line(r.name)
-	s.Tests = len(r.checks)
-	for _, c := range r.checks {
+	s.Tests = len(r.ciCases)
+	for _, c := range r.ciCases {
 		tc := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
 		seen[c.name]++
 		if seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
@@ -72,11 +72,11 @@ func (r *Report) JUnit(w io.Writer) error {
 // and for regressions without a gate.
 func (r *Report) GitHub(w io.Writer) error {
 	var b strings.Builder
-	for _, c := range r.checks {
+	for _, c := range r.ciCases {
 		command := "warning"
 		text := c.name + ": " + c.text
 		switch {
-		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.restates):
+		case c.name == "verdict" && slices.ContainsFunc(r.ciCases, c.repeatsAnswer):
 			continue
 		case c.verdict == run.Fail, c.verdict == run.Violation:
 			command = "error"
@@ -91,12 +91,12 @@ func (r *Report) GitHub(w io.Writer) error {
 }
 
 // maxStepSummaryBytes is the size above which GitHub Actions drops a step summary.
-const maxSummary = 1 << 20
+const maxStepSummaryBytes = 1 << 20
 
 // StepSummary writes the report as Markdown for a GitHub Actions step summary. currentSize is the size in bytes that
 // the summary already has. If the report would exceed GitHub's size limit, StepSummary omits the tables, or writes
 // nothing.
-func (r *Report) StepSummary(w io.Writer, before int64) error {
+func (r *Report) StepSummary(w io.Writer, currentSize int64) error {
 	var b strings.Builder
 	md := escape.Markdown
 	fmt.Fprintf(&b, "## brownout compare: %s\n\n**%s**\n\n- a: %s\n- b: %s\n\n",
@@ -128,7 +128,7 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 	}
 	b.WriteString("\n")
 	for _, n := range []int{b.Len(), head} {
-		if before+int64(n) <= maxSummary {
+		if currentSize+int64(n) <= maxStepSummaryBytes {
 			_, err := io.WriteString(w, b.String()[:n])
 			return err
 		}
@@ -138,6 +138,6 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 
 // repeatsAnswer reports whether c, the test case of the overall verdict, only repeats the test case of one metric,
 // which has its own annotation.
-func (c check) restates(answer check) bool {
+func (c ciCase) repeatsAnswer(answer ciCase) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

@@ -18,14 +18,14 @@ type Look struct {
 
 // minInterimPairs is the smallest number of pairs of runs for an early interim analysis. With fewer pairs, Student's t
 // quantiles are very large.
-const minPairs = 4
+const minInterimPairs = 4
 
 // Looks plans the interim analyses of an experiment in advance, since stopping at an arbitrary point inflates false
 // positives. Analyses are due at the maximum number of pairs, at half of it, at a quarter, and so on. The last analysis
 // gets half of risk and the others share the rest, so that the total error rate is at most risk (Bonferroni).
 func Looks(pairs int, risk float64) []Look {
 	looks := []Look{{pairs, risk}}
-	for n := (pairs + 1) / 2; n >= minPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
+	for n := (pairs + 1) / 2; n >= minInterimPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
 		looks = append([]Look{{Pairs: n}}, looks...)
 	}
 	if early := len(looks) - 1; early > 0 {
@@ -85,21 +85,21 @@ const maxExtraPairs = 1000
 
 // answerQuestion compares the metric q between targets a and b, given their measurements in each pair of runs. margin
 // is the equivalence margin in percent, which applies to questions without a gate.
-func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
+func answerQuestion(q metric.Gate, a, b []metric.Measurement, risk, margin float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stallCounts
 	for i := range a {
-		a[i], b[i] = s.count(q, a[i], b[i])
+		a[i], b[i] = s.recordPair(q, a[i], b[i])
 	}
-	out := estimate(q, a, b, risk, within)
+	out := estimateChange(q, a, b, risk, margin)
 	s.withholdIfInconsistent(q, &out)
-	requirePrecision(q, a, b, within, &out)
+	withholdIfImprecise(q, a, b, margin, &out)
 	return out
 }
 
 // estimateChange computes the change of the metric q, its confidence interval and the finding. It uses only the pairs
 // in which both a and b have a value.
-func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
+func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercent float64) Answer {
 	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Query)}
 	out.Higher = q.IsSeries() && q.Cmp == ">"
 	var as, bs []float64
@@ -125,9 +125,9 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	if m.N == 0 {
 		return out
 	}
-	out.A, out.B = showValue(q, stats.Median(as)), showValue(q, stats.Median(bs))
-	out.SummaryA = out.notation().summarize(as)
-	out.SummaryB = out.notation().summarize(bs)
+	out.A, out.B = formatValue(q, stats.Median(as)), formatValue(q, stats.Median(bs))
+	out.SummaryA = out.metricFormat().summarize(as)
+	out.SummaryB = out.metricFormat().summarize(bs)
 	percent := func(v float64) *float64 {
 		v = scale.toPercent(v)
 		if math.IsInf(v, 0) {
@@ -153,7 +153,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	}
 	find := func(half float64) Finding {
 		low, high := m.Mean-half, m.Mean+half
-		margin := scale.fromPercent(within)
+		margin := scale.fromPercent(marginPercent)
 		switch {
 		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
 			return Kept
@@ -197,19 +197,19 @@ func meanChange(as, bs []float64, change func(a, b float64) float64) stats.Mean 
 
 // A changeScale defines how the change from a to b is expressed for computing confidence intervals, and converts such a
 // change to and from percent.
-type scale struct {
+type changeScale struct {
 	change      func(a, b float64) float64
 	toPercent   func(change float64) float64
 	fromPercent func(toPercent float64) float64
 }
 
 var (
-	ratioScale = scale{
+	ratioScale = changeScale{
 		func(a, b float64) float64 { return math.Log(b / a) },
 		func(c float64) float64 { return 100 * math.Expm1(c) },
 		func(p float64) float64 { return math.Log1p(p / 100) },
 	}
-	differenceScale = scale{
+	differenceScale = changeScale{
 		func(a, b float64) float64 { return b - a },
 		func(c float64) float64 { return c },
 		func(p float64) float64 { return p },

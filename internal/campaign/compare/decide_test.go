@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-var putMedian = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
+var putMedianQuestion = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
 
 // pairsWithRatios returns the measurements of pairs in which b is the given multiple of a.
 func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
@@ -20,7 +20,7 @@ func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
 	return a, b
 }
 
-func TestInterimAnalysesRisksSumToTotal(t *testing.T) {
+func TestInterimAnalysesSplitTheTotalErrorProbability(t *testing.T) {
 	for _, tt := range []struct {
 		pairs int
 		at    []int
@@ -40,7 +40,7 @@ func TestInterimAnalysesRisksSumToTotal(t *testing.T) {
 	}
 }
 
-func TestDecideFindingsAndTexts(t *testing.T) {
+func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
 	gate := func(text string) metric.Gate {
 		q, err := metric.ParseGate(text)
 		if err != nil {
@@ -55,17 +55,17 @@ func TestDecideFindingsAndTexts(t *testing.T) {
 		want   Finding
 		text   string
 	}{
-		{"slower", putMedian, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
-		{"faster", putMedian, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
+		{"slower", putMedianQuestion, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
+		{"faster", putMedianQuestion, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
 		{
-			"alike", putMedian,
+			"alike", putMedianQuestion,
 			[]float64{1.01, 0.99, 1, 1.02, 0.98},
 			Same,
 			"equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])",
 		},
-		{"scattered", putMedian, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
-		{"one pair", putMedian, []float64{3}, Unclear, "one pair gives no confidence interval"},
-		{"no pair", putMedian, nil, Unclear, "inconclusive"},
+		{"scattered", putMedianQuestion, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
+		{"one pair", putMedianQuestion, []float64{3}, Unclear, "one pair gives no confidence interval"},
+		{"no pair", putMedianQuestion, nil, Unclear, "inconclusive"},
 		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "gate passed (+0.0%"},
 		{
 			"gate missed", gate("p50(put) < +10%"),
@@ -88,7 +88,7 @@ func TestDecideFindingsAndTexts(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a, b := pairsWithRatios(tt.ratios...)
-			got := decide(tt.q, a, b, 0.01, 10)
+			got := answerQuestion(tt.q, a, b, 0.01, 10)
 			if text := got.Text(10); got.Finding != tt.want || !strings.Contains(text, tt.text) {
 				t.Errorf("%s, %q; want %s, %q", got.Finding, text, tt.want, tt.text)
 			}
@@ -103,15 +103,15 @@ func TestErrorRatesAreComparedByDifference(t *testing.T) {
 	}
 	a := []metric.Measurement{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
 	b := []metric.Measurement{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
-	if got := decide(q, a, b, 0.01, 10); got.Finding != Broken || *got.Change != 5 {
+	if got := answerQuestion(q, a, b, 0.01, 10); got.Finding != Broken || *got.Change != 5 {
 		t.Errorf("%+v, want 5 points more", got)
 	}
 }
 
-func TestPairWithoutValueIsExcludedWithReason(t *testing.T) {
+func TestPairOfRunsWithMissingMeasurementIsExcludedWithReason(t *testing.T) {
 	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
-	if got := decide(putMedian, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 ||
+	if got := answerQuestion(putMedianQuestion, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 ||
 		got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
@@ -120,7 +120,7 @@ func TestPairWithoutValueIsExcludedWithReason(t *testing.T) {
 // simulateExperiment runs an experiment on simulated pairs whose ratio is 1+change, with log-normal noise of size sd.
 // In a tenth of the pairs the noise is three times as large, as on a shared host.
 func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
-	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{putMedian}}
+	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{putMedianQuestion}}
 	e.Plan(pairs)
 	for done := false; !done; done = e.Look() {
 		noise := sd * rng.NormFloat64()
@@ -133,7 +133,7 @@ func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Ex
 	return e
 }
 
-func TestFalseAlarmRateStaysWithinRisk(t *testing.T) {
+func TestFalseAlarmRateStaysWithinConfiguredProbability(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -158,7 +158,7 @@ func TestFalseAlarmRateStaysWithinRisk(t *testing.T) {
 	}
 }
 
-func TestDefaultQuestions(t *testing.T) {
+func TestDefaultComparedMetricsAreMedianLatencyAndThroughput(t *testing.T) {
 	p := &plan.Plan{
 		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline"}, {Name: "fault"}, {Name: "recovery"}},
 		Load:   plan.Load{Closed: true, Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.45}, {Kind: "cas", P: 0.05}}},

@@ -67,17 +67,17 @@ func (a Arm) storeFailed() bool {
 }
 
 // New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.
-func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
+func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 	defaults, details := Questions(p)
 	if len(gates) > 0 {
 		details = append(defaults, details...)
 	} else {
 		gates = defaults
 	}
-	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
+	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: margin, Pairs: []Pair{}}
 	e.questions = gates
 	e.hasFaultPhase = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
-	for _, q := range append(details, guardQuestions(p, gates)...) {
+	for _, q := range append(details, extraErrorQuestions(p, gates)...) {
 		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
 			e.details = append(e.details, q)
 		}
@@ -90,7 +90,7 @@ const minOpShare = 0.2
 
 // Questions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that it
 // only reports.
-func Questions(p *plan.Plan) (asked, details []metric.Gate) {
+func Questions(p *plan.Plan) (primary, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
 			continue
@@ -100,7 +100,7 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 		}
 		to := &details
 		if phase.Name == "baseline" || phase.Name == "fault" {
-			to = &asked
+			to = &primary
 		}
 		for _, kind := range p.Load.Mix {
 			if kind.P >= minOpShare {
@@ -116,7 +116,7 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 		}
 		details = append(details, question("errors", "all"))
 	}
-	return asked, details
+	return primary, details
 }
 
 // Measure sets [Arm.Figures] of arm from the finished run in dir.
@@ -149,9 +149,9 @@ func (e *Experiment) End() {
 		e.Answers == nil {
 		e.updateAnswers(last.Risk)
 	}
-	e.withhold()
+	e.withholdUnreliableAnswers()
 	e.computeDetails()
-	e.conclude()
+	e.setVerdict()
 }
 
 func isUnclear(a Answer) bool { return a.Finding == Unclear }
@@ -164,10 +164,10 @@ func (e *Experiment) updateAnswers(risk float64) {
 	for i, q := range e.questions {
 		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Unclear {
 			a, b := e.measurements(i)
-			e.Answers[i] = decide(q, a, b, risk, e.Within)
+			e.Answers[i] = answerQuestion(q, a, b, risk, e.Within)
 		}
 	}
-	e.withhold()
+	e.withholdUnreliableAnswers()
 }
 
 // computeDetails compares the secondary metrics, each at 95 % confidence.
@@ -175,7 +175,7 @@ func (e *Experiment) computeDetails() {
 	e.Details = make([]Answer, len(e.details))
 	for i, q := range e.details {
 		a, b := e.measurements(len(e.questions) + i)
-		e.Details[i] = decide(q, a, b, 0.05, e.Within)
+		e.Details[i] = answerQuestion(q, a, b, 0.05, e.Within)
 	}
 }
 
@@ -193,7 +193,7 @@ func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 
 // setVerdict sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks
 // the performance results.
-func (e *Experiment) conclude() {
+func (e *Experiment) setVerdict() {
 	const noDifference = "no significant difference"
 	verdict := run.Pass
 	why := noDifference
@@ -222,12 +222,12 @@ func (e *Experiment) conclude() {
 			}
 		}
 	}
-	if text := e.higherErrorRate("b"); text != "" {
+	if text := e.describeHigherErrorRate("b"); text != "" {
 		note(run.Inconclusive, text)
 		if !strings.Contains(why, text) {
 			why += "; " + text
 		}
-	} else if text := e.higherErrorRate("a"); text != "" && why == noDifference {
+	} else if text := e.describeHigherErrorRate("a"); text != "" && why == noDifference {
 		why = text
 	}
 	for i, p := range e.Pairs {
@@ -244,8 +244,8 @@ func (e *Experiment) conclude() {
 }
 
 // Write stores the experiment in a directory.
-func (e *Experiment) Write(folder string) error {
-	return run.WriteDocument(filepath.Join(folder, File), e)
+func (e *Experiment) Write(dir string) error {
+	return run.WriteDocument(filepath.Join(dir, File), e)
 }
 
 // Read loads a stored experiment, which cannot be resumed.
@@ -278,7 +278,7 @@ func (e *Experiment) Latest() string {
 	var parts []string
 	for i, q := range e.questions {
 		a, b := p.A.Figures[i], p.B.Figures[i]
-		if sa, sb := showMeasurement(q, a, b), showMeasurement(q, b, a); sa != "" && sb != "" {
+		if sa, sb := formatMeasurement(q, a, b), formatMeasurement(q, b, a); sa != "" && sb != "" {
 			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
 		}
 	}
@@ -287,14 +287,14 @@ func (e *Experiment) Latest() string {
 
 // formatMeasurement formats the measurement f of one run of a pair. other is the measurement of the pair's other run.
 // It returns "" if the run has no usable value.
-func showMeasurement(q metric.Gate, f, other metric.Measurement) string {
+func formatMeasurement(q metric.Gate, f, other metric.Measurement) string {
 	switch {
-	case stalled(f, other):
+	case hasStalled(f, other):
 		return "stalled"
 	case f.Problem != "":
 		return ""
 	case f.AtLeast:
-		return "over " + showValue(q, f.Low)
+		return "over " + formatValue(q, f.Low)
 	}
-	return showValue(q, f.Value)
+	return formatValue(q, f.Value)
 }

@@ -26,7 +26,7 @@ const (
 )
 
 // errorRateQuestion returns the question about the error rate of an operation kind in a period.
-func errorsOf(op string, during metric.Period) metric.Gate {
+func errorRateQuestion(op string, during metric.Period) metric.Gate {
 	return metric.Gate{Query: metric.Of(metric.Errors, cmp.Or(op, metric.All), during)}
 }
 
@@ -34,19 +34,19 @@ var wholeRun = metric.Phase("run")
 
 // extraErrorQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
 // period of each question, and for each operation kind over the whole run.
-func guardQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
+func extraErrorQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
-		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
+		out = append(out, errorRateQuestion(q.Metric.Op, q.Period), errorRateQuestion("all", q.Period))
 	}
 	for _, kind := range p.Load.Kinds() {
-		out = append(out, errorsOf(kind, wholeRun))
+		out = append(out, errorRateQuestion(kind, wholeRun))
 	}
 	return out
 }
 
 // errorRates returns the values of the secondary metric i for targets a and b, from the pairs in which both have a
 // value.
-func (e *Experiment) errorShares(i int) (as, bs []float64) {
+func (e *Experiment) errorRates(i int) (as, bs []float64) {
 	a, b := e.measurements(len(e.questions) + i)
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
@@ -59,13 +59,13 @@ func (e *Experiment) errorShares(i int) (as, bs []float64) {
 
 // describeHigherErrorRate describes the operations and period in which side, "a" or "b", has clearly more errors than
 // the other side. It returns "" if there are none.
-func (e *Experiment) higherErrorRate(side string) (why string) {
+func (e *Experiment) describeHigherErrorRate(side string) (why string) {
 	worst := 0.0
 	for i, q := range e.details {
 		if q.Metric.Name != "errors" {
 			continue
 		}
-		as, bs := e.errorShares(i)
+		as, bs := e.errorRates(i)
 		excess := make([]float64, len(as))
 		for i := range as {
 			excess[i] = bs[i] - as[i]
@@ -73,10 +73,10 @@ func (e *Experiment) higherErrorRate(side string) (why string) {
 				excess[i] = -excess[i]
 			}
 		}
-		if m := stats.NewMean(excess); m.Mean > worst && clearlyExceeds(excess, e.tolerance(q)) {
+		if m := stats.NewMean(excess); m.Mean > worst && clearlyExceeds(excess, e.allowedErrorDifference(q)) {
 			worst = m.Mean
 			why = fmt.Sprintf("%s has a higher error rate: %s are %s in a and %s in b", side, q,
-				showValue(q, stats.NewMean(as).Mean), showValue(q, stats.NewMean(bs).Mean))
+				formatValue(q, stats.NewMean(as).Mean), formatValue(q, stats.NewMean(bs).Mean))
 		}
 	}
 	return why
@@ -91,7 +91,7 @@ func clearlyExceeds(excess []float64, tolerance float64) bool {
 
 // allowedErrorDifference returns by how many percentage points an error rate may differ between a and b: the default,
 // or more if a gate that covers those errors allows it.
-func (e *Experiment) tolerance(errors metric.Gate) float64 {
+func (e *Experiment) allowedErrorDifference(errors metric.Gate) float64 {
 	points := float64(errorTolerance)
 	for _, g := range e.questions {
 		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
@@ -118,13 +118,13 @@ func (e *Experiment) phaseOf(p metric.Period) string {
 
 // whyLatencyIsUnreliable returns a reason to treat q as inconclusive if one target failed most of the operations whose
 // latency q compares. Otherwise it returns "".
-func (e *Experiment) mostlyFailed(q metric.Gate) string {
-	errors := errorsOf(q.Metric.Op, q.Period)
+func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
+	errors := errorRateQuestion(q.Metric.Op, q.Period)
 	i := slices.Index(e.details, errors)
 	if i < 0 || !q.IsLatency() {
 		return ""
 	}
-	as, bs := e.errorShares(i)
+	as, bs := e.errorRates(i)
 	for i, shares := range [][]float64{as, bs} {
 		if share := stats.NewMean(shares).Mean; share > severeErrorRate {
 			return fmt.Sprintf("%s are %s %% in %c, so the latency mostly measures failed operations",
@@ -137,27 +137,27 @@ func (e *Experiment) mostlyFailed(q metric.Gate) string {
 // withholdUnreliableAnswers changes answers to [Unclear] if errors make them unreliable. That applies to an answer that
 // a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
 // operations failed.
-func (e *Experiment) withhold() {
-	bFails := e.higherErrorRate("b")
+func (e *Experiment) withholdUnreliableAnswers() {
+	bFails := e.describeHigherErrorRate("b")
 	for i, q := range e.questions {
 		a := &e.Answers[i]
 		if why := e.whyClientsBusy(i); why != "" {
-			a.withhold(why)
+			a.markInconclusive(why)
 			continue
 		}
 		if a.Finding != Kept && a.Finding != Same && a.Finding != Unclear {
 			continue
 		}
 		if bFails != "" {
-			a.withhold(bFails)
-		} else if why := e.mostlyFailed(q); why != "" {
-			a.withhold(why)
+			a.markInconclusive(bFails)
+		} else if why := e.whyLatencyIsUnreliable(q); why != "" {
+			a.markInconclusive(why)
 		}
 	}
 }
 
 // markInconclusive changes the finding to [Unclear], whatever the confidence interval shows, and records the reason.
-func (a *Answer) withhold(why string) {
+func (a *Answer) markInconclusive(why string) {
 	a.Finding = Unclear
 	a.Withheld = why
 	a.Needed = 0
@@ -165,7 +165,7 @@ func (a *Answer) withhold(why string) {
 
 // hasStalled reports whether a run has no value because its target completed nothing, or far less than the other run's
 // target. Such a pair is strong evidence about the target, so it must not be ignored.
-func stalled(f, other metric.Measurement) bool {
+func hasStalled(f, other metric.Measurement) bool {
 	return f.Idle || (f.TooFew && other.Problem == "" && 2*f.N < other.N)
 }
 
@@ -180,11 +180,11 @@ type stallCounts struct{ a, b, pairs int }
 
 // recordPair counts the stalls in a pair of runs and returns the pair's measurements. For throughput, a stalled target
 // gets [idleThroughput] as its value.
-func (s *stallCounts) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
+func (s *stallCounts) recordPair(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
-	aStalled := stalled(a, b)
-	bStalled := stalled(b, a)
+	aStalled := hasStalled(a, b)
+	bStalled := hasStalled(b, a)
 	if aStalled {
 		s.a++
 		if rate && b.Problem == "" {
@@ -211,8 +211,8 @@ func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	decided := out.Finding != Same && out.Finding != Unclear
 	switch {
 	case s.b > 0 && (!decided || !bWorse || out.Finding == Kept):
-		out.withhold(fmt.Sprintf("b completed almost no operations in %d of %d pairs", s.b, s.pairs))
+		out.markInconclusive(fmt.Sprintf("b completed almost no operations in %d of %d pairs", s.b, s.pairs))
 	case s.a > 0 && (!decided || bWorse):
-		out.withhold(fmt.Sprintf("a completed almost no operations in %d of %d pairs", s.a, s.pairs))
+		out.markInconclusive(fmt.Sprintf("a completed almost no operations in %d of %d pairs", s.a, s.pairs))
 	}
 }

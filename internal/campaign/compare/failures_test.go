@@ -136,7 +136,7 @@ func TestStoredRunsShowRefusalsAsErrorsNotLatency(t *testing.T) {
 	}
 }
 
-func TestComparisonFailsIfOnlyStoreBFailed(t *testing.T) {
+func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
 	passed := Arm{Verdict: run.Pass}
 	crashed := Arm{Verdict: run.Fail, Reason: run.NodeEnded}
 	for _, tt := range []struct {
@@ -150,7 +150,7 @@ func TestComparisonFailsIfOnlyStoreBFailed(t *testing.T) {
 		{"b missed an expectation", Pair{A: passed, B: Arm{Verdict: run.Fail, Reason: run.Missed}}, run.Pass},
 	} {
 		e := Experiment{Pairs: []Pair{tt.pair}}
-		if e.conclude(); e.Verdict != tt.want {
+		if e.setVerdict(); e.Verdict != tt.want {
 			t.Errorf("%s: %s (%s), want %s", tt.name, e.Verdict, e.Why, tt.want)
 		}
 	}

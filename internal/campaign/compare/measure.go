@@ -17,7 +17,7 @@ import (
 // measurementPolicy sets how many operations a measurement needs. It requires ten operations above a percentile,
 // because with fewer, single operations determine the percentile. Every answer depends on the whole run's error rate,
 // so that rate is measured even if a fault was not verified.
-var policy = metric.Policy{Latencies: 20, Tail: 10, Outcomes: 20, UnverifiedRun: true}
+var measurementPolicy = metric.Policy{Latencies: 20, Tail: 10, Outcomes: 20, UnverifiedRun: true}
 
 // Figures returns the value of each question's metric in the finished run in fsys.
 func Figures(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
@@ -38,7 +38,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 		return nil, err
 	}
 	for _, q := range queries {
-		m := q.Measure(rec.Source, policy)
+		m := q.Measure(rec.Source, measurementPolicy)
 		switch {
 		case m.TooFew:
 			m.Problem += " per run: use a longer phase or a higher rate"
@@ -57,7 +57,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 }
 
 // formatValue formats a value that [Figures] returned.
-func showValue(q metric.Gate, v float64) string {
+func formatValue(q metric.Gate, v float64) string {
 	if q.IsOutcome() {
 		return metric.Show(v, "%")
 	}

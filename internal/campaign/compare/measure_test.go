@@ -17,7 +17,7 @@ import (
 // TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices issues one operation every 10 ms. Operations in the run's own
 // time slices take 1 ms. Operations in the first 50 ms of a slice, and in the other run's slices, take a second and
 // must not count.
-func TestMeasureCountsOnlyOwnTimeSlices(t *testing.T) {
+func TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {
@@ -60,7 +60,7 @@ func measureOps(t *testing.T, load plan.Load, end int64, ops []history.Op, gates
 	return all
 }
 
-func TestMetricsOfRecordedRun(t *testing.T) {
+func TestRecordedRunYieldsMetricValuesOrReasonsWhyTheyAreMissing(t *testing.T) {
 	var questions []metric.Gate
 	for _, gate := range []string{"p50(put) during f1 < +10%", "throughput in baseline > -5%", "p99(put) < +10%", "p50(put) during f2 < +10%", "errors < +1%"} {
 		q, err := metric.ParseGate(gate)

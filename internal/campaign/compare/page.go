@@ -27,12 +27,12 @@ const (
 var pageSource string
 
 var pageTemplate = sync.OnceValue(func() *template.Template {
-	funcs := template.FuncMap{"visible": escape.Visible, "link": link}
+	funcs := template.FuncMap{"visible": escape.Visible, "link": runReportURL}
 	return template.Must(template.New(PageFile).Funcs(funcs).Parse(pageSource))
 })
 
 // runReportURL returns the relative URL of a run's report from a page in dir, or "" if the run has no report.
-func link(dir, runDir string) string {
+func runReportURL(dir, runDir string) string {
 	from, errFrom := filepath.Abs(dir)
 	to, errTo := filepath.Abs(filepath.Join(runDir, "report.html"))
 	rel, errRel := filepath.Rel(from, to)
@@ -49,7 +49,7 @@ func (r *Report) HTML(w io.Writer, dir string) error {
 		tables[0], tables[1] = tables[1], tables[0] // For two stored runs, show the metrics before the settings.
 	}
 	return pageTemplate().Execute(w, map[string]any{
-		"Name": r.name, "Verdict": string(r.verdict), "Class": classOf(r.verdict), "Why": r.why, "Sides": r.sides,
+		"Name": r.name, "Verdict": string(r.verdict), "Class": cssClassOf(r.verdict), "Why": r.why, "Sides": r.sides,
 		"Notes": r.notes, "Tables": tables, "Dir": dir,
 	})
 }

@@ -9,11 +9,11 @@ import (
 
 // withholdIfImprecise marks a gate's finding as inconclusive if values that are only known within bounds could reverse
 // it. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
-func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, out *Answer) {
+func withholdIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float64, out *Answer) {
 	unbounded := func(m metric.Measurement) bool { return m.AtLeast }
 	if out.Finding == Unclear && out.Withheld == "" && q.FromHeal() &&
 		slices.ContainsFunc(slices.Concat(a, b), unbounded) {
-		out.withhold("some runs ended too soon after the heal: lengthen timeline.recovery")
+		out.markInconclusive("some runs ended too soon after the heal: lengthen timeline.recovery")
 	}
 	if out.Finding != Kept && out.Finding != Broken {
 		return
@@ -33,13 +33,13 @@ func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, 
 			if q.FromHeal() {
 				why += ": lengthen timeline.recovery"
 			}
-			out.withhold(why)
+			out.markInconclusive(why)
 			return
 		}
 		_, lower[i].Value = lower[i].Bounds()
 		higher[i].Value, _ = higher[i].Bounds()
 	}
-	if estimate(q, a, b, out.Risk, within).Finding != out.Finding {
-		out.withhold("the histogram's buckets are too wide for this limit: use mean, or a wider limit")
+	if estimateChange(q, a, b, out.Risk, margin).Finding != out.Finding {
+		out.markInconclusive("the histogram's buckets are too wide for this limit: use mean, or a wider limit")
 	}
 }

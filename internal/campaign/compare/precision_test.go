@@ -9,7 +9,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestGatesOnZeroAndBoundedValues(t *testing.T) {
+func TestRegressionLimitsHandleZeroAndImpreciseMeasurements(t *testing.T) {
 	type value = metric.Measurement
 	never := value{Value: 2e9, Low: 2e9, AtLeast: true}
 	bucket := value{Value: 3e6, Low: 2e6, High: 4e6}
@@ -39,7 +39,7 @@ func TestGatesOnZeroAndBoundedValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := decide(g, slices.Repeat([]value{tt.a}, 4), slices.Repeat([]value{tt.b}, 4), 0.01, 10)
+		got := answerQuestion(g, slices.Repeat([]value{tt.a}, 4), slices.Repeat([]value{tt.b}, 4), 0.01, 10)
 		if _, err := json.Marshal(got); err != nil || got.Finding != tt.want ||
 			!strings.Contains(got.Text(10), tt.text) {
 			t.Errorf("%s, %v to %v: %s, %v; want %s, %q", g, tt.a.Value, tt.b.Value, got.Text(10), err,

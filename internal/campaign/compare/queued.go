@@ -11,18 +11,18 @@ import (
 func (e *Experiment) whyClientsBusy(i int) string {
 	// queuedA and queuedB are the mean percentages of operations that failed only by waiting for a client. increase is
 	// the mean of b's error rate minus a's, in percentage points.
-	var inA, inB, more float64
+	var queuedA, queuedB, increase float64
 	a, b := e.measurements(i)
 	for k := range a {
-		inA += a[k].Queued / float64(len(a))
-		inB += b[k].Queued / float64(len(a))
-		more += (b[k].Value - a[k].Value) / float64(len(a))
+		queuedA += a[k].Queued / float64(len(a))
+		queuedB += b[k].Queued / float64(len(a))
+		increase += (b[k].Value - a[k].Value) / float64(len(a))
 	}
 	// With enough clients, the difference would be between increase-queuedB and increase+queuedA.
 	limit := e.questions[i].Limit
-	if inA+inB == 0 || more-inB > limit || more+inA < limit {
+	if queuedA+queuedB == 0 || increase-queuedB > limit || increase+queuedA < limit {
 		return ""
 	}
 	return fmt.Sprintf("%s %% of the operations in a and %s %% in b are errors only because all clients were busy: "+
-		"raise workload.load.clients", quantity.Digits(inA), quantity.Digits(inB))
+		"raise workload.load.clients", quantity.Digits(queuedA), quantity.Digits(queuedB))
 }

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestAnswerIsWithheldIfBusyClientsCouldChangeIt(t *testing.T) {
+func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		a, b     metric.Measurement

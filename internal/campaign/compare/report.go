@@ -21,7 +21,7 @@ type Report struct {
 	sides   [2]string
 	notes   []string
 	tables  []table
-	checks  []check
+	ciCases []ciCase
 	runs    table // one row for each run; shown only on the HTML page
 }
 
@@ -36,15 +36,15 @@ type table struct {
 type row struct {
 	Cells []string
 	Class string         // CSS class that colors the last cell: good, bad, unsure or empty
-	Bar   *bar           // the drawn confidence interval; nil if the row has none
+	Bar   *intervalBar   // the drawn confidence interval; nil if the row has none
 	Dirs  map[int]string // directories of the runs that cells link to, by column
 }
 
 // An intervalBar places a change and its confidence interval on an axis from 0 to 100, where 50 means no change.
-type bar struct{ Low, Mid, High float64 }
+type intervalBar struct{ Low, Mid, High float64 }
 
 // A ciCase is one test case for CI systems.
-type check struct {
+type ciCase struct {
 	name, text string
 	verdict    run.Verdict // run.NotChecked if the case is only informational
 	warn       bool        // whether to emit a warning annotation although the case does not fail
@@ -61,8 +61,8 @@ func (e *Experiment) Report(dir string) *Report {
 		"n: pairs of runs.\n~: no significant difference. CI: confidence interval of the change; " +
 		"all of them hold together with " + formatConfidence(e.Risk) + " confidence."
 	for _, a := range e.Answers {
-		main.Rows = append(main.Rows, a.row(a.result(e.Within)))
-		c := check{name: a.Question, text: a.Text(e.Within), verdict: run.Pass, warn: a.direction() == regression}
+		main.Rows = append(main.Rows, a.tableRow(a.resultText(e.Within)))
+		c := ciCase{name: a.Question, text: a.Text(e.Within), verdict: run.Pass, warn: a.direction() == regression}
 		switch a.Finding {
 		case Broken:
 			c.verdict = run.Fail
@@ -71,7 +71,7 @@ func (e *Experiment) Report(dir string) *Report {
 		case Kept:
 			c.warn = false // A regression within the gate's limit needs no warning.
 		}
-		r.checks = append(r.checks, c)
+		r.ciCases = append(r.ciCases, c)
 		if a.Absolute {
 			r.notes = append(r.notes, a.Question+" shows arithmetic means and their difference")
 		}
@@ -92,23 +92,23 @@ func (e *Experiment) Report(dir string) *Report {
 		if a.Withheld != "" || a.Pairs == 0 {
 			result = a.whyInconclusive()
 		}
-		other.Rows = append(other.Rows, a.row(result))
+		other.Rows = append(other.Rows, a.tableRow(result))
 	}
 	r.tables = []table{main, other}
-	r.checks = append(r.checks, check{name: "verdict", text: e.Why, verdict: e.Verdict})
+	r.ciCases = append(r.ciCases, ciCase{name: "verdict", text: e.Why, verdict: e.Verdict})
 	r.addPairs(e, dir)
 	return r
 }
 
 // tableRow returns the answer as a row of the report. result is the text of the last cell.
-func (a Answer) row(result string) row {
+func (a Answer) tableRow(result string) row {
 	change := "~"
-	if a.significant() || a.SummaryA == nil {
-		change = a.change()
+	if a.isSignificant() || a.SummaryA == nil {
+		change = a.formatChange()
 	}
 	r := row{Cells: []string{
-		a.Question, a.notation().formatSummary(a.SummaryA, a.Pairs), a.notation().formatSummary(a.SummaryB, a.Pairs),
-		change, a.interval(), strconv.Itoa(a.Pairs), result,
+		a.Question, a.metricFormat().formatSummary(a.SummaryA, a.Pairs), a.metricFormat().formatSummary(a.SummaryB, a.Pairs),
+		change, a.formatInterval(), strconv.Itoa(a.Pairs), result,
 	}}
 	switch {
 	case a.Finding == Kept, a.Finding != Broken && a.direction() == improvement:
@@ -121,7 +121,7 @@ func (a Answer) row(result string) row {
 	if a.Low != nil && a.Change != nil && !a.Absolute {
 		// The scale is compressed, so that a change of 2 % and one of 200 % are both visible.
 		at := func(v float64) float64 { return 50 + 48*math.Atan(v/25)/(math.Pi/2) }
-		r.Bar = &bar{at(*a.Low), at(*a.Change), 98}
+		r.Bar = &intervalBar{at(*a.Low), at(*a.Change), 98}
 		if a.High != nil {
 			r.Bar.High = at(*a.High)
 		}
@@ -156,7 +156,7 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 			verdict := string(arm.Verdict)
 			if arm.Verdict != run.Pass {
 				verdict = verdict + ": " + arm.Why
-				runRow.Class = classOf(arm.Verdict)
+				runRow.Class = cssClassOf(arm.Verdict)
 				failed++
 				if failed <= maxListedRuns {
 					r.notes = append(r.notes, "run "+arm.Dir+": "+verdict)
@@ -171,7 +171,7 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 	}
 }
 
-func classOf(v run.Verdict) string {
+func cssClassOf(v run.Verdict) string {
 	switch v {
 	case run.Pass:
 		return "good"
@@ -195,13 +195,13 @@ func (t RunComparison) Report() *Report {
 		verdict := fmt.Sprintf("%s: %s", f.Verdict, f.Why)
 		r.sides[i] = f.Dir + "  " + verdict
 		r.runs.Rows = append(r.runs.Rows, row{
-			Cells: []string{side, f.Dir, verdict}, Class: classOf(f.Verdict), Dirs: map[int]string{1: f.Dir},
+			Cells: []string{side, f.Dir, verdict}, Class: cssClassOf(f.Verdict), Dirs: map[int]string{1: f.Dir},
 		})
 		for _, m := range f.Missing {
 			r.notes = append(r.notes, side+": unavailable: "+m)
 		}
 		if f.Verdict != run.Pass {
-			r.checks = append(r.checks, check{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
+			r.ciCases = append(r.ciCases, ciCase{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
 		}
 	}
 	if a, b := t.A.Result.Scenario, t.B.Result.Scenario; a != b {
@@ -226,18 +226,18 @@ func (t RunComparison) Report() *Report {
 		if m.A == nil && m.B == nil {
 			continue
 		}
-		cells := t.cells(m)
+		cells := t.metricCells(m)
 		metrics.Rows = append(metrics.Rows, row{Cells: cells})
 		text := fmt.Sprintf("a %s, b %s, change %s; one pair cannot show significance", cells[1], cells[2], cells[3])
-		r.checks = append(r.checks, check{name: cells[0], text: text, verdict: run.NotChecked})
+		r.ciCases = append(r.ciCases, ciCase{name: cells[0], text: text, verdict: run.NotChecked})
 	}
 	r.tables = []table{settings, metrics}
 	return r
 }
 
 // metricCells returns the cells of one row of the table of metrics.
-func (t RunComparison) cells(m Row) []string {
-	u := notation{Unit: unitOf(metric.Of(m.Name, m.Op, metric.Phase(m.Phase)))}
+func (t RunComparison) metricCells(m Row) []string {
+	u := metricFormat{Unit: unitOf(metric.Of(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
 	values := [2]*float64{m.A, m.B}
 	for i, res := range []run.Result{t.A.Result, t.B.Result} {
@@ -250,10 +250,10 @@ func (t RunComparison) cells(m Row) []string {
 		}
 	}
 	if values[0] != nil && values[1] != nil {
-		cells[3] = u.signed(u.change(*values[0], *values[1]))
+		cells[3] = u.formatSigned(u.printedChange(*values[0], *values[1]))
 	}
 	if m.Usual > 0 && m.Ratio != nil {
-		cells[4] = "[" + u.signed(100/m.Usual-100) + ", " + u.signed(100*m.Usual-100) + "]"
+		cells[4] = "[" + u.formatSigned(100/m.Usual-100) + ", " + u.formatSigned(100*m.Usual-100) + "]"
 		cells[6] = "~"
 		if max(*m.Ratio, 1 / *m.Ratio) > m.Usual {
 			cells[6] = "possible " + regression

@@ -26,13 +26,13 @@ import (
 	"brownout/internal/run"
 )
 
-var printedNumber = regexp.MustCompile(`^([-+]?[0-9.]+)(ns|µs|ms|s|/s|%|pp)`)
+var printedNumberPattern = regexp.MustCompile(`^([-+]?[0-9.]+)(ns|µs|ms|s|/s|%|pp)`)
 
 // parseCell returns the number at the start of a table cell, in ns for a time, and the largest rounding error that its
 // printed digits allow.
-func readCell(t *testing.T, cell string) (v, rounding float64) {
+func parseCell(t *testing.T, cell string) (v, rounding float64) {
 	t.Helper()
-	m := printedNumber.FindStringSubmatch(cell)
+	m := printedNumberPattern.FindStringSubmatch(cell)
 	if m == nil {
 		t.Fatalf("%q is no number", cell)
 	}
@@ -59,8 +59,8 @@ func TestPrintedValuesAgreeWithPrintedChange(t *testing.T) {
 			b = append(b, metric.Measurement{Value: v * ratio * math.Exp(noise*rng.NormFloat64()), N: 99})
 		}
 		a, b = append(a, metric.Measurement{Value: 7 * size}), append(b, metric.Measurement{Problem: "not verified"})
-		answer := decide(q, a, b, 0.05, 10)
-		cells := answer.row(answer.result(10)).Cells
+		answer := answerQuestion(q, a, b, 0.05, 10)
+		cells := answer.tableRow(answer.resultText(10)).Cells
 		if zero := *answer.Low <= 0 && *answer.High >= 0; zero != (cells[3] == "~") {
 			t.Fatalf("%q: ~ must mean that the interval contains 0", cells)
 		}
@@ -68,9 +68,9 @@ func TestPrintedValuesAgreeWithPrintedChange(t *testing.T) {
 			continue
 		}
 		shown++
-		x, _ := readCell(t, cells[1])
-		y, _ := readCell(t, cells[2])
-		change, rounding := readCell(t, cells[3])
+		x, _ := parseCell(t, cells[1])
+		y, _ := parseCell(t, cells[2])
+		change, rounding := parseCell(t, cells[3])
 		want, slack := 100*(y/x-1), 0.1*y/x // The slack allows for a and b being printed with four digits.
 		if q.IsOutcome() {
 			want, slack = y-x, 0.01
@@ -108,7 +108,7 @@ func slowPutStore(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome,
 
 const injectionText = "</td><img src=x onerror=alert(1)>\x1b[2J\n::error::|`"
 
-func TestReportsForCI(t *testing.T) {
+func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 	const puts, gets = "p50(put) in baseline < +10%", "p50(get) in baseline < +10%"
 	for _, tt := range []struct {
 		name               string
@@ -164,9 +164,9 @@ func TestReportsForCI(t *testing.T) {
 			if !strings.HasSuffix(text.String(), "\n"+strings.ToUpper(string(e.Verdict))+"  "+e.Why+"\n") {
 				t.Errorf("the verdict is not last:\n%s", &text)
 			}
-			before := int64(maxSummary - summary.Len() + 1)
+			before := int64(maxStepSummaryBytes - summary.Len() + 1)
 			summary.Reset()
-			if r.StepSummary(&summary, before); summary.Len() == 0 || before+int64(summary.Len()) > maxSummary {
+			if r.StepSummary(&summary, before); summary.Len() == 0 || before+int64(summary.Len()) > maxStepSummaryBytes {
 				t.Errorf("%d bytes were added to a step summary of %d", summary.Len(), before)
 			}
 		})
@@ -199,7 +199,7 @@ func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
 	}
 }
 
-func TestExternalPagesInABrowser(t *testing.T) {
+func TestExternalComparisonPagesRenderInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
@@ -226,7 +226,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	}
 }
 
-func TestReportFilesDoNotFollowLinks(t *testing.T) {
+func TestWritingReportFilesDoesNotFollowSymlinks(t *testing.T) {
 	dir, victim := t.TempDir(), filepath.Join(t.TempDir(), "victim")
 	if err := errors.Join(os.WriteFile(victim, nil, 0o644),
 		os.Symlink(victim, filepath.Join(dir, PageFile))); err != nil {

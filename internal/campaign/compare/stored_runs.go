@@ -72,7 +72,7 @@ type Row struct {
 
 // defaultLogStdDevs holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
 // scenarios on quiet hosts.
-var defaultSpreads = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
+var defaultLogStdDevs = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
 
 var storedRunMetrics = []struct {
 	name string
@@ -105,7 +105,7 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 
 // Runs compares two stored runs. repeats holds the results of repeated runs of each.
 func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
-	out := RunComparison{A: a, B: b, Differs: differences(a, b), Rows: []Row{}}
+	out := RunComparison{A: a, B: b, Differs: settingDifferences(a, b), Rows: []Row{}}
 	for _, group := range repeats {
 		if len(group) > 2 {
 			out.Repeats += len(group)
@@ -135,7 +135,7 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 					ratio := *row.B / *row.A
 					row.Ratio = &ratio
 				}
-				row.Usual = math.Exp(math.Sqrt2 * pooledSpread(repeats, value, defaultSpreads[n.name]))
+				row.Usual = math.Exp(math.Sqrt2 * pooledLogStdDev(repeats, value, defaultLogStdDevs[n.name]))
 				out.Rows = append(out.Rows, row)
 			}
 			if row, hasErrors := errorRow(a.Result, b.Result, phase, kind); hasErrors {
@@ -159,7 +159,7 @@ func phaseValue(res run.Result, phase, kind string, of func(run.Ops) float64) *f
 
 // pooledLogStdDev returns the standard deviation of a metric's logarithm, pooled over groups of repeated runs. It
 // returns fallback if no group has enough runs.
-func pooledSpread(groups [][]run.Result, value func(run.Result) *float64, fallback float64) float64 {
+func pooledLogStdDev(groups [][]run.Result, value func(run.Result) *float64, fallback float64) float64 {
 	squares := 0.0
 	freedom := 0
 	for _, group := range groups {
@@ -186,9 +186,9 @@ func Repeats(f StoredRun) (out []run.Result) {
 	if f.Manifest.Hash == "" {
 		return nil
 	}
-	folder := filepath.Dir(f.Dir)
-	for _, id := range run.Members(folder) {
-		fsys := run.FS(filepath.Join(folder, id))
+	parent := filepath.Dir(f.Dir)
+	for _, id := range run.Members(parent) {
+		fsys := run.FS(filepath.Join(parent, id))
 		m, err := run.ReadManifest(fsys)
 		if err != nil || m.Hash != f.Manifest.Hash || m.Version != f.Manifest.Version ||
 			m.Target.Version != f.Manifest.Target.Version {
@@ -201,9 +201,9 @@ func Repeats(f StoredRun) (out []run.Result) {
 	return out
 }
 
-// differences returns every setting of the plan, target and host that differs between two runs. If the runs have
+// settingDifferences returns every setting of the plan, target and host that differs between two runs. If the runs have
 // different scenarios, it omits the scenario's name, seed and timeline.
-func differences(a, b StoredRun) []Difference {
+func settingDifferences(a, b StoredRun) []Difference {
 	out := []Difference{}
 	flat := func(f StoredRun) map[string]string {
 		p := f.Plan

@@ -42,15 +42,15 @@ func unitOf(q metric.Query) Unit {
 }
 
 // A metricFormat summarizes and prints the values and changes of one metric.
-type notation struct {
+type metricFormat struct {
 	Unit
 	absolute bool // whether changes are in Unit instead of percent
 }
 
-func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
+func (a Answer) metricFormat() metricFormat { return metricFormat{a.Unit, a.Absolute} }
 
 // usesDifferences reports whether changes are differences and not ratios.
-func (u notation) usesDifferences() bool { return u.absolute || u.Unit == Percent }
+func (u metricFormat) usesDifferences() bool { return u.absolute || u.Unit == Percent }
 
 // A Summary describes one target's values over the usable pairs of runs. The change of an [Answer] is the change
 // between the means of its two summaries.
@@ -59,7 +59,7 @@ type Summary struct {
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates
 }
 
-func (u notation) summarize(values []float64) *Summary {
+func (u metricFormat) summarize(values []float64) *Summary {
 	if u.usesDifferences() {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
@@ -108,7 +108,7 @@ func (u Unit) format(v float64) string {
 }
 
 // printedChange returns the change from a to b between their printed values, so that a reader can recompute it.
-func (u notation) change(a, b float64) float64 {
+func (u metricFormat) printedChange(a, b float64) float64 {
 	a, b = u.round(a), u.round(b)
 	if u.usesDifferences() {
 		return b - a
@@ -117,7 +117,7 @@ func (u notation) change(a, b float64) float64 {
 }
 
 // formatSigned formats a change with its sign.
-func (u notation) signed(v float64) string {
+func (u metricFormat) formatSigned(v float64) string {
 	layout := "%+.1f%%"
 	switch {
 	case u.absolute && v < 0:
@@ -136,15 +136,15 @@ func (u notation) signed(v float64) string {
 }
 
 // formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
-func (u notation) formatBound(v *float64) string {
+func (u metricFormat) formatBound(v *float64) string {
 	if v == nil || (*v > 9999 && !u.absolute) {
 		return ">+9999%"
 	}
-	return u.signed(*v)
+	return u.formatSigned(*v)
 }
 
 // formatSummary formats the mean and the standard deviation of n runs.
-func (u notation) formatSummary(s *Summary, n int) string {
+func (u metricFormat) formatSummary(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
@@ -171,14 +171,14 @@ const (
 )
 
 // isSignificant reports whether the confidence interval excludes 0.
-func (a Answer) significant() bool {
+func (a Answer) isSignificant() bool {
 	return (a.Low != nil && *a.Low > 0) || (a.High != nil && *a.High < 0)
 }
 
 // direction returns regression or improvement, or "" without a significant change that can be trusted.
 func (a Answer) direction() string {
 	switch {
-	case !a.significant() || a.Withheld != "":
+	case !a.isSignificant() || a.Withheld != "":
 		return ""
 	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond || a.Higher):
 		return improvement
@@ -186,29 +186,29 @@ func (a Answer) direction() string {
 	return regression
 }
 
-func (a Answer) change() string {
+func (a Answer) formatChange() string {
 	if a.SummaryA == nil || a.SummaryB == nil {
 		return "-"
 	}
-	return a.notation().signed(a.notation().change(a.SummaryA.Mean, a.SummaryB.Mean))
+	return a.metricFormat().formatSigned(a.metricFormat().printedChange(a.SummaryA.Mean, a.SummaryB.Mean))
 }
 
-func (a Answer) interval() string {
+func (a Answer) formatInterval() string {
 	if a.Low == nil {
 		return "-"
 	}
-	return "[" + a.notation().formatBound(a.Low) + ", " + a.notation().formatBound(a.High) + "]"
+	return "[" + a.metricFormat().formatBound(a.Low) + ", " + a.metricFormat().formatBound(a.High) + "]"
 }
 
 // resultText returns the answer's conclusion in a few words. margin is the equivalence margin in percent.
-func (a Answer) result(within float64) string {
+func (a Answer) resultText(margin float64) string {
 	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
 	case More, Less:
 		return a.direction()
 	case Same:
 		return "equivalent within ±" +
-			strings.TrimPrefix(strings.Replace(a.notation().signed(within), ".0%", "%", 1), "+")
+			strings.TrimPrefix(strings.Replace(a.metricFormat().formatSigned(margin), ".0%", "%", 1), "+")
 	case Kept:
 		text = "gate passed"
 	case Broken:
@@ -235,11 +235,11 @@ func (a Answer) whyInconclusive() string {
 }
 
 // Text returns the answer as a phrase. margin is the equivalence margin in percent.
-func (a Answer) Text(within float64) string {
+func (a Answer) Text(margin float64) string {
 	if a.Low == nil || a.Withheld != "" {
-		return a.result(within)
+		return a.resultText(margin)
 	}
-	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), formatConfidence(a.Risk), a.interval())
+	return fmt.Sprintf("%s (%s, %s CI %s)", a.resultText(margin), a.formatChange(), formatConfidence(a.Risk), a.formatInterval())
 }
 
 // restoreSummaries computes the summaries of an experiment that was stored by a version of brownout that did not write
@@ -263,7 +263,7 @@ func (e *Experiment) restoreSummaries() {
 		}
 		// Find the number of pairs that the answer used, since an early interim analysis used only the first pairs.
 		for n := max(out.Pairs, 1); n <= len(a); n++ {
-			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
+			if again := answerQuestion(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
 				out.SummaryB = again.SummaryB
 				break

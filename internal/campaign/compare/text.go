@@ -20,7 +20,7 @@ func (r *Report) Text(w io.Writer, footer ...string) error {
 	}
 	for _, t := range tables {
 		if len(t.Rows) > 0 {
-			t.text(&b)
+			t.writeText(&b)
 		}
 	}
 	for _, lines := range [][]string{r.notes, footer, {r.conclusion()}} {
@@ -40,7 +40,7 @@ func (r *Report) conclusion() string {
 }
 
 // writeText prints the table with its numbers aligned to the right.
-func (t table) text(b *strings.Builder) {
+func (t table) writeText(b *strings.Builder) {
 	lines := [][]string{slices.Clone(t.Columns)}
 	for _, r := range t.Rows {
 		lines = append(lines, slices.Clone(r.Cells))
