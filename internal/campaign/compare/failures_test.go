@@ -88,14 +88,14 @@ func TestTargetWithFailingOperationsDoesNotPass(t *testing.T) {
 		{"both are healthy", healthyStore, healthyStore, []string{puts, rate}, run.Pass, "all gates passed"},
 		{"b refuses every put", healthyStore, refusingStore(1), []string{puts}, run.Fail, "b has a higher error rate"},
 		{"b refuses some puts", healthyStore, refusingStore(0.05), []string{puts}, run.Inconclusive, "b has a higher error rate"},
-		{"the gate is about gets", healthyStore, refusingStore(1), []string{gets}, run.Inconclusive, "0 % in a and 100 % in b"},
+		{"b refuses puts under a gate on gets", healthyStore, refusingStore(1), []string{gets}, run.Inconclusive, "0 % in a and 100 % in b"},
 		{
-			"the gate is about timeouts", healthyStore, refusingStore(1),
+			"b refuses puts under a gate on timeouts", healthyStore, refusingStore(1),
 			[]string{"unknown < +1%"},
 			run.Inconclusive,
 			"b has a higher error rate",
 		},
-		{"there is no gate", healthyStore, refusingStore(1), nil, run.Inconclusive, "b has a higher error rate"},
+		{"b refuses puts without a gate", healthyStore, refusingStore(1), nil, run.Inconclusive, "b has a higher error rate"},
 		{
 			"a gate allows the errors", healthyStore, refusingStore(0.05),
 			[]string{puts, "errors(put) < +10%"},
@@ -112,7 +112,7 @@ func TestTargetWithFailingOperationsDoesNotPass(t *testing.T) {
 		{"b refuses fewer", refusingStore(0.2), healthyStore, []string{puts}, run.Pass, "all gates passed"},
 		{"b always hangs", healthyStore, hangingStore(1), []string{rate}, run.Fail, "gate failed (-100.0%"},
 		{"b hangs in every second pair", healthyStore, hangingStore(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
-		{"and the gate is about latency", healthyStore, hangingStore(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"b hangs in every second pair under a latency gate", healthyStore, hangingStore(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
 		{"both hang in the same pairs", hangingStore(2), hangingStore(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -13,10 +13,10 @@ func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.
 		withheld bool
 	}{
 		{"enough clients", metric.Measurement{}, metric.Measurement{Value: 20}, false},
-		{"a regression from queueing alone", metric.Measurement{}, metric.Measurement{Value: 20, Queued: 20}, true},
-		{"a regression either way", metric.Measurement{}, metric.Measurement{Value: 20, Queued: 10}, false},
+		{"waiting for clients explains the whole regression", metric.Measurement{}, metric.Measurement{Value: 20, Queued: 20}, true},
+		{"a regression remains without the waiting operations", metric.Measurement{}, metric.Measurement{Value: 20, Queued: 10}, false},
 		{"queueing in a hides a regression", metric.Measurement{Value: 20, Queued: 20}, metric.Measurement{Value: 20}, true},
-		{"within the limit either way", metric.Measurement{Value: 1, Queued: 1}, metric.Measurement{Value: 1}, false},
+		{"within the limit with or without the waiting operations", metric.Measurement{Value: 1, Queued: 1}, metric.Measurement{Value: 1}, false},
 	} {
 		e := Experiment{
 			questions: []metric.Gate{{Limit: 5}},
