@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// All actions are due at the same time and run in sequence. The last one is rejected, which makes the run inconclusive.
+// The scenario's six operator actions are all due at the same time, so they run in sequence. The last action exits with
+// an error, which makes the run inconclusive.
 func TestActionsAreVerifiedAndChecksUseFinalMembership(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

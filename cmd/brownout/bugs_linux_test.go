@@ -17,11 +17,11 @@ import (
 	"brownout/scenarios"
 )
 
-// plantedBugs lists the bugs that can be enabled in kvserver, with the symptoms of each. Without BROWNOUT_BUGS, only
-// the first is tested.
+// plantedBugs lists the deliberate bugs that can be enabled in kvserver, with the symptoms of each. Unless the
+// environment variable BROWNOUT_BUGS is set, only the first bug is tested.
 var plantedBugs = []struct {
 	name   string
-	labels []string // the run must report at least one of these labels
+	labels []string // names of the bug's symptoms; the run must report at least one of them
 }{
 	{"cas-ignores-expected", []string{"cas ignored its expectation"}},
 	{"stale-follower-read", []string{"stale read", "non-monotonic read"}},
@@ -41,7 +41,7 @@ var plantedBugs = []struct {
 	{"stale-term-accepted", []string{"hang", "lost acknowledged write", "lost append", "diverging appends", "stale read"}},
 }
 
-// failureLabels returns the distinct labels of the failures that a run reported.
+// failureLabels returns the distinct names of the failures that a run reported, such as "stale read" or "crash".
 func failureLabels(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
@@ -66,9 +66,8 @@ func failureLabels(res run.Result) (out []string) {
 	return out
 }
 
-// TestPlantedBugs checks that the scenario of each planted bug detects the bug, and passes without it. With
-// BROWNOUT_BUGS=N, each scenario runs once with its bug and N times without. By default, only the fastest scenario
-// runs, once and with its bug.
+// The scenario of each planted bug must detect the bug, and must pass without it. With BROWNOUT_BUGS=N, each scenario
+// runs once with its bug and N times without. By default, only the fastest scenario runs, once and with its bug.
 func TestPlantedBugs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runsWithoutBug, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
@@ -115,6 +114,7 @@ func detectionTime(res run.Result) string {
 	return "its end"
 }
 
+// runBugScenario runs the built-in scenario for the named bug, and returns the result and the duration of the run.
 func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()

@@ -20,6 +20,8 @@ import (
 	"brownout/faults"
 )
 
+// runCalibrate implements "brownout calibrate". It injects the faults of the given families, such as "disk", and prints
+// the requested and the measured intensity of each.
 func calibrate(ctx context.Context, families []string, format string) error {
 	markdown := format == "md"
 	if markdown {
@@ -72,8 +74,8 @@ func formatErrorPct(r faults.Row) string {
 	return s
 }
 
-// formatStepTime formats the duration of an injection or a heal, ns. If the step started the target, the startup time
-// up is shown separately, after a "+".
+// formatStepTime formats ns, the time in nanoseconds that injecting or healing a fault took. If that step also started
+// the store, startupNS is the part of ns that the store took to start, and it is shown separately after a "+".
 func formatStepTime(ns, up int64) string {
 	if up == 0 {
 		return formatMillis(ns)

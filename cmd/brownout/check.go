@@ -108,7 +108,8 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	return cmd
 }
 
-// check judges each run or history in args. It continues after an input that cannot be read.
+// runCheck implements "brownout check". It checks each run or history in args, and continues after an input that cannot
+// be read.
 func check(ctx context.Context, args []string, opt checkOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -149,10 +150,11 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 type checkResult struct {
 	name, reason string
 	code         int  // exit code for this input alone
-	printed      bool // whether the verdict has already been printed
+	printed      bool // whether the verdict of this input has already been printed
 }
 
-// concludeChecks prints the overall verdict, unless it is already the last output, and returns the exit code.
+// concludeChecks prints the overall verdict of all inputs, unless there is only one input and its verdict has already
+// been printed. It returns a nonzero exit code as an error.
 func concludeChecks(o *output, all []checkResult) error {
 	worst := all[0]
 	for _, result := range all {
@@ -190,7 +192,7 @@ func concludeChecks(o *output, all []checkResult) error {
 const interruptGrace = 300 * time.Millisecond
 
 // callInterruptibly calls do and returns its result. Once ctx has ended, it waits for at most grace, because a check
-// can be busy for long without looking at ctx, for example while it sorts ten million operations.
+// can compute for a long time without polling ctx, for example while it sorts ten million operations.
 func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func() (T, error)) (zero T, err error) {
 	done := make(chan struct{})
 	var result T
@@ -212,7 +214,8 @@ func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func(
 	}
 }
 
-// sourcesOf returns the histories in arg if arg is another tool's output directory, and otherwise arg itself.
+// expandHistorySources returns the histories in arg if arg is another tool's output directory, and otherwise arg
+// itself.
 func sourcesOf(arg string, format historyformat.Format) []historyformat.Source {
 	found, err := historyformat.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
@@ -226,6 +229,8 @@ func sourcesOf(arg string, format historyformat.Format) []historyformat.Source {
 	return found
 }
 
+// checkSource checks one input. If the input is a report of etcd's robustness tests, it first joins the operations of
+// all clients into one history.
 func checkSource(ctx context.Context, o *output, src historyformat.Source, opt checkOptions) (checkResult, error) {
 	switch {
 	case src.Err != nil:
@@ -245,7 +250,7 @@ func checkSource(ctx context.Context, o *output, src historyformat.Source, opt c
 	return concludeHistory(o, src.Path, c, opt)
 }
 
-// checkOne judges one input: stdin if arg is "-", a history file, or a run.
+// checkRunOrHistory checks one input: stdin if arg is "-", a history file, or a run.
 func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (checkResult, error) {
 	if arg == "-" {
 		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
@@ -293,6 +298,7 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 	return result, o.printResult(res, dir)
 }
 
+// checkHistory checks the history in f and prints the result. path is the name of the file in messages.
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (checkResult, error) {
 	r := newReadProgress(o, f, path)
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
@@ -321,8 +327,8 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	return result, err
 }
 
-// writeExplanations writes diagrams of the violations if --explain is set. A failure to write them does not change the
-// verdict.
+// writeConflictDiagrams writes diagrams of the consistency violations if --explain is set. A failure to write them does
+// not change the verdict.
 func writeExplanations(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
 	if opt.explainDir == "" {
 		return
@@ -340,7 +346,7 @@ func withFilePosition(path string, err error) error {
 	return fmt.Errorf("%s: %w", escape.Line(path), err)
 }
 
-// A readProgress is a reader that shows on a terminal how much of a file has been read and checked.
+// A progressReader is a reader that shows on a terminal how much of a file has been read and checked.
 type readProgress struct {
 	r               io.Reader
 	o               *output
@@ -394,6 +400,7 @@ func (r *readProgress) redrawLoop() {
 	}
 }
 
+// close stops redrawing the progress line and erases it.
 func (r *readProgress) done() {
 	close(r.stop)
 	r.redrawing.Wait()

@@ -15,8 +15,8 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// fakeTools stand in for the programs that a CI job calls. The fake brownout logs its arguments, writes a
-// report into the directory in its last argument, and exits with the code in the file "code".
+// fakeTools maps the programs that a CI job calls to the shell scripts that replace them. The fake brownout logs its
+// arguments, writes a report into the directory in its last argument, and exits with the code in the file "code".
 var fakeTools = map[string]string{
 	"brownout": `echo "$@" >>calls; [ "$1" = test ] || exit 0
 printf %s "$PYTHONPATH,$LD_LIBRARY_PATH" >environment
@@ -81,7 +81,7 @@ func unmarshalYAML(t *testing.T, text string, v any) {
 	}
 }
 
-// TestGitHubAction runs the step of action.yml that calls brownout test, with the inputs of the example in
+// The test runs the step of action.yml that calls "brownout test", with the inputs of the example in
 // docs/automate/ci.md. Package citest tests the other steps.
 func TestGitHubAction(t *testing.T) {
 	type step struct {
@@ -137,7 +137,7 @@ func TestGitHubAction(t *testing.T) {
 	}
 }
 
-// TestGitLabJob runs the script of the example in docs/automate/ci.md.
+// The test runs the script of the GitLab example in docs/automate/ci.md.
 func TestGitLabJob(t *testing.T) {
 	var jobs map[string]struct {
 		Script    []string

@@ -9,6 +9,8 @@ import (
 	"brownout/internal/undo"
 )
 
+// runClean implements "brownout clean". It removes the host resources that killed runs left behind, or only lists them
+// if dry is set. If all is set, it includes the resources of runs that are still active.
 func clean(ctx context.Context, format string, dry, all bool) error {
 	o, err := newOutput(format)
 	if err != nil {
@@ -41,7 +43,7 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 	return nil
 }
 
-// cleanImages removes the images that a killed run left half unpacked.
+// removePartialImages removes the container images that a killed run left half unpacked.
 func cleanImages() (removed []undo.Record, err error) {
 	cache, err := image.DefaultCache()
 	if err != nil {

@@ -128,6 +128,7 @@ func checkCompareOut(out string, args []string) error {
 	return nil
 }
 
+// isComparisonDir reports whether dir holds the stored results of "brownout compare".
 func isComparison(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, compare.File))
 	return err == nil
@@ -135,6 +136,7 @@ func isComparison(dir string) bool {
 
 const noDifferenceMessage = "nothing differs between a and b"
 
+// compareTargets runs a scenario on the two configurations a and b, and prints the comparison.
 func compareTargets(ctx context.Context, o *output, scenario string, opt compareOptions) error {
 	if opt.timeLimit <= 0 {
 		return &usageError{errors.New("--for must be above 0")}
@@ -173,8 +175,9 @@ func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir s
 	return &verdictError{e.Verdict}
 }
 
-// show prints the report r, or doc as JSON, and writes the report's files into --out or dir. If dir is not writable, it
-// only prints a warning, because users without root can view stored results.
+// printReport prints the report r, or prints doc instead if the output is JSON. It also writes the report's files into
+// the --out directory or, by default, into dir. If dir is not writable, it only prints a warning, because users without
+// root can view stored results.
 func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string) error {
 	dir = cmp.Or(opt.out, dir)
 	footer := []string{
@@ -206,7 +209,8 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 	return errors.Join(r.Text(o.out, footer...), writeErr)
 }
 
-// compare runs pairs until the result is conclusive or the time is up. It stores the experiment even after an error.
+// runPairs runs the scenario on both configurations, one pair of runs at a time, until the result is conclusive or the
+// time is up. It stores the results even after an error, and returns their directory.
 func (opt compareOptions) compare(
 	ctx context.Context, diag io.Writer, e *compare.Experiment, scenario string,
 ) (dir string, err error) {
@@ -232,7 +236,7 @@ func (opt compareOptions) compare(
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
 		if e.Looks == nil {
-			e.Plan(max(2, int(opt.timeLimit/took))) // assume that later pairs take as long as the first
+			e.Plan(max(2, int(opt.timeLimit/took))) // assume that later pairs of runs take as long as the first pair
 		}
 		fmt.Fprintf(diag, "%7.1fs  pair %d of at most %d  %s\n",
 			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
@@ -240,7 +244,8 @@ func (opt compareOptions) compare(
 			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
-		noMeasurements := len(e.Pairs) == 1 && e.Latest() == "" // the first pair measured nothing, and neither would the next
+		// the first pair of runs produced no metrics, so further pairs would produce none either
+		noMeasurements := len(e.Pairs) == 1 && e.Latest() == ""
 		done = e.Look() || violated || noMeasurements || (opt.Pairs == 0 && took > opt.timeLimit)
 	}
 	return dir, nil

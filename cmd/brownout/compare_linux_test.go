@@ -9,8 +9,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// The test makes two pairs of runs, the minimum for a confidence interval. The measurements depend on the host, but
-// each run must be complete enough for "brownout check".
+// The test makes two pairs of runs, which is the minimum for a confidence interval. The measurements depend on the
+// host, but "brownout check" must be able to reproduce the verdict of each run.
 func TestCompareRunsPairsAndStoresResults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -26,7 +26,7 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 			return &usageError{err}
 		}
 		res, err := run.ReadResult(run.FS(dir))
-		if err != nil { // the result is missing or damaged, so judge the run from its other files
+		if err != nil { // the result is missing or damaged, so recompute it from the run's other files
 			var judgeErr error
 			res, judgeErr = runner.Judge(ctx, dir, judge.Options{})
 			if judgeErr != nil {

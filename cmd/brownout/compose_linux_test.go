@@ -18,7 +18,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// composeExample copies docs/examples/compose into a temporary directory and adds an image archive. files maps each
+// copyComposeExample copies docs/examples/compose into a temporary directory and adds an image archive. files maps each
 // path in the image to the host file to copy.
 func composeExample(t *testing.T, files map[string]string) (dir string) {
 	dir = t.TempDir()

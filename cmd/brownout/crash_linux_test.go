@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// The test crashes a brownout process with SIGABRT. A panic in the supervisor ends in the same signal.
+// The test crashes one of brownout's own processes with SIGABRT. A panic in the main process ends in the same signal.
 func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

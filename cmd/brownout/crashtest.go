@@ -51,6 +51,7 @@ Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did n
 	return cmd
 }
 
+// runCrashtest implements "brownout crashtest" for the scenario in file.
 func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -95,8 +96,8 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	})
 }
 
-// actions returns the scenario's actions, shifted so that the first starts at 0s. If the scenario has none, it returns
-// the target's maintenance actions.
+// operatorActions returns the scenario's operator actions, shifted so that the first starts at 0s. If the scenario has
+// none, it returns the maintenance actions that the store supports.
 func (s *search) actions() (all []hunt.Fault, err error) {
 	params, err := scenarios.ActionParams(s.base, s.source)
 	if len(params) == 0 {

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// The test runs the shortest possible crashtest on a correct store: the recording run and one crash point.
+// The test runs the shortest possible "brownout crashtest" on a correct store: one run that records the store's file
+// operations, and one run that crashes the store at one of them.
 func TestCrashtestRecordsAndTriesOneCrashPoint(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -22,7 +23,7 @@ func TestCrashtestRecordsAndTriesOneCrashPoint(t *testing.T) {
 	for _, k := range got.Kinds {
 		syncs[k.Phase] = syncs[k.Phase] || k.Op == "fsync"
 	}
-	fired := got.Tested + got.Coverage.Unverified // a busy host may keep the probe from verifying the fault
+	fired := got.Tested + got.Coverage.Unverified // on a busy host, a fault may be injected but not verified
 	if !syncs[crashtest.Load] || !syncs[crashtest.Recovery] || !syncs[crashtest.Start] || fired != 1 {
 		t.Errorf("phases with an fsync: %v; %d points fired; %s", syncs, fired, got.Coverage)
 	}

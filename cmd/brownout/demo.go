@@ -23,7 +23,8 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// demo runs the quickstart scenario. It prints an introduction before the run, and suggests the next commands after it.
+// runDemo implements "brownout demo", which runs the quickstart scenario. It prints an introduction before the run, and
+// suggests the next commands after it.
 func demo(ctx context.Context, opt runOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {

@@ -130,8 +130,8 @@ the observation early and prints the diagnosis.`,
 	return cmd
 }
 
-// processArgs parses the comma-separated lists of --pid and --cgroup. Positional arguments extend those lists. If both
-// flags are set, a numeric argument is a pid.
+// parseProcessArgs parses the comma-separated lists of --pid and --cgroup. Positional arguments extend those lists. If
+// both flags are set, a numeric argument is a pid.
 func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
 	for _, arg := range args {
 		if len(cgroupLists) == 0 || (len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "") {

@@ -38,7 +38,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	onlyWatching.Store(true)
 	if opt.length > 0 {
 		var cancel context.CancelFunc
-		// not WithTimeout: a deadline would fail a request just before ctx.Err reports it
+		// Use a timer instead of context.WithTimeout, because a deadline would fail a request just before ctx.Err
+		// reports the expiry.
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer time.AfterFunc(opt.length, cancel).Stop()
@@ -76,7 +77,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 		case now.Known:
 			printed = true
 			current := fingerprint(now.Diagnosis)
-			// require two equal polls: in its first half second, a fault may look like a different one
+			// Wait for the same diagnosis in two consecutive polls. In its first half second, a fault may look like a
+			// different fault.
 			if current != previous {
 				previous = current
 				break
@@ -99,7 +101,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	}
 }
 
-// fingerprint returns the parts of a diagnosis that must change for it to be printed again.
+// diagnosisFingerprint returns the parts of a diagnosis that must change for the diagnosis to be printed again.
 func fingerprint(d run.Diagnosis) string {
 	words := []string{string(d.Answer)}
 	for _, s := range d.Suspects {

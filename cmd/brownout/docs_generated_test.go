@@ -19,7 +19,7 @@ func TestGeneratedCommands(t *testing.T) {
 	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(rootCommand()))
 }
 
-// commandSections describes the commands below parent, in alphabetical order.
+// commandSections returns a Markdown section for each subcommand of parent, in alphabetical order.
 func commandSections(parent *cobra.Command) string {
 	var sections []string
 	for _, cmd := range parent.Commands() {

@@ -44,8 +44,7 @@ var (
 	scenarioNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )
 
-// TestDocsShowCommandsThatExist checks that every command, flag and built-in scenario in the documentation's brownout
-// command lines exists.
+// Every command, flag and built-in scenario that appears in a brownout command line in the documentation must exist.
 func TestDocsShowCommandsThatExist(t *testing.T) {
 	docs, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {

@@ -14,6 +14,8 @@ import (
 	"brownout/internal/telemetry/stacks"
 )
 
+// runDoctor implements "brownout doctor", which prints the faults that this host can inject. If measure is set, it also
+// runs a self-test that injects and measures a sample of them.
 func doctor(ctx context.Context, format string, measure bool) error {
 	o, err := newOutput(format)
 	if err != nil {
@@ -26,7 +28,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 			available++
 		}
 	}
-	// Sample the host's noise before the self-test, whose own load would dominate the sample.
+	// Measure the host's background load before the self-test, whose own load would dominate the measurement.
 	noise, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
 		fmt.Fprintf(o.diag, "host noise not measured: %v\n", err)
@@ -114,8 +116,8 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	return nil
 }
 
-// A doctorRow is one element of doctor's JSON output: this host's support for one kind of fault. Host is the host's
-// noise shortly before the self-test, or nil if it could not be measured.
+// A doctorRow is one element of the JSON output of "brownout doctor": this host's support for one kind of fault. Host
+// is the host's background load shortly before the self-test, or nil if it could not be measured.
 type doctorRow struct {
 	faults.Row
 	Host *telemetry.Now `json:"host"`
@@ -141,7 +143,8 @@ func formatAccuracy(r faults.Row) string {
 	return fmt.Sprintf("%s: %s (%+.1f %%, n=%d)", r.Requested, r.MeasuredP50, r.ErrorPct, r.N)
 }
 
-// doctorNote formats a row's alternative providers, its problem and its remedy.
+// formatDoctorNote formats the last column of a row: the other mechanisms that can inject the fault, the problem and
+// its remedy.
 func doctorNote(r faults.Row) string {
 	note := r.Why
 	if r.Others != nil {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/undo"
 )
 
-// hostPolicies describes each of the host's security policies that affects a run.
+// describeSecurityPolicies returns a line for each of the host's security policies that affects a run.
 func hostPolicies() (lines []string) {
 	if lsm.AppArmorEnabled() && os.Geteuid() == 0 {
 		if err := probeAppArmorNamespace(); err != nil {
@@ -35,12 +35,14 @@ func hostPolicies() (lines []string) {
 	return lines
 }
 
-// sysctl returns the value of a kernel parameter, or "" if the kernel does not have it.
+// readSysctl returns the value of a kernel parameter, or "" if the kernel does not have it.
 func sysctl(path string) string {
 	value, _ := os.ReadFile("/proc/sys/" + path)
 	return strings.TrimSpace(string(value))
 }
 
+// probeAppArmorNamespace creates and removes an AppArmor namespace, and returns an error if the host does not allow
+// that.
 func probeAppArmorNamespace() error {
 	owner, err := undo.Self("probe")
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"brownout/internal/livecluster"
 )
 
+// runDown implements "brownout down", which stops the named cluster.
 func down(ctx context.Context, name string) error {
 	r, err := livecluster.Connect(name)
 	if err != nil {

@@ -13,15 +13,16 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// A dry run must finish within 5 s and 500 MB. Validation rejects the known kinds of oversized input, with their line
-// numbers. These limits catch the rest, such as expensive work in a library. They are lower than the goal because usage
-// can grow between two checks.
+// These are the resource limits of --dry-run, which must finish within 5 s and 500 MB. Validation rejects the known
+// kinds of oversized input, with their line numbers. These limits catch the other kinds, such as input that causes
+// expensive work in a library. They are lower than 5 s and 500 MB because usage can grow between two checks.
 const (
 	dryRunMaxCPU        = 4 * time.Second
 	dryRunMaxStall      = 3 * time.Second
 	dryRunMaxMemory     = 224 << 20
 	dryRunCheckInterval = 10 * time.Millisecond
-	// CPU time that counts as progress; more than the budget checks use during a stall
+	// dryRunProgressCPU is the CPU time above which a dry run counts as making progress. It is more than the periodic
+	// checks of the limits use while the dry run is stalled.
 	dryRunIdleCPU      = 200 * time.Millisecond
 	dryRunUnlimitedEnv = "BROWNOUT_DRY_RUN_UNLIMITED"
 )
@@ -38,10 +39,11 @@ type dryRunBudget struct {
 	stallTime time.Duration
 }
 
-// exceeded describes the limit that the process has exceeded, or returns "". Call it once per tick.
+// exceededLimit describes the limit that the process has exceeded, or returns "" if it is within all limits. Call it
+// once per dryRunCheckInterval.
 func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, printing bool) string {
 	b.stallTime += dryRunCheckInterval
-	// printing is no stall, because a pager may block the output
+	// A process that is printing does not count as stalled, because a pager may block its output.
 	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing {
 		b.stallTime = 0
 		b.allocated = allocated
@@ -58,17 +60,18 @@ func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, pri
 	return ""
 }
 
-// limitDryRun exits the process if cmd is a dry run of files and exceeds its budget. A dry run has nothing to clean up.
+// limitDryRun starts enforcing the resource limits if cmd is a dry run of scenario files. Exceeding a limit exits the
+// process immediately, which is safe because a dry run has nothing to clean up.
 func limitDryRun(cmd *cobra.Command, files []string) {
 	dry, _ := cmd.Flags().GetBool("dry-run") // false if the command has no such flag
-	// "brownout test" starts the watch itself, after it has counted the matching files
+	// "brownout test" calls watchDryRun itself, after it has counted the matching files.
 	if dry && len(files) > 0 && cmd.Name() != "test" {
 		watchDryRun(files, len(files))
 	}
 }
 
-// watchDryRun enforces the budget for n scenario files in the background. files are the user's arguments, for the error
-// message.
+// watchDryRun starts a goroutine that exits the process if it exceeds the resource limits for n scenario files. files
+// are the user's arguments, which the error message names.
 func watchDryRun(files []string, n int) {
 	if os.Getenv(dryRunUnlimitedEnv) != "" {
 		return

@@ -37,7 +37,7 @@ expect:
 seed: 3
 `
 
-// brownoutIn runs the CLI in dir and returns its stdout, stderr and exit code.
+// runBrownoutIn runs the CLI in dir and returns its stdout, stderr and exit code.
 func brownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := cliCommand(t.Context(), dir, args...)
@@ -50,6 +50,8 @@ func brownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
+// writeScenario writes text to scenario.yaml in a new temporary directory, and returns the directory and the file's
+// path.
 func writeScenario(t *testing.T, text string) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -81,7 +83,7 @@ func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 }
 
 // checkTraceExplainsSlowFsync checks the output of "brownout trace" for a run that added 20 ms to the leader's fsync.
-// Unless the host was quiet, it does not compare latencies between phases.
+// It compares latencies between phases only if quiet is true, which means that the host had no other significant load.
 func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "-o", "json")

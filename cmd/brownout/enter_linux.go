@@ -7,6 +7,8 @@ import (
 	"brownout/internal/livecluster"
 )
 
+// runEnter implements "brownout enter". It runs argv in the namespaces of a node of the named cluster, and returns a
+// nonzero exit code as an error.
 func enter(ctx context.Context, name, node string, argv []string) error {
 	if err := needRoot("enter"); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestEnterDuringARun also checks that commands that change a cluster cannot reach the run.
+// The test also checks that "brownout down", which changes a cluster, cannot stop the cluster of a run in progress.
 func TestEnterDuringARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

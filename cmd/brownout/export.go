@@ -91,13 +91,15 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 	return nil
 }
 
-// isSweepResult reports whether dir contains the HTML page of a sweep, and therefore its table too.
+// isSweepDir reports whether dir holds the results of "brownout sweep". It looks for the HTML page, which is written
+// together with the table.
 func isSweepResult(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, sweeppage.File))
 	return err == nil
 }
 
-// expandRunDirs resolves arguments to run directories. A sweep or a directory of runs expands to all the runs in it.
+// expandRunDirs resolves arguments to run directories. The output directory of "brownout sweep", or any other directory
+// of runs, expands to all the runs in it.
 func expandRunDirs(words []string) (dirs []string, err error) {
 	for _, word := range words {
 		sweepDirs, err := sweep.RunDirs(word)
@@ -124,7 +126,8 @@ func expandRunDirs(words []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// readOrJudgeResult reads a run's result. If the run has none because it was killed, it judges the run.
+// readOrJudgeResult reads a run's result. If the run has no result because it was killed, the result is computed from
+// the run's other files.
 func readOrJudgeResult(ctx context.Context, dir string) (run.Result, error) {
 	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, fs.ErrNotExist) {

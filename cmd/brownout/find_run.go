@@ -11,8 +11,8 @@ import (
 	"brownout/scenarios"
 )
 
-// findRun resolves word to a run directory, like [run.Find] in ./runs. word may also be a scenario, which selects the
-// latest run of that scenario.
+// findRun resolves ref, such as "latest" or a run id, to a run directory, like [run.Find] in ./runs. ref may also be a
+// scenario, which selects the latest run of that scenario.
 func findRun(word string) (string, error) {
 	dir, err := run.Find(run.StoreDir, word)
 	if err == nil && !isFile(dir) {
@@ -34,6 +34,7 @@ func findRun(word string) (string, error) {
 	return "", err
 }
 
+// latestRunOf returns the directory of the latest run of a scenario. ids lists the stored runs, oldest first.
 func latestRunOf(scenario string, ids []string) (string, error) {
 	sc, _, err := scenarios.Load(scenario, nil)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The leader is slowed by a CPU quota. The first fix raises the quota, and the second moves the leadership. The fault
-// stays active through both, and is healed at its planned end.
+// A CPU quota slows the leader. The scenario then applies two mitigations, which it calls fixes: the first raises the
+// quota, and the second moves the leadership. The fault stays active through both, and is healed at its planned end.
 func TestExclusiveFixesTakeEffectAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -39,6 +39,7 @@ func printHelpRow(w io.Writer, indent int, name, description string) {
 	fmt.Fprintln(w, text.Wrap(line, width, indent))
 }
 
+// printFaultDescription prints the help for one kind of fault: an example, its parameters and how it is verified.
 func describeFault(w io.Writer, k plan.Kind) {
 	const indent = 16
 	row := func(name, description string) {

@@ -31,8 +31,8 @@ import (
 const hostileText = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::error::a\n \t::warning::b\r::notice::c " +
 	"##[error]d\n```\n# heading \x1b[35m\a\x7f\u009b\u202e\\"
 
-// hostileRun copies a recorded run into runs/ID of a new working directory. It inserts [hostileText] into every string
-// that comes from a user or a store.
+// newHostileRun copies a recorded run into runs/ID of a new working directory. It inserts [hostileText] into every
+// string that comes from a user or a store.
 func hostileRun(t *testing.T) (dir string, res run.Result) {
 	t.Helper()
 	recorded, err := filepath.Abs("../../internal/analysis/judge/testdata/violation")
@@ -91,7 +91,8 @@ var (
 
 func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 	dir, res := hostileRun(t)
-	// checkEscaped fails the test if text lacks the marker, contains a control character or matches markup.
+	// checkEscaped fails the test if text lacks the word MARK from hostileText, contains a control character or matches
+	// the pattern markup.
 	checkEscaped := func(what, text string, markup *regexp.Regexp) {
 		t.Helper()
 		if !strings.Contains(text, "MARK") {
@@ -211,7 +212,7 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 	}
 }
 
-// A command that writes to the process's streams directly bypasses the escaping.
+// A command that wrote to os.Stdout or os.Stderr directly would bypass the escaping of control sequences.
 func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
 	direct := regexp.MustCompile(`fmt\.Print|\bFprint\w*\(os\.Std|os\.Std(out|err)\.Write|NewEncoder\(os\.Std`)
 	files, _ := filepath.Glob("*.go")

@@ -53,6 +53,8 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the 
 	return cmd
 }
 
+// runHunt implements "brownout hunt", which injects random faults into the store of the scenario in file until the
+// store violates a guarantee.
 func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -87,7 +89,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if !opt.noActions {
 		h.Generator.UseActions(s.isValidTimeline)
 	}
-	if !opt.noTriggers && s.hostSupports("power.loss") { // triggers need slowfs, which is available if power.loss is
+	// Triggers start a fault at a file operation. They need the FUSE file system slowfs, which is available if the
+	// fault power.loss is.
+	if !opt.noTriggers && s.hostSupports("power.loss") {
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
@@ -107,13 +111,14 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	})
 }
 
-// choosesWorkload reports whether a --set override determines the workload's operations.
+// overridesWorkloadOps reports whether a --set override determines the workload's operations.
 func choosesWorkload(set string) bool {
 	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
 		strings.HasPrefix(set, "workload=")
 }
 
-// A huntTestbed executes the runs of a hunt or a crashtest, based on a scenario file and the user's overrides.
+// A searchTestbed executes the runs of "brownout hunt" or "brownout crashtest", based on a scenario file and the user's
+// overrides.
 type huntTestbed struct {
 	o      *output
 	file   string
@@ -121,11 +126,13 @@ type huntTestbed struct {
 	series *runner.Series
 }
 
+// Source returns the text of the scenario for c, with the additional overrides in more.
 func (b huntTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
 	_, source, err := scenarios.Load(b.file, append(c.Set(b.set), more...))
 	return source, err
 }
 
+// Run executes one run of the search and returns its result.
 func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 	sc, source, err := scenarios.Load(b.file, append(r.Set(b.set), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
@@ -150,7 +157,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
-		if !r.Again { // a repeated run would print the same warning again
+		if !r.Again { // a run that reproduces a failure would print the same warning again
 			fmt.Fprintln(b.o.diag, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
@@ -173,6 +180,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	return done.Result, nil
 }
 
+// Judge recomputes the result of the run in dir, without diagnosing slowdowns.
 func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 	return runner.Judge(ctx, dir, judge.Options{SkipDiagnosis: func(run.Result) bool { return true }})
 }

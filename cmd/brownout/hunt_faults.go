@@ -8,7 +8,7 @@ import (
 	"brownout/internal/target"
 )
 
-// generator returns the generator of a hunt's faults.
+// newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
 func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
 		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
@@ -23,8 +23,8 @@ func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 	return g
 }
 
-// mustSurviveClockSteps reports whether a hunt may step the nodes' wall clocks. It may if the store's documented
-// guarantees do not depend on the wall clock.
+// mustSurviveClockSteps reports whether the random faults may make the nodes' wall clocks jump. They may if the store's
+// documented guarantees do not depend on the wall clock.
 func (s *search) mustSurviveClockSteps() bool {
 	t := s.base.Target
 	k, _ := target.Named(t.Kind)

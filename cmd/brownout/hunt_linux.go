@@ -15,15 +15,15 @@ import (
 	"brownout/internal/testbed"
 )
 
-// hostFaultSupport returns a function that reports whether this host can inject a kind of fault. Each kind is probed on
-// first use.
+// newFaultSupportCheck returns a function that reports whether this host can inject a kind of fault. Each kind is
+// probed on first use.
 func hostFaultSupport(ctx context.Context) (func(kind string) bool, error) {
 	hasNodes := cluster.Probe(ctx) == nil
 	probing := context.WithoutCancel(ctx) // an interrupt must not be mistaken for a missing feature
 	supported := map[string]func() bool{}
 	for _, k := range plan.Kinds {
 		provider := ""
-		if k.Name == "clock.skew" { // the default provider works only with kvserver
+		if k.Name == "clock.skew" { // the default mechanism for clock skew works only with kvserver
 			provider = "vdso"
 		}
 		supported[k.Name] = sync.OnceValue(func() bool { return faults.Supported(probing, k.Name, provider) })
@@ -31,8 +31,9 @@ func hostFaultSupport(ctx context.Context) (func(kind string) bool, error) {
 	return func(kind string) bool { return hasNodes && supported[kind] != nil && supported[kind]() }, context.Cause(ctx)
 }
 
-// hostUsage returns a function that measures the usage of the CPUs that brownout may run on, since its previous call.
-// It reports a memory shortage once half of the initially available memory is in use.
+// newHostUsageSampler returns a function that measures the usage of the CPUs that brownout may run on, since the
+// function's previous call. That function reports a memory shortage once half of the initially available memory is in
+// use.
 func hostUsage() func() hunt.HostUsage {
 	before, _ := proc.ReadHost() // if /proc is unreadable, runs cannot start anyway
 	atStart, _ := proc.ReadMemInfo()
@@ -51,8 +52,8 @@ func hostUsage() func() hunt.HostUsage {
 
 func maxClusters(p *plan.Plan) int { return testbed.MaxClusters(p) }
 
-// diskFull reports whether the file system of dir is so full that a store may have run out of space. kvserver and etcd
-// allocate their logs 64 MiB at a time.
+// isDiskFull reports whether the file system of dir is so full that a store may have run out of space. kvserver and
+// etcd allocate their logs 64 MiB at a time.
 func diskFull(dir string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(dir, &st) == nil && st.Bavail*uint64(st.Bsize) < 64<<20

@@ -14,8 +14,8 @@ import (
 	"brownout/scenarios"
 )
 
-// TestHuntFindsAPlantedBug uses a bug that appears immediately. The hunt must reproduce it, write a valid scenario for
-// it, and leave no other files.
+// The test enables a bug in kvserver that appears immediately. "brownout hunt" must reproduce the bug, write a valid
+// scenario for it, and leave no other files.
 func TestHuntFindsAPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -48,7 +48,8 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	}
 }
 
-// The test runs a plan that a hunt found. The slow disk gives reads time to arrive while the leader shuts down.
+// The test injects faults with which "brownout hunt" once found a bug. The slow disk gives reads time to arrive while
+// the leader shuts down.
 func TestLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

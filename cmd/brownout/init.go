@@ -115,7 +115,8 @@ func initScenario(file string, opt initOptions) error {
 	return nil
 }
 
-// source returns the text of the new scenario and what must be installed before it can run.
+// scenarioSource returns the text of the new scenario, and advice on what must be installed before the scenario can
+// run.
 func (opt initOptions) source(file string) (source []byte, install string, err error) {
 	if opt.compose != nil || opt.images != nil || opt.target == compose.Kind.Name {
 		source, imageCommands, err := opt.composeStarter(file)
@@ -203,7 +204,7 @@ func scenarioName(file string) string {
 	return name
 }
 
-// asScenarioFile returns file in a form that "brownout run" cannot mistake for a built-in scenario or a flag.
+// unambiguousScenarioPath returns file in a form that "brownout run" cannot mistake for a built-in scenario or a flag.
 func asScenarioFile(file string) string {
 	if _, builtin := scenarios.Get(file); builtin || strings.HasPrefix(file, "-") {
 		return "./" + file

@@ -20,7 +20,7 @@ import (
 //go:embed init_compose.yaml.tmpl
 var composeTemplate string
 
-// composeStarter returns a scenario for a compose file, and the commands that produce its missing images.
+// starterFromCompose returns a scenario for a Docker Compose file, and the commands that produce its missing images.
 func (opt initOptions) composeStarter(file string) (source []byte, imageCommands []string, err error) {
 	if opt.from != "" || (opt.target != "" && opt.target != compose.Kind.Name) {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
@@ -87,7 +87,7 @@ func firstExisting(dir string, names ...string) string {
 	return ""
 }
 
-// draftSummary describes which services a draft scenario injects faults into, and which load it uses.
+// describeDraft describes which services a generated scenario injects faults into, and which load it uses.
 func draftSummary(d compose.Draft) string {
 	var victims []string
 	for _, v := range d.Victims {
@@ -103,7 +103,8 @@ func draftSummary(d compose.Draft) string {
 	return fmt.Sprintf("The faults are on %s. The load %s.", strings.Join(victims, ", "), load)
 }
 
-// starterFaults returns timeline entries that slow each stateful service in turn, and then kill or pause the first.
+// starterFaults returns the YAML timeline entries of a generated scenario. They slow each stateful service in turn, and
+// then kill or pause the first of those services.
 func starterFaults(d compose.Draft) (faults []string) {
 	add := func(format, on string) {
 		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, yamlText(on)))

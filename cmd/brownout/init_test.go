@@ -12,7 +12,7 @@ import (
 func TestStarterScenariosAreValid(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {
-		if def.Name == "compose" { // needs a compose file; see TestInitCompose
+		if def.Name == "compose" { // this target needs a Docker Compose file; see compose_linux_test.go
 			continue
 		}
 		source, err := starterScenario("a.yaml", def)

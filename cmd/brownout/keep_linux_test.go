@@ -18,7 +18,7 @@ import (
 	"brownout/internal/runner"
 )
 
-// Without a terminal, the nodes must stop with the run, despite --keep.
+// Without a terminal, the nodes must stop when the run ends, even if --keep asks to leave them running.
 func TestViolationStopsRunAndNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

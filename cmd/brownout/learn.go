@@ -49,7 +49,7 @@ lesson as a test.`,
 		})
 }
 
-// lessonNames returns all arguments that "brownout learn" accepts.
+// lessonNames returns the names by which "brownout learn" selects one of its guided examples.
 func lessonNames() []string {
 	all := lessons.Names()
 	for _, l := range lessons.All {
@@ -73,7 +73,7 @@ func listLessons(o *output) error {
 	return nil
 }
 
-// learn runs a lesson and explains each phase as it happens.
+// runLesson runs one guided example of "brownout learn", and explains each phase as it happens.
 func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
 	o.term.Details = opt.details
 	opt.onViolation = "stop"

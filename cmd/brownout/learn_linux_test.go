@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A lesson must explain its baseline, fault and fix phases, in that order.
+// "brownout learn" must explain the baseline, the fault and the fix of its guided example, in that order.
 func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -36,7 +36,7 @@ func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 	if code != res.ExitCode {
 		t.Errorf("exit %d, of a run that came to %d", code, res.ExitCode)
 	}
-	// The lesson expects latencies and a diagnosis, and a busy host changes both.
+	// The example's scenario expects certain latencies and a certain diagnosis, and a busy host changes both.
 	if !hostWasBusy(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}

@@ -41,7 +41,7 @@ seed: 1
 `
 
 // BenchmarkLongRun measures real runs at 3000 operations a second. Peak memory is that of the largest process, as
-// time(1) reports it. ten_times takes 3 minutes, ten_minutes takes 11.
+// time(1) reports it. The sub-benchmark ten_times takes 3 minutes, and ten_minutes takes 11 minutes.
 func BenchmarkLongRun(b *testing.B) {
 	needs.Host(b, needs.Root)
 	b.Run("ten_times", func(b *testing.B) {

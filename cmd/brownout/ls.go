@@ -26,9 +26,10 @@ func lsCommand() *cobra.Command {
 type runRow struct {
 	Run      string `json:"run"`
 	Scenario string `json:"scenario"`
-	Verdict  string `json:"verdict"` // a run.Verdict, "not judged", or "up" for a running cluster
-	Why      string `json:"why"`
-	Dir      string `json:"dir"`
+	// a run.Verdict, "not judged" for a run without a result, or "up" for a running cluster
+	Verdict string `json:"verdict"`
+	Why     string `json:"why"`
+	Dir     string `json:"dir"`
 
 	Notes []string `json:"notes,omitempty"` // warnings, and notes on the store's guarantees
 }

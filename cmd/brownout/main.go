@@ -19,7 +19,7 @@ import (
 // version is set by the Makefile.
 var version = "dev"
 
-// Exit codes that do not come from a verdict. [run.Verdict] defines the others, and exitCodesHelp lists them all.
+// These exit codes do not come from a verdict. [run.Verdict] defines the other codes, and exitCodesHelp lists them all.
 const (
 	exitUsage       = runner.ExitUsage
 	exitUnsupported = runner.ExitUnsupported
@@ -86,7 +86,7 @@ type silentError struct{ code int }
 
 func (s *silentError) Error() string { return fmt.Sprintf("exit %d", s.code) }
 
-// exitCode maps an error to the documented exit code. It also prints the error, which commands leave to this function.
+// exitCode maps an error to the documented exit code. It also prints the error, so commands do not print their own.
 func exitCode(err error) int {
 	if err == nil {
 		return 0

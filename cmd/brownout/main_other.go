@@ -16,7 +16,7 @@ var errNeedsLinux = runner.ErrNeedsLinux
 
 func terminalWidth(*os.File) int { return 0 }
 
-func isForeground(*os.File) bool { return false } // there is no live view without Linux
+func isForeground(*os.File) bool { return false } // the full-screen display of a run exists only on Linux
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
 func try(context.Context, *output, string, upOptions) error         { return errNeedsLinux }

@@ -20,9 +20,9 @@ import (
 	"brownout/scenarios"
 )
 
-// The test matrix combines each command with the rows of target.Defs, program.Protocols, catalog.Workloads and
-// metric.Statistics, and with the load sources and node layouts below. Each cell must either pass validation, or be
-// rejected for a reason that is inherent in the combination.
+// The test matrix combines each command with every entry of target.Defs, program.Protocols, catalog.Workloads and
+// metric.Statistics, and with the load sources and node layouts below. Each combination, called a cell, must either
+// pass validation or be rejected for a reason that is inherent in the combination.
 
 const (
 	openLoop   = "load: {rate: 20/s, clients: 4}"
@@ -30,10 +30,11 @@ const (
 	loadTool   = "command: sleep 9"
 )
 
-// A nodeLayout is one arrangement of nodes. fields holds its YAML fields for target, and replica selects a node for the
-// fault.
+// A nodeLayout is one arrangement of nodes. fields holds its YAML fields for the scenario's target section, and replica
+// selects the node that gets the fault.
 type nodeLayout struct{ name, fields, replica string }
 
+// layoutsOf returns the arrangements of nodes that the test uses for a kind of target.
 func layoutsOf(kind string) []nodeLayout {
 	switch kind {
 	case plan.ExecKind:
@@ -100,7 +101,8 @@ timeline:
 `, s.kind, fields, load, s.layout.replica)
 }
 
-// refusal returns a substring of the error with which every command must reject the scenario, or "" if it is valid.
+// expectedError returns a substring of the error with which every command must reject the scenario, or "" if the
+// scenario is valid.
 func (s matrixScenario) refusal() string {
 	def, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
 	supported := plan.ProtocolOf(s.client).Workloads
@@ -115,11 +117,12 @@ func (s matrixScenario) refusal() string {
 	return ""
 }
 
-// A matrixCommand is a command line of the matrix. It validates system.yaml, cell.yaml or sweep.yaml. cell.yaml has the
-// statistic as an expectation, and sweep.yaml has it as a limit.
+// A matrixCommand is one command line of the test matrix. It validates system.yaml, cell.yaml or sweep.yaml. All three
+// files hold the same scenario, but cell.yaml adds an expectation on the statistic under test, and sweep.yaml adds a
+// limit on it.
 type matrixCommand struct {
 	args          []string
-	usesStatistic bool // whether the command uses the statistic
+	usesStatistic bool // whether the command uses the statistic under test, such as a latency percentile
 	use           metric.Use
 }
 
@@ -159,7 +162,7 @@ func (c matrixCommand) validate(t *testing.T) error {
 	return nil
 }
 
-// refusal returns the reason why the command cannot use the statistic on system.yaml, or "".
+// expectedError returns the reason why the command cannot use stat with the scenario in system.yaml, or "" if it can.
 func (c matrixCommand) refusal(t *testing.T, stat metric.Statistic) string {
 	sc, _, err := scenarios.Load("system.yaml", nil)
 	if err != nil {
@@ -192,7 +195,7 @@ func writeMatrixFile(t *testing.T, name, text string) {
 type matrixCell struct {
 	matrixScenario
 	stat    metric.Statistic
-	command int // index into the result of matrixCommands
+	command int // index into the slice that matrixCommands returns
 }
 
 func allCells() (all []matrixCell) {
@@ -208,8 +211,8 @@ func allCells() (all []matrixCell) {
 	return all
 }
 
-// pairs returns all pairs of the cell's coordinates. A cell whose scenario is rejected has separate pairs, so that it
-// does not count as covering those of valid cells.
+// parameterPairs returns every pair of the cell's parameter values, such as its command and its workload. A cell whose
+// scenario is rejected has separate pairs, so that it does not count as covering the pairs of valid cells.
 func (c matrixCell) pairs() (all [][2]string) {
 	command := fmt.Sprint("command ", c.command)
 	if c.refusal() != "" {
@@ -227,7 +230,7 @@ func (c matrixCell) pairs() (all [][2]string) {
 	return all
 }
 
-// pairwiseSample greedily selects a small set of cells that covers all pairs of coordinates.
+// pairwiseSample greedily selects a small set of cells in which every pair of parameter values occurs at least once.
 func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
@@ -249,7 +252,8 @@ func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
 	return sample
 }
 
-// check validates the cell, and reports whether the command accepted its statistic.
+// check runs the cell's command as a dry run, and fails the test unless the outcome is as expected. It reports whether
+// the command is expected to use and accept the cell's statistic.
 func (c matrixCell) check(t *testing.T) (measured bool) {
 	condition := fmt.Sprintf("['%s %s']\n", c.stat.Example, c.stat.Limit)
 	const vary = "vary: {'timeline.faults[0].disk.delay.add': [5ms, 9ms]}\n"
@@ -270,7 +274,8 @@ func (c matrixCell) check(t *testing.T) (measured bool) {
 	return want == "" && command.usesStatistic
 }
 
-// By default, the test validates a sample that covers every pair of coordinates. "make bugs" validates every cell.
+// By default, the test validates a sample of combinations in which every pair of features occurs. "make bugs" validates
+// every combination.
 func TestFeaturesCombine(t *testing.T) {
 	if testing.Short() {
 		t.Skip("validates hundreds of cells: left out by -short")

@@ -48,13 +48,14 @@ at best inconclusive (4).`,
 	return cmd
 }
 
-// shardFlag adds --shard to a command.
+// addShardFlag adds the flag --shard, which selects the part of a command's work that this machine runs.
 func shardFlag(cmd *cobra.Command, value *string) {
 	cmd.Flags().StringVar(value, "shard", "",
 		"shard to run, such as 2/4 (default: from the job scheduler's environment)")
 }
 
-// shardOf returns the shard selected by the --shard flag or, by default, by the job scheduler's environment.
+// resolveShard returns the part of the work that this machine runs. The --shard flag selects it or, by default, the job
+// scheduler's environment does.
 func shardOf(flag string) (shard.Shard, error) {
 	s, err := shard.Of(flag, os.Getenv)
 	if err != nil {
@@ -63,7 +64,8 @@ func shardOf(flag string) (shard.Shard, error) {
 	return s, nil
 }
 
-// A merger merges the shards of one command. file is the name of the file that marks a shard directory of that command.
+// A shardMerger merges the results of one command whose work was split across machines. markerFile is the name of the
+// file that identifies an output directory of that command.
 type merger struct {
 	command, file string
 	merge         func(o *output, dirs []string, opt mergeOptions) error
@@ -76,6 +78,8 @@ var mergers = []merger{
 	{"test", suite.StateFile, mergeTests},
 }
 
+// runMerge implements "brownout merge". It determines which command wrote most of the results in dirs, and merges the
+// results of that command.
 func merge(dirs []string, opt mergeOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -116,7 +120,7 @@ func merge(dirs []string, opt mergeOptions) error {
 	return mergers[best].merge(o, found[best], opt)
 }
 
-// sameDir returns a predicate that reports whether a path refers to dir.
+// matchesDir returns a predicate that reports whether a path refers to dir.
 func sameDir(dir string) func(string) bool {
 	want, err := os.Stat(dir)
 	return func(path string) bool {
@@ -132,7 +136,8 @@ func (o *output) warn(lines ...string) {
 	}
 }
 
-// gatherShards reads the shards in dirs, warns about skipped and missing shards, and creates the output directory.
+// gatherShards reads the partial results (shards) in dirs, warns about skipped and missing shards, and creates the
+// output directory.
 func gatherShards[T any](
 	o *output, dirs []string, out string, read func(string) (T, shard.Identity, error),
 ) (shard.Set[T], error) {

@@ -12,7 +12,7 @@ import (
 // waitTimeout limits waits in tests that could otherwise hang.
 const waitTimeout = time.Minute
 
-// tookEffect reports whether a fault was verified, or was measured above its requested intensity.
+// faultTookEffect reports whether a fault was verified, or was measured above its requested intensity.
 func tookEffect(f run.Fault) bool {
 	return f.Bit == run.BitYes || runtest.Overshot(f.Requested, f.Measured)
 }
@@ -23,9 +23,9 @@ func hostWasBusy(res run.Result) bool {
 		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.Unsteady, run.LoadNotSent}, res.Reason)
 }
 
-// wantPass checks the verdict of a run on a correct store. It also accepts an inconclusive verdict if the run has
-// evidence of a busy host, which makes runs inconclusive by design. The caller should still check the results that do
-// not depend on timing.
+// expectPass fails the test unless a run on a correct store passed. It also accepts an inconclusive verdict if the run
+// has evidence of a busy host, which makes runs inconclusive by design. The caller should still check the results that
+// do not depend on timing.
 func wantPass(t *testing.T, res run.Result) {
 	t.Helper()
 	overshot := res.Reason == run.FaultNotSeen &&

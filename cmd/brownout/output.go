@@ -18,14 +18,14 @@ import (
 	"brownout/internal/report/text"
 )
 
-// An output holds a command's output streams: results go to out, and progress messages and errors go to diag.
+// An output holds a command's output streams: results go to out, and progress messages and errors go to errOut.
 type output struct {
 	out, diag  io.Writer
 	diagWidth  int // column at which progress lines wrap; 0 disables wrapping
 	json       bool
 	term       text.Terminal // colour, width and detail settings for the results on out
-	tty        bool          // whether diag is a terminal on which lines can be redrawn
-	fullScreen bool          // whether a run may show the full-screen live view
+	tty        bool          // whether errOut is a terminal on which lines can be redrawn
+	fullScreen bool          // whether a run may show its progress in a full-screen display
 }
 
 // newOutput parses the value of --output, and detects terminal and colour support.
@@ -49,7 +49,7 @@ func newOutput(format string) (*output, error) {
 	return o, nil
 }
 
-// withOutput adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
+// withOutputFlag adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
 // describes what -o json prints, if that differs from the text.
 func withOutput(
 	cmd *cobra.Command, jsonNote string, run func(context.Context, *output, []string) error,
@@ -65,7 +65,8 @@ func withOutput(
 	return cmd
 }
 
-// allowFullScreen enables the full-screen live view if the process runs in the foreground of an interactive terminal.
+// allowFullScreen enables the full-screen display of a run's progress if the process runs in the foreground of an
+// interactive terminal.
 func (o *output) allowFullScreen() {
 	o.fullScreen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) &&
 		isForeground(os.Stdin)
@@ -89,7 +90,7 @@ var (
 	stderr = escape.NewWriter(os.Stderr)
 )
 
-// stdoutFile records the first failed write to stdout, so that a command does not exit with 0 when the disk is full.
+// trackedStdout records the first failed write to stdout, so that a command does not exit with 0 when the disk is full.
 var stdoutFile = &trackingWriter{w: os.Stdout}
 
 // A trackingWriter records whether it has been written to, and its first write error.

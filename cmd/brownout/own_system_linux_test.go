@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestExternalYourOwnSystemGuide follows the first part of docs/targets/your-own-system.md in a copy of the example.
-// The first run must find lost writes, and the run after the fix must find none.
+// The test follows the first part of docs/targets/your-own-system.md in a copy of the example. The first run must find
+// lost writes, and the run after the fix must find none.
 func TestExternalYourOwnSystemGuide(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)

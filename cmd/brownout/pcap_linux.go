@@ -12,6 +12,7 @@ import (
 	"brownout/internal/run/owner"
 )
 
+// runPcap implements "brownout pcap", which captures the packets between a pair of nodes such as "n1-n2".
 func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	info, err := runningClusterInfo(ctx, opt.cluster, "pcap")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/livecluster"
 )
 
+// runProbe implements "brownout probe", which measures the network link between the nodes a and b.
 func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -51,8 +52,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	return nil
 }
 
-// runningClusterInfo returns the description of the running cluster called name. It needs root, and names command in
-// the error if that is missing.
+// runningClusterInfo returns the description of the running cluster called name. Without root privileges, it returns an
+// error that names command.
 func runningClusterInfo(ctx context.Context, name, command string) (livecluster.Info, error) {
 	if err := needRoot(command); err != nil {
 		return livecluster.Info{}, err

@@ -13,18 +13,18 @@ import (
 	"brownout/internal/workload"
 )
 
-// A progress prints one line per event of a run and, on a terminal, a status line that is redrawn.
+// A progressPrinter prints one line per event of a run and, on a terminal, a status line that is redrawn.
 type progress struct {
 	mu    sync.Mutex
 	o     *output
 	label string // prefix of each line, if the command makes several runs
 	drawn bool   // whether the status line is currently on the terminal
 
-	holding bool // whether lines are buffered in held instead of printed
+	holding bool // whether lines are collected in buffer instead of being printed
 	held    bytes.Buffer
 }
 
-// newProgress returns the progress printer of a run. label identifies one of several runs.
+// newProgressPrinter returns the progress printer of a run. label identifies the run if a command makes several runs.
 func newProgress(o *output, label string) *progress {
 	if label != "" {
 		label += "  "
@@ -48,7 +48,7 @@ func (p *progress) event(e run.Event) {
 	if p.holding {
 		w = &p.held
 	}
-	at := "" // events before the load have no time: the run's clock starts with the load
+	at := "" // events before the load get no timestamp, because the run's clock starts with the load
 	if e.T > 0 {
 		at = fmt.Sprintf("%.1fs", float64(e.T)/1e9)
 	}
@@ -59,7 +59,8 @@ func (p *progress) event(e run.Event) {
 	fmt.Fprintln(w, line)
 }
 
-// hold buffers lines until release is called, so that the live view can use the terminal.
+// startBuffering buffers all further lines until stopBuffering is called, so that the full-screen display can use the
+// terminal.
 func (p *progress) hold() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,6 +68,7 @@ func (p *progress) hold() {
 	p.holding = true
 }
 
+// stopBuffering prints the buffered lines, and lets further lines be printed immediately.
 func (p *progress) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,6 +110,7 @@ func (p *progress) done() {
 	p.erase()
 }
 
+// eraseLocked erases the status line if it is visible. The caller must hold p.mu.
 func (p *progress) erase() {
 	if p.drawn {
 		p.o.redraw("")

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/analysis/judge"
 )
 
-// The histories that ship with porcupine must get the verdicts that porcupine's own tests expect.
+// The sample histories of the linearizability checker porcupine must get the verdicts that porcupine's own tests
+// expect.
 func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")

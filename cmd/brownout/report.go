@@ -75,7 +75,7 @@ func writeReport(dir, out string) (string, error) {
 	}
 	err := htmlpage.Write(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
-	// no error, or an error that does not concern the report's temporary file
+	// Return early if there is no error, or if the error does not concern the report's temporary file.
 	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.File) {
 		return path, err
 	}

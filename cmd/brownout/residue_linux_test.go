@@ -20,8 +20,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// cliCommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when it
-// is invoked under that name (see TestMain).
+// newCLICommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when
+// it is invoked under that name (see TestMain).
 func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Args[0] = "brownout"
@@ -30,7 +30,8 @@ func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// A footprint is the set of host resources of the kinds that a run could leave behind.
+// A resourceSet is a set of host resources of the kinds that a run could leave behind, such as processes, mounts and
+// cgroups. Each key describes one resource.
 type footprint map[string]bool
 
 // isBrownoutName reports whether a resource's name looks like one that brownout creates.
@@ -38,9 +39,9 @@ func isBrownoutName(name string) bool {
 	return strings.Contains(name, "bo-") || strings.Contains(name, "brownout") || strings.Contains(name, "slowfs")
 }
 
-// belongsToLiveRun reports whether a resource name or a process environment belongs to a run whose supervisor is still
-// alive. On a shared host, such a run is another test's or another user's. The resources of any dead supervisor count
-// as leftovers.
+// belongsToLiveRun reports whether a resource name or a process environment belongs to a run whose main brownout
+// process is still alive. On a shared host, such a run is another test's or another user's. The resources of any run
+// whose main process has exited count as leftovers.
 func belongsToLiveRun(text string) bool {
 	for _, m := range supervisorPIDPattern.FindAllStringSubmatch(text, -1) {
 		if _, err := os.Stat("/proc/" + m[1]); err == nil {
@@ -52,7 +53,8 @@ func belongsToLiveRun(text string) bool {
 
 var supervisorPIDPattern = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
-// hostFootprint returns the host's current footprint. It inspects the host directly, without the code under test.
+// listHostResources returns the host's current resources of the kinds that a run could leave behind. It inspects the
+// host directly, without the code under test.
 func hostFootprint(t *testing.T) footprint {
 	t.Helper()
 	f := footprint{}
@@ -173,8 +175,8 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledAtAnyInstantLeavesNothing kills the whole brownout process at random instants of a run that has faults of
-// every mechanism, and checks that no host resources remain.
+// The test kills brownout with SIGKILL at random instants of a run that uses every fault injection mechanism, and
+// checks that no host resources remain.
 func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -187,7 +189,8 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	if err := os.WriteFile(file, []byte(allMechanismsScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	seedOfInstants := uint64(time.Now().UnixNano()) // differs in each test run; a failure prints the time of the kill
+	// the seed differs in each test run; a failure prints the time of the kill
+	seedOfInstants := uint64(time.Now().UnixNano())
 	t.Logf("seed of the instants: %d", seedOfInstants)
 	instants := seed.Stream(seedOfInstants, "kill instants")
 	before := hostFootprint(t)
@@ -233,7 +236,7 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledDuringAHangLeavesNothing kills brownout while the leader's disk hangs.
+// The test kills brownout while a fault makes the leader's disk hang.
 func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -27,8 +27,8 @@ func (o *output) printResult(res run.Result, dir string) error {
 	return o.printVerdict(res)
 }
 
-// printFindings prints a result without its verdict, and tells the user where to find more detail. With -o json it prints
-// the whole result.
+// printFindings prints a result without its verdict, and the commands that show more detail. With -o json it prints the
+// whole result.
 func (o *output) printFindings(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
@@ -52,7 +52,8 @@ func (o *output) printVerdict(res run.Result) error {
 	return o.term.Verdict(o.out, res)
 }
 
-// ignoreClosedPipe returns nil if err is EPIPE, because a caller that has stopped reading may still want the exit code.
+// ignoreClosedPipe returns nil if err is EPIPE, and err otherwise. A parent process that has stopped reading the output
+// may still want the exit code of the verdict.
 func ignoreClosedPipe(err error) error {
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
@@ -65,7 +66,7 @@ func commandLine(args ...string) string {
 	return text.ShellWords(append([]string{os.Args[0]}, args...)...)
 }
 
-// rootCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
+// sudoCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
 // root.
 func rootCommandLine(args ...string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {

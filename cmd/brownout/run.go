@@ -32,16 +32,17 @@ type runOptions struct {
 	varySeed   bool
 	keep       bool
 	noStacks   bool
-	plain      bool // print plain lines instead of the live view
-	fullScreen bool // whether the command may show the full-screen live view
+	plain      bool // whether to print plain lines instead of the full-screen display
+	fullScreen bool // whether the command may show the full-screen display
 
-	onViolation string // stop or continue
+	onViolation string // what a run does when it detects a consistency violation: "stop" or "continue"
 	outputSet   bool
 	details     bool
-	epilogue    string // printed before the verdict of a run that completed
+	epilogue    string // text to print before the verdict of a run that completed
 }
 
-// noteFlags records which flags the user has set, for the flags whose value alone does not show that.
+// recordChangedFlags records whether the user has set --seed, --output and --nodes, which their values alone do not
+// show.
 func (opt *runOptions) noteFlags(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.outputSet = cmd.Flags().Changed("output")
@@ -102,7 +103,7 @@ func overrideFlags(cmd *cobra.Command, opt *runOptions) {
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 }
 
-// A loadedScenario is a resolved plan together with the source text of its scenario.
+// A loadedScenario is the execution plan of a scenario together with the scenario's source text.
 type loadedScenario struct {
 	plan            *plan.Plan
 	source          []byte
@@ -111,7 +112,8 @@ type loadedScenario struct {
 	noStacks bool
 }
 
-// loadScenario reads one scenario, applies the overrides and resolves it. seedOffset is added to its seed.
+// loadScenario reads one scenario, applies the overrides from the flags and resolves it into an execution plan.
+// seedOffset is added to its seed.
 func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, error) {
 	set := opt.set
 	if opt.target != "" {
@@ -184,17 +186,17 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	}
 	runs.Ended = func(outcome text.Outcome) {
 		if outcome.Err != nil {
-			exitCode(outcome.Err) // prints the error
+			exitCode(outcome.Err) // called only because it prints the error
 		}
 		if res := outcome.Result; res.Schema != "" {
 			if outcome.Code != exitInterrupted && outcome.Code != exitUnsupported {
 				fmt.Fprint(o.diag, opt.epilogue)
 			}
 			res.ExitCode = outcome.Code
-			_ = o.printVerdict(res) // stdoutFile records write errors
+			_ = o.printVerdict(res) // trackedStdout records write errors
 		}
 	}
-	surviveClosedPipes() // "| head" must not kill a run
+	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
 	if len(all) > 1 {
@@ -218,7 +220,7 @@ func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code
 		w = o.diag
 		term = text.Terminal{}
 	}
-	_ = term.Overall(w, done, missing, code) // stdoutFile records write errors
+	_ = term.Overall(w, done, missing, code) // trackedStdout records write errors
 }
 
 // plansOf returns the plan of each scenario.
@@ -258,8 +260,8 @@ func loadAll(args []string, opt runOptions) ([]loadedScenario, error) {
 	return all, nil
 }
 
-// runnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if the
-// nodes are kept, the commands to inspect them. label identifies the run if the command makes several.
+// newRunnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if
+// --keep leaves the nodes running, the commands to inspect them. label identifies the run if the command makes several.
 func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool) runner.Options {
 	lines := newProgress(o, label)
 	var printed *run.Result
@@ -272,7 +274,9 @@ func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool
 			lines.done()
 		},
 		Judged: func(res run.Result) error {
-			if printed != nil { // the findings were printed before the nodes were kept; report only leftovers
+			// This is the second call, after --keep had left the nodes running. The findings have been printed, so
+			// report only the resources that the cleanup left behind.
+			if printed != nil {
 				for _, left := range res.Cleanup.Residue {
 					fmt.Fprintln(o.diag, "brownout: cleanup not confirmed:", left)
 				}
@@ -291,7 +295,7 @@ func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool
 			keepingNodes.Store(true)
 			printKeptNodesHelp(o, info)
 			if printed != nil {
-				_ = o.printVerdict(*printed) // stdoutFile records write errors
+				_ = o.printVerdict(*printed) // trackedStdout records write errors
 			}
 			return true
 		}

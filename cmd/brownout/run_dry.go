@@ -14,7 +14,8 @@ import (
 	"brownout/internal/target"
 )
 
-// dryRun prints plans: as text on a terminal or if the format was set to text, otherwise as JSON.
+// printPlans prints the execution plan of each scenario, for --dry-run. It prints JSON if the user requested JSON, or
+// if the user set no format and stdout is not a terminal. Otherwise it prints text.
 func dryRun(o *output, all []loadedScenario, formatSet bool) error {
 	if !formatSet && !isTerminal(os.Stdout) {
 		fmt.Fprintln(o.diag, "brownout: printing the plan as JSON; for a summary, add -o text")

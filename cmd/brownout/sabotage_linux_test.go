@@ -56,19 +56,20 @@ func isFaultFired(e run.Event) bool { return e.Type == run.FaultFired }
 var (
 	earlyInFault = sabotageTime{"that the fault fired", isFaultFired, 500 * time.Millisecond}
 	midFault     = sabotageTime{"that the fault fired", isFaultFired, 1300 * time.Millisecond}
-	lateInFault  = sabotageTime{"that the fault fired", isFaultFired, 3500 * time.Millisecond} // for faults that last 4 s
-	// At this time the fault has been verified, so the run would pass without the sabotage.
+	// this time suits faults that last 4 s
+	lateInFault = sabotageTime{"that the fault fired", isFaultFired, 3500 * time.Millisecond}
+	// At onceVerified, brownout has confirmed that the fault takes effect, so the run would pass without the sabotage.
 	onceVerified = sabotageTime{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.BitYes }, 0}
-	// This time is shortly before the fault, when its probe has already measured the baseline.
+	// beforeFault is shortly before the fault starts, when the fault's probe has already measured the baseline.
 	beforeFault = sabotageTime{"the fault's phase", func(e run.Event) bool { return e.Type == run.PhaseStarted && e.Phase == "fault" }, 700 * time.Millisecond}
 )
 
-// TestNoFaultThatIsUndonePasses reverts an active fault from outside brownout, as another program on the host might,
-// with at least one case for each fault family. Each run must be inconclusive, name the fault, and give the fault as
-// the reason. Each run takes 8 s, so only two cases run by default; `make bugs` runs all of them.
+// The test reverts an active fault from outside brownout, as another program on the host might, with at least one case
+// for each fault family. Each run must be inconclusive, name the fault, and give the fault as the reason. Each run
+// takes 8 s, so only two cases run by default; `make bugs` runs all of them.
 func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
-	if sampled { // the sampled cases barely use the CPUs
+	if sampled { // the two default cases use little CPU time
 		t.Parallel()
 	}
 	needs.Host(t, needs.Root)
@@ -89,7 +90,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"network: no partition", "net.partition: {isolate: n3}", "", midFault, saboteur.removeFilters,
 			"did not take effect as requested.* probes arrived",
 		},
-		// The fault is reverted when it is nearly over, so its probes alone would still verify it.
+		// The fault is reverted when it is nearly over, so the probes' measurements alone would not reveal the
+		// sabotage.
 		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
 		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
 		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", onceVerified, func(p saboteur) error { return p.removeFiltersAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
@@ -204,7 +206,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 				t.Parallel()
 			}
 			value, rate := "64B", 60
-			// the store's log must fill the node's page cache, but not its heap
+			// For the memory faults, the store's log must fill the node's page cache, but not its heap.
 			if strings.HasPrefix(tt.name, "memory") {
 				value, rate = "64KiB", 200
 			}
@@ -230,12 +232,13 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 		fault  string
 		expect string
 		do     func(saboteur) error
-		late   time.Duration // minimum p99 lateness that the link emulator must report
+		late   time.Duration // minimum p99 delivery lag that the link emulator must report
 		why    string        // regular expression that the verdict's reason must match
 	}{
-		// The emulator's lateness matters only if it can change the result of an expectation, so in this case all
-		// writes pass through the emulator. The reason names the longest disturbance, which may come from the host. If
-		// the host delays this test, the emulator stays stopped for so long that the probe rejects the fault.
+		// The emulator's delivery lag matters only if it can change the result of an expectation, so in this case all
+		// writes pass through the emulator. The pattern also accepts two other reasons for the verdict. The verdict
+		// names the longest disturbance, which may come from the host. And if the host delays this test, the emulator
+		// stays stopped for so long that the measured delay does not match the requested delay.
 		{
 			"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}",
 			"expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {

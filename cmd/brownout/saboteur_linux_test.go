@@ -85,8 +85,8 @@ func (p saboteur) writeNodeCgroupV1OrV2(fileA, a, fileB, b string) error {
 	return p.writeNodeCgroup(fileB, b)
 }
 
-// burnerFiles returns the path of the named file in each cgroup of the CPU burners, the processes that take CPU time
-// from nodes.
+// burnerFiles returns the path of the named file in each cgroup of the CPU burners, which are the processes that take
+// CPU time from the nodes.
 func (p saboteur) burnerFiles(file string) (files []string) {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		more, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/t*/%s", root, p.cmd.Process.Pid, file))
@@ -95,7 +95,8 @@ func (p saboteur) burnerFiles(file string) (files []string) {
 	return files
 }
 
-// burnerQuota returns the cgroup v1 or v2 file that holds a CPU burner's quota, and the fields in that file.
+// burnerQuota returns the cgroup v1 or v2 file that holds the quota of a CPU-burning process, and the fields in that
+// file.
 func (p saboteur) burnerQuota() (file string, words []string, err error) {
 	for _, f := range append(p.burnerFiles("cpu.cfs_quota_us"), p.burnerFiles("cpu.max")...) {
 		b, err := os.ReadFile(f)
@@ -110,18 +111,18 @@ func (p saboteur) burnerQuota() (file string, words []string, err error) {
 	return "", nil, errors.New("no burner has a quota")
 }
 
-// halveBurnerQuota halves a CPU burner's quota.
+// halveBurnerQuota halves the CPU quota of one of the processes that take CPU time from the nodes.
 func (p saboteur) halveBurnerQuota() error {
 	file, words, err := p.burnerQuota()
 	if err != nil {
 		return err
 	}
-	us, _ := strconv.Atoi(words[0]) // burnerQuota has checked that it is a number
+	us, _ := strconv.Atoi(words[0]) // burnerQuota has checked that the first field is a number
 	words[0] = strconv.Itoa(us / 2)
 	return os.WriteFile(file, []byte(strings.Join(words, " ")), 0)
 }
 
-// moveBurnerOutOfCgroup moves a CPU burner out of the cgroup that limits it.
+// moveBurnerOutOfCgroup moves a CPU-burning process out of the cgroup that limits it.
 func (p saboteur) moveBurnerOutOfCgroup() error {
 	file, _, err := p.burnerQuota()
 	if err != nil {
@@ -135,8 +136,8 @@ func (p saboteur) moveBurnerOutOfCgroup() error {
 	return os.WriteFile(filepath.Join(group, "../../cgroup.procs"), bytes.TrimSpace(pid), 0)
 }
 
-// freezeBurners freezes a cgroup of CPU burners and never thaws it. With the cgroup v1 freezer, they cannot even be
-// killed.
+// freezeBurners freezes a cgroup of CPU-burning processes and never thaws it. With the cgroup v1 freezer, those
+// processes cannot even be killed.
 func (p saboteur) freezeBurners() error {
 	if files := p.burnerFiles("freezer.state"); len(files) > 0 {
 		return os.WriteFile(files[0], []byte("FROZEN"), 0)
@@ -148,8 +149,8 @@ func (p saboteur) freezeBurners() error {
 	return os.WriteFile(files[0], []byte("1"), 0)
 }
 
-// keepNodeThawed thaws n1 whenever the run freezes it, until the fault's final measurement. It also runs a busy loop in
-// n1's cgroups, so that n1 demands a whole CPU.
+// keepNodeThawed thaws the cgroup of the node n1 whenever the run freezes it, until the fault's final measurement. It
+// also runs a busy loop in n1's cgroups, so that n1 demands a whole CPU.
 func (p saboteur) keepNodeThawed() error {
 	groups, err := p.joinCgroupsScript()
 	if err != nil {
@@ -273,7 +274,8 @@ func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 		return err
 	}
 	_, rest, _ := strings.Cut(string(st), ") ")
-	parentPID := strings.Fields(rest)[1] // the parent pid, which is in the sandbox's namespaces
+	// the parent process is in the sandbox's namespaces, so nsenter can join them through it
+	parentPID := strings.Fields(rest)[1]
 	uid := strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
 	if err := end(pids[0]); err != nil {
 		return err
@@ -281,7 +283,7 @@ func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	p.await(func(e run.Event) bool { return e.Type == run.NodeExited })
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	const tries, minUptime = 5, 300 * time.Millisecond
-	for range tries { // an attempt may be killed by the cleanup of the previous process's leftovers
+	for range tries { // brownout may kill the new process while it cleans up after the old one, so retry
 		restart := exec.Command("bash",
 			append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, parentPID, uid, exe}, argv[1:]...)...)
 		restart.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
@@ -368,7 +370,7 @@ func (p saboteur) isDescendant(pid int) bool {
 	return pid == p.cmd.Process.Pid
 }
 
-// removeFilters removes the tc filters from all ports of the run's switch.
+// removeFilters removes the tc filters from all ports of the virtual switch that connects the run's nodes.
 func (p saboteur) removeFilters() error { return p.removeFiltersAt("bo-port") }
 
 // removeFiltersAt removes the tc filters from the switch ports whose names begin with prefix.
@@ -411,7 +413,7 @@ func (p saboteur) removeFiltersAt(prefix string) error {
 	return nil
 }
 
-// bypassSlowfs bind-mounts n1's real data directory over the file system that slows it down.
+// bypassSlowfs bind-mounts n1's real data directory over slowfs, the FUSE file system that injects the disk faults.
 func (p saboteur) bypassSlowfs() error {
 	return p.inMountNamespace(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
 }
@@ -424,7 +426,7 @@ func (p saboteur) mountTmpfs(dir string) error {
 // abortFUSE makes the kernel abort the connection of n1's FUSE file system.
 func (p saboteur) abortFUSE() error {
 	return p.inMountNamespace(func() error {
-		// the unmount fails with EBUSY, but still aborts the connection
+		// The unmount fails with EBUSY, but it still aborts the connection.
 		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY {
 			return fmt.Errorf("umount -f: %w", err)
 		}

@@ -25,7 +25,7 @@ import (
 	"brownout/scenarios"
 )
 
-// searchOptions are the flags that hunt and crashtest share.
+// searchOptions holds the flags that "brownout hunt" and "brownout crashtest" share.
 type searchOptions struct {
 	hunt.Options
 	output         string
@@ -42,7 +42,8 @@ type searchOptions struct {
 	noStrictNames, noActions, noTriggers bool
 }
 
-// searchFlags adds the shared flags. The values in opt are the defaults.
+// addSearchFlags adds the flags that "brownout hunt" and "brownout crashtest" share. The values in opt are the
+// defaults.
 func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
@@ -67,13 +68,14 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	shardFlag(cmd, &opt.shard)
 }
 
-// noteFlags records which flags the user has set.
+// recordChangedFlags records whether the user has set --seed and --jobs.
 func (opt *searchOptions) noteFlags(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.jobsSet = cmd.Flags().Changed("jobs")
 }
 
-// A search is a hunt or a crashtest that is ready to start.
+// A faultSearch is a prepared invocation of "brownout hunt" or "brownout crashtest". Both commands search for failures
+// by running one scenario many times with generated faults.
 type search struct {
 	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
 	hunt.Lab
@@ -83,7 +85,7 @@ type search struct {
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 }
 
-// newSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
+// newFaultSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
 func newSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*search, error) {
 	if opt.Tries < 1 {
 		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
@@ -128,7 +130,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		},
 	}}
 	s.Testbed = huntTestbed{o, file, opt.set, &s.series}
-	// hash the compose files too, so that a search cannot resume with different services
+	// Hash the Docker Compose files too, so that a search cannot resume with different services.
 	if c := base.Target.Compose; c != nil {
 		for _, name := range c.Files {
 			if !filepath.IsAbs(name) {
@@ -155,7 +157,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	return s, err
 }
 
-// isValidTimeline reports whether the target accepts a timeline with these entries.
+// isValidTimeline reports whether the scenario is valid with these faults and actions as its timeline.
 func (s *search) isValidTimeline(entries []hunt.Fault) bool {
 	return s.validateTimeline(entries) == nil
 }
@@ -201,7 +203,7 @@ func (s *search) supportsFault(f hunt.Fault) bool {
 	return s.isValidTimeline([]hunt.Fault{f}) && s.hostSupports(f.Kind)
 }
 
-// printCase prints the scenario of a run, for --dry-run.
+// printScenario prints the scenario of the generated run c, for --dry-run.
 func (s *search) printCase(o *output, c hunt.Case) error {
 	source, err := s.Testbed.Source(c)
 	if err == nil {
@@ -210,7 +212,7 @@ func (s *search) printCase(o *output, c hunt.Case) error {
 	return err
 }
 
-// A searchReport is the result of a hunt or a crashtest.
+// A searchReport is the result of "brownout hunt" or "brownout crashtest".
 type searchReport interface {
 	Verdict() run.Verdict
 	WriteText(w io.Writer)
@@ -231,7 +233,8 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	s.series.Logf = func(format string, a ...any) {
 		fmt.Fprintln(o.diag, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.diagWidth))
 	}
-	if err := s.series.Close(); err != nil { // remove the saved disks that a killed search may have left
+	// remove the copies of the nodes' initial disks that a killed search may have left
+	if err := s.series.Close(); err != nil {
 		return &usageError{err}
 	}
 	r, runs, stopped := search()
@@ -277,7 +280,7 @@ func (s *search) checkDir() error {
 
 var searchOutputName = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
-// concludeSearch prints a report. It returns a nonzero exit code as an error.
+// printSearchReport prints the report of a search. It returns a nonzero exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {
 	if !o.json {
 		var rows strings.Builder
@@ -292,7 +295,8 @@ func (o *output) concludeSearch(r searchReport) error {
 	return nil
 }
 
-// printResumeNote prints the number of earlier runs of a resumed search, and whether they already have a finding.
+// printResumeNote prints the number of earlier runs of a resumed search, and whether those runs have already found a
+// failure.
 func (s *search) printResumeNote(o *output, runs int, before hunt.Findings) {
 	if runs > 0 {
 		fmt.Fprintf(o.diag, "resuming after run %d\n", runs)

@@ -12,18 +12,20 @@ import (
 	"brownout/internal/runner"
 )
 
-// duplicateWindow is the time after the first signal in which further ones count as the same request. timeout(1)
-// signals its child and then its process group, and sudo relays what it receives.
+// duplicateSignalWindow is the time after the first signal in which further signals count as the same request.
+// Duplicates are common: timeout(1) signals its child and then its process group, and sudo relays the signals that it
+// receives.
 const duplicateWindow = time.Second
 
-// keepingNodes is set while the command only keeps nodes running, so that an interrupt only has to stop them.
+// onlyKeepingNodesUp is set while the command does nothing but keep nodes running, so that an interrupt only has to
+// stop them.
 var keepingNodes atomic.Bool
 
-// onlyChecking is set by a command that only reads files, so that an interrupt has no faults to heal.
+// onlyCheckingFiles is set by a command that only reads files, so that an interrupt has no faults to heal.
 var onlyChecking atomic.Bool
 
-// onlyWatching is set by a command that has no faults to heal or results to save, such as one that watches until it is
-// interrupted.
+// nothingToCleanUp is set by a command that has no faults to heal or results to save, such as a command that observes a
+// cluster until it is interrupted.
 var onlyWatching atomic.Bool
 
 // An interruptError is the cause of a context that a signal has cancelled.
@@ -32,15 +34,15 @@ type interruptError struct{ sig os.Signal }
 func (i *interruptError) Error() string { return i.sig.String() }
 
 // interruptibleContext returns a context that the first SIGINT, SIGTERM or SIGHUP cancels. The command then heals its
-// faults and saves its results. A later signal aborts immediately, and the kernel and the reaper process remove what is
-// left.
+// faults and saves its results. A later signal aborts the process immediately, and the kernel and brownout's separate
+// cleanup process (the reaper) remove the remaining resources.
 //
 // The handlers stay installed until the process exits, so that a duplicate signal cannot change the exit code.
 func interruptibleContext() context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP; keep it that way
+	if !signal.Ignored(syscall.SIGHUP) { // nohup makes the process ignore SIGHUP, and a handler would undo that
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go func() {
@@ -70,7 +72,7 @@ func announceInterrupt(sig os.Signal) {
 		doing = "exiting"
 	}
 	if v := activeView.Load(); v != nil {
-		v.close() // restores the terminal, which an abort would not do
+		v.close() // closing the display restores the terminal, which an abort would not do
 	}
 	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
 }

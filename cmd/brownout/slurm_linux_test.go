@@ -53,7 +53,7 @@ until: p50(put) / baseline ±30%
 repeats: 4
 `
 
-// TestSlurm runs a sweep as a job array on a real Slurm cluster, using docs/sweep/slurm.sh. Run it with "make
+// The test runs "brownout sweep" as a job array on a real Slurm cluster, using docs/sweep/slurm.sh. Run it with "make
 // slurmtest".
 func TestSlurm(t *testing.T) {
 	if os.Getenv("BROWNOUT_SLURM") == "" {
@@ -139,7 +139,7 @@ func TestSlurm(t *testing.T) {
 	daemon("slurmd", "-D", "-N", "w1", "-f", path("slurm.conf"))
 	daemon("slurmd", "-D", "-N", "w2", "-f", path("slurm.conf"))
 	awaitOutput(func(out string) bool { return strings.Contains(out, "w[1-2]") }, "sinfo", "-h", "-t", "idle")
-	// run one task at a time, because all share this host
+	// Run one task of the job array at a time, because all tasks share this host.
 	job := awaitOutput(func(string) bool { return true }, "sbatch", "--parsable", "--array=1-4%1", script, "sweep.yaml")
 	awaitOutput(func(out string) bool { return out == "" }, "squeue", "-h", "-j", job)
 

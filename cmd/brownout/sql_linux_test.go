@@ -17,7 +17,7 @@ var (
 	}
 )
 
-// An sqlRun is a scenario of docs/examples, and the verdict that one of its checks must have.
+// An sqlTestCase is a scenario from docs/examples, and the verdict that one of its checks must have.
 type sqlRun struct {
 	name, example string
 	needs         []needs.Need
@@ -45,7 +45,7 @@ func (r sqlRun) test(t *testing.T) {
 		res.Why, res.Checks)
 }
 
-// The scenarios have no expectations, so each database is judged by the isolation level that it documents.
+// The scenarios have no expectations, so each database is checked against the isolation level that it documents.
 func TestExternalSQLTransactions(t *testing.T) {
 	t.Parallel()
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}
@@ -60,7 +60,8 @@ func TestExternalSQLTransactions(t *testing.T) {
 	}
 }
 
-// TestExternalSQLGroundTruth varies the isolation level and the durability of the examples.
+// The test varies the isolation level and the durability settings of the example databases, and checks that each
+// verdict matches the known behaviour of that configuration.
 func TestExternalSQLGroundTruth(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes minutes; run make bugs")

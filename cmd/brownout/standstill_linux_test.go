@@ -88,7 +88,8 @@ func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
 	if err := json.Unmarshal(out.Bytes(), &res); err != nil || stopped != 3 {
 		t.Fatalf("%d nodes were stopped, %v", stopped, err)
 	}
-	// The reason names the longest disturbance, which may come from the host.
+	// The verdict's reason names the longest disturbance, so on a busy host it may name the host instead of the stopped
+	// nodes.
 	const want = "were stopped for"
 	if e := res.Expectations[0]; e.Verdict != run.Inconclusive ||
 		(!strings.Contains(e.Why, want) && !hostWasBusy(res)) {

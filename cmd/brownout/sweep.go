@@ -56,6 +56,7 @@ Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 ot
 	return cmd
 }
 
+// runSweep implements "brownout sweep", which runs the scenario in file over a range of parameter values.
 func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -111,7 +112,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	return concludeSweep(o, d, trials, dir)
 }
 
-// measureSweepRun executes one run of a sweep and returns its trials.
+// measureSweepRun executes one run of a parameter sweep, and returns its measurements (trials).
 func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
 	live := newProgress(o, j.Name)
 	began := time.Now()
@@ -132,7 +133,8 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 	return trials, nil
 }
 
-// concludeSweep writes the tables and the HTML page of a sweep's trials into dir, and prints a summary.
+// concludeSweep writes the tables and the HTML page of a parameter sweep into dir, and prints a summary. It returns a
+// nonzero exit code as an error.
 func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) error {
 	if err := errors.Join(d.WriteTables(dir, trials), sweeppage.Write(dir, d, trials)); err != nil {
 		return err

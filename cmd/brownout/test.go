@@ -136,7 +136,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if opt.dryRun {
 		return opt.listValid(o, all)
 	}
-	// create them first, so that an error appears before the runs
+	// Create the report directories first, so that an error appears before the runs.
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} {
 		if folder != "" {
 			if err := owner.MkdirAll(folder, 0o755); err != nil {
@@ -166,7 +166,8 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		t.nameWidth = max(t.nameWidth, len(l.plan.Scenario))
 	}
 	began := time.Now()
-	if opt.out != "" { // save the state first, so that a killed shard does not look complete
+	// save the state first, so that the results of a killed command do not look complete to "brownout merge"
+	if opt.out != "" {
 		if err := suite.Save(opt.out, id, nil, len(all)); err != nil {
 			return &usageError{err}
 		}
@@ -174,7 +175,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	runs := suite.Runner{
 		Out: opt.out, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, Begin: t.begin, Ended: t.ended,
 	}
-	surviveClosedPipes() // "| head" must not kill a run
+	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	if opt.out != "" {
 		t.saveErr = suite.Save(opt.out, id, done, missing)
@@ -182,7 +183,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	return t.conclude(done, missing, time.Since(began))
 }
 
-// listValid prints the result of a dry run: a line for each scenario or, with -o json, its plan.
+// printValidScenarios prints the result of a dry run: a line for each scenario or, with -o json, its execution plan.
 func (opt testOptions) listValid(o *output, all []loadedScenario) error {
 	if _, err := parseShuffleSeed(opt.shuffle); err != nil && opt.shuffle != "off" {
 		return err
@@ -215,7 +216,7 @@ func suiteIdentity(all []loadedScenario, part shard.Shard) shard.Identity {
 	return shard.Identity{Name: "test", Hash: shard.Hash(inputs...), Version: version, Shard: part}
 }
 
-// runsOfShard returns the runs that belong to a shard.
+// runsOfShard returns the runs that belong to part, which is this machine's share of the suite.
 func runsOfShard(all []loadedScenario, part shard.Shard) (own []loadedScenario) {
 	for i, l := range all {
 		if part.Has(i) {
@@ -287,7 +288,7 @@ func shuffle(all []loadedScenario, order uint64) {
 
 // A suiteReporter reports the runs of "brownout test" in the style of go test.
 type suiteReporter struct {
-	scenarios []loadedScenario // in run order
+	scenarios []loadedScenario // the scenario of each run, in run order
 	o         *output
 	opt       testOptions
 	shard     shard.Shard
@@ -296,6 +297,7 @@ type suiteReporter struct {
 	saveErr   error     // error from saving the state for "brownout merge"
 }
 
+// beginRun returns the options for a run that is about to start.
 func (t *suiteReporter) begin(job suite.Job) runner.Options {
 	l := t.scenarios[job.Index]
 	opt := runnerOptions(t.o, l, job.Dir, job.ID, l.plan.Scenario, false)
@@ -309,11 +311,11 @@ func (t *suiteReporter) begin(job suite.Job) runner.Options {
 	return opt
 }
 
-// ended prints a run's outcome.
+// reportOutcome prints the outcome of a run that has ended.
 func (t *suiteReporter) ended(outcome text.Outcome) {
 	fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
 	if t.opt.github && !outcome.Again {
-		_ = text.GitHub(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
+		_ = text.GitHub(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
 	}
 }
 
@@ -370,7 +372,8 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 		text += fmt.Sprintf("; only shard %s", t.shard)
 	}
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
-	if reportErr := t.writeReports(done); reportErr != nil { // a missing report must not exit with 0, even if all runs passed
+	// the command must not exit with 0 if a report is missing, even if all runs passed
+	if reportErr := t.writeReports(done); reportErr != nil {
 		fmt.Fprintln(t.o.diag, "brownout: write the combined reports:", reportErr)
 		return cmp.Or(err, error(&silentError{exitUsage}))
 	}

@@ -14,8 +14,9 @@ import (
 	"brownout/internal/run"
 )
 
-// Time limits of a live trace. liveCommandTimeout limits the command itself. traceRecordsTimeout limits the subsequent
-// wait for the trace records of nodes that the reply did not wait for.
+// These are the time limits of "brownout trace --live". liveCommandTimeout limits the traced command itself.
+// traceRecordsTimeout limits the subsequent wait for trace records, since some nodes may process the command only after
+// the client has received its reply.
 const (
 	liveCommandTimeout       = 30 * time.Second
 	traceRecordsTimeout      = 2 * time.Second
@@ -104,7 +105,8 @@ func awaitTraceRecords(ctx context.Context, dir string, op history.Op, active []
 	}
 }
 
-// parseLiveCommand parses the value of --live. Only commands that are operations of a history can be traced.
+// parseLiveCommand parses the value of --live into words and an operation. Only SET, GET, DEL, APPEND and CAS can be
+// traced, because only they are operations in a history.
 func parseLiveCommand(text string) (words []string, op history.Op, err error) {
 	if words, err = splitQuoted(text); err != nil {
 		return nil, op, err

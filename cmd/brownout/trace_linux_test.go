@@ -13,7 +13,8 @@ import (
 )
 
 // checkTraceExports checks the Perfetto and OTLP exports of a run that took place between the wall-clock times begun
-// and ended. By the clock of the exported spans, all of the run's events must lie in that range.
+// and ended. It derives the run's start time from the exported spans, and checks that all of the run's events then lie
+// in that range.
 func checkTraceExports(t *testing.T, dir, name string, begun, ended time.Time) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")

@@ -39,10 +39,11 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 	})
 }
 
-// maxRawLines is the maximum number of lines that are printed of a step's raw output.
+// maxRawLines is the maximum number of lines of raw output that printStep prints.
 const maxRawLines = 8
 
-// printStep prints a step's command or request, its raw output, and brownout's interpretation of that output.
+// printStep prints one step of "brownout try": the command or request, its raw output, and brownout's interpretation of
+// that output.
 func printStep(w io.Writer, s livecluster.Step) {
 	var lines []string
 	if asked := s.Asked + text.ShellWords(s.Argv...); asked != "" {

@@ -14,6 +14,8 @@ import (
 	"brownout/scenarios"
 )
 
+// runTry implements "brownout try". It starts the cluster of the scenario in file, prints each step and stops the
+// cluster.
 func try(ctx context.Context, o *output, file string, opt upOptions) (err error) {
 	opt.sendsLoad = true
 	p, source, err := clusterPlan(file, opt)
@@ -25,7 +27,7 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	}
 	id := runner.NewID("try")
 	dir := opt.out
-	if dir == "" { // use the run store, so that "brownout clean" finds the cleanup journal after kill -9
+	if dir == "" { // use a directory below ./runs, so that "brownout clean" finds the cleanup journal after kill -9
 		dir = filepath.Join(run.StoreDir, id)
 		if _, err := os.Stat(run.StoreDir); err != nil {
 			defer os.Remove(run.StoreDir) // succeeds only if no run has used the directory in the meantime

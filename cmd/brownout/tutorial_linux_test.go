@@ -43,8 +43,8 @@ func brownoutArgs(t *testing.T, command string) (args []string) {
 	return args
 }
 
-// The README's commands must also be in the tutorial, so that TestExclusiveTutorial runs them. .ci/install tests the
-// install command.
+// The README's commands must also be in the tutorial, because only the tutorial's commands are run by a test. The
+// script .ci/install tests the install command.
 func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	for _, command := range shellCommandsInDoc(t, "README.md") {
 		if !slices.Contains(shellCommandsInDoc(t, tutorialPath), command) {
@@ -53,7 +53,8 @@ func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	}
 }
 
-// TestExclusiveTutorial runs the tutorial's commands in an empty directory. The first run passes, and the second fails.
+// The test runs the tutorial's commands in an empty directory. The tutorial's first run must pass, and its second run
+// must miss an expectation.
 func TestExclusiveTutorial(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -78,7 +79,7 @@ func TestExclusiveTutorial(t *testing.T) {
 	wantPass(t, results[0])
 	slow := results[1]
 	if slow.Verdict == run.Inconclusive {
-		wantPass(t, slow) // requires evidence of a busy host
+		wantPass(t, slow) // this accepts an inconclusive run only with evidence of a busy host
 	} else if slow.Reason != run.Missed {
 		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
 	}
@@ -125,8 +126,8 @@ func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 	return res
 }
 
-// TestGeneratedTutorial generates the sample output in the tutorial and the README: the starter scenario's plan, and
-// the results that "make screenshots" stored.
+// The test generates the sample output in the tutorial and the README: the starter scenario's plan, and the results
+// that "make screenshots" stored.
 func TestGeneratedTutorial(t *testing.T) {
 	dir := t.TempDir()
 	brownoutIn(t, dir, "init")

@@ -20,7 +20,7 @@ type upOptions struct {
 	wait       time.Duration
 	measure    bool
 
-	sendsLoad bool // set by "brownout try", which sends the workload's operations
+	sendsLoad bool // whether the workload's operations will be sent, which only "brownout try" does
 }
 
 func upCommand() *cobra.Command {

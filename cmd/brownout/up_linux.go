@@ -16,6 +16,7 @@ import (
 	"brownout/scenarios"
 )
 
+// runUp implements "brownout up", which starts a cluster and leaves it running.
 func up(ctx context.Context, file string, opt upOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -50,8 +51,8 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	return describeUp(ctx, o, so.Short)
 }
 
-// clusterPlan resolves the cluster of a scenario, or the default one if file is "", with the flags' overrides.
-// It also returns the scenario's source.
+// loadClusterPlan returns the plan for the cluster of a scenario, or for the default cluster if file is "", with the
+// overrides from the flags. It also returns the scenario's source text.
 func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
 	set := opt.set
 	if opt.target != "" {
@@ -78,7 +79,7 @@ func reportStartFailure(err error, dir string) error {
 		return nil
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		_ = os.RemoveAll(dir) // the directory holds nothing that the error does not say
+		_ = os.RemoveAll(dir) // the directory holds no information beyond the error message
 		return err
 	}
 	_, refused := errors.AsType[*testbed.DirError](err)
@@ -108,7 +109,7 @@ func runningClusters(ctx context.Context) []runRow {
 	return rows
 }
 
-// describeUp prints the nodes of a long-running cluster and examples of commands for it.
+// printClusterInfo prints the nodes of a long-running cluster and examples of commands for it.
 func describeUp(ctx context.Context, o *output, id string) error {
 	r, err := livecluster.Connect(id)
 	if err != nil {
@@ -132,7 +133,8 @@ func describeUp(ctx context.Context, o *output, id string) error {
 			n.Role = "leader"
 		}
 		n.Client = strings.TrimSuffix(n.Client, ":0")
-		if n.Group == n.Name { // do not print the name twice, as for a service without a client port
+		// a group may have the same name as its node, as for a service without a client port; print the name only once
+		if n.Group == n.Name {
 			n.Group = ""
 		}
 		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, formatLedShards(n), n.Group)

@@ -22,7 +22,7 @@ type runningCluster struct {
 	dir   string
 }
 
-// startCluster runs `brownout up`, and takes the cluster down when the test ends.
+// startCluster runs `brownout up`, and stops the cluster when the test ends.
 func startCluster(t *testing.T, args ...string) runningCluster {
 	t.Helper()
 	c := runningCluster{dir: t.TempDir()}
@@ -34,7 +34,8 @@ func startCluster(t *testing.T, args ...string) runningCluster {
 	return c
 }
 
-// brownout runs a command on this cluster. It names the cluster, because other tests and the user may have their own.
+// runBrownout runs a brownout command on this cluster. It passes the cluster's id, because other tests and the user may
+// have clusters of their own.
 func (c runningCluster) brownout(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	endOfFlags := slices.Index(args, "--")
@@ -132,7 +133,8 @@ func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 	}
 }
 
-// The commands enter, probe and pcap must accept the downstream cache in place of a node.
+// The commands enter, probe and pcap must accept the name "cache", the cache server that the store writes through to,
+// in place of a node.
 func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

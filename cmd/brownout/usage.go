@@ -41,7 +41,7 @@ func correctedCommand(args []string) string {
 	return suggestedCommand(args...)
 }
 
-// A rewordedError replaces the message of its cause, and keeps the cause's exit code.
+// A rewordedError replaces the message of another error, and keeps that error's exit code.
 type rewordedError struct {
 	msg   string
 	cause error
@@ -72,6 +72,7 @@ func withNextStep(cmd *cobra.Command, args []string, err error) error {
 	return &rewordedError{msg, err}
 }
 
+// mentionsCommand reports whether msg contains a brownout command line, such as "brownout ls".
 func mentionsCommand(root *cobra.Command, msg string) bool {
 	names := append(commandNames(root), "--help")
 	return regexp.MustCompile(`brownout (` + strings.Join(names, "|") + `)\b`).MatchString(msg)
@@ -120,8 +121,8 @@ var commandSuggestions = map[string]string{
 	"target install": "target build --list",
 }
 
-// unknownCommand returns the error for args, whose first word is not a subcommand of parent. It suggests what the user
-// may have meant.
+// unknownCommandError returns the error for args, whose first word is not a subcommand of parent. It suggests what the
+// user may have meant.
 func unknownCommand(parent *cobra.Command, args []string) error {
 	word := args[0]
 	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
@@ -167,7 +168,8 @@ func exampleScenario() string {
 	return append(files, "quickstart")[0]
 }
 
-// usageArgs wraps an argument validator, so that a wrong number of arguments yields a usage error with an example.
+// withUsageHint wraps a validator of positional arguments, so that a wrong number of arguments yields a usage error
+// with an example.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/nearest"
 )
 
-// fieldFlags maps flag names from load tools to the equivalent scenario field. example is a sample value, and unit is
-// appended to a value that is a bare number.
+// loadToolFlags maps the flag names of other load testing tools to the equivalent scenario field. example is a sample
+// value, and unit is appended to a value that is a bare number.
 var fieldFlags = []struct{ flags, path, example, unit string }{
 	{"rate rps qps tps", "workload.load.rate", "100/s", "/s"},
 	{"clients vus users concurrency connections threads", "workload.load.clients", "16", ""},
@@ -115,7 +115,8 @@ func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 	return nil
 }
 
-// asOverride returns the --set value that is equivalent to a load tool's flag, or "" if there is none.
+// overrideForFlag returns the --set value that is equivalent to a flag of another load testing tool, or "" if there is
+// none.
 func asOverride(flag, value string) string {
 	for _, f := range fieldFlags {
 		if !slices.Contains(strings.Fields(f.flags), flag) {

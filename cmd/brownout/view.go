@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	frameInterval = 500 * time.Millisecond // the same interval at which the load reports its progress
+	// time between two redraws, which is also the interval at which the load reports its progress
+	frameInterval = 500 * time.Millisecond
 	maxKeyLatency = 100 * time.Millisecond // maximum time until the effect of a key press is drawn
 	closeTimeout  = 2 * time.Second        // how long to wait for the terminal to accept the remaining output
 )
 
-// activeView is the view that currently controls the terminal, or nil.
+// activeView is the full-screen display that currently controls the terminal, or nil.
 var activeView atomic.Pointer[view]
 
-// A view is the full-screen live display of a run. While it is open, the usual progress lines are buffered. They are
-// printed when it closes, so the terminal ends up with the same lines as without the view.
+// A liveView is the full-screen display of a run in progress. While it is open, the usual progress lines are buffered.
+// They are printed when it closes, so the terminal ends up with the same lines as without the display.
 //
 // The run only updates the model, and never blocks on the terminal.
 type view struct {
@@ -34,12 +35,12 @@ type view struct {
 	lines     *progress
 	program   *tea.Program
 	heal      chan struct{}
-	hold      chan struct{} // each value holds or releases the current phase
+	hold      chan struct{} // each value asks the run to extend its current phase, or to end that extension
 	startOnce sync.Once
 	ended     chan struct{} // closed when the terminal has been restored
 }
 
-// newView returns a view for a run. It reads keys from the terminal in and draws on out.
+// newLiveView returns the full-screen display for a run. It reads keys from the terminal in and draws on out.
 func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *view {
 	v := &view{
 		model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1),
@@ -50,7 +51,7 @@ func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *vie
 	return v
 }
 
-// attach wraps the callbacks in o, so that the view is shown from the run's first event until its end.
+// attach wraps the callbacks in o, so that the display is shown from the run's first event until the run ends.
 func (v *view) attach(o *runner.Options) {
 	event := o.Event
 	status := o.Status
@@ -80,12 +81,12 @@ func (v *view) attach(o *runner.Options) {
 	}
 }
 
-// show controls the terminal until the view is closed or the user quits the run.
+// show controls the terminal until the display is closed or the user quits the run.
 func (v *view) show() {
 	end, err := v.program.Run()
 	v.lines.release()
 	close(v.ended)
-	activeView.CompareAndSwap(v, nil) // the next run's view may already be active
+	activeView.CompareAndSwap(v, nil) // the next run's display may already be active
 	if err != nil {
 		fmt.Fprintln(v.lines.o.diag, "brownout: the live view failed:", err)
 	}
@@ -96,7 +97,7 @@ func (v *view) show() {
 	}
 }
 
-// close closes the view, and waits up to closeTimeout for the terminal to be restored.
+// close closes the display, and waits up to closeTimeout for the terminal to be restored.
 func (v *view) close() {
 	go v.program.Quit()
 	select {
@@ -105,7 +106,7 @@ func (v *view) close() {
 	}
 }
 
-// A teaModel adapts a view to Bubble Tea's Model interface.
+// A teaModel adapts a [liveView] to the Model interface of the terminal UI library Bubble Tea.
 type teaModel struct {
 	*view
 	width, height int

@@ -25,7 +25,7 @@ import (
 	"brownout/scenarios"
 )
 
-// The escape sequences with which the view enters and leaves the alternate screen.
+// These are the escape sequences with which the full-screen display enters and leaves the terminal's alternate screen.
 const (
 	enterAltScreen = "\x1b[?1049h"
 	leaveAltScreen = "\x1b[?1049l"
@@ -101,7 +101,8 @@ func terminalModes(t *testing.T, terminal *os.File) *unix.Termios {
 	return m
 }
 
-// newAttachedView returns a view on the terminal slave, and run options whose callbacks update it.
+// newAttachedView returns a full-screen display on the pseudo-terminal slave, and run options whose callbacks update
+// it.
 func newAttachedView(t *testing.T, slave *os.File) (*view, runner.Options) {
 	t.Helper()
 	src, _ := scenarios.Get("quickstart")
@@ -120,8 +121,8 @@ func newAttachedView(t *testing.T, slave *os.File) (*view, runner.Options) {
 	return v, o
 }
 
-// The test shows the view in 80 columns, resizes the terminal to 200, and checks that the terminal is restored at the
-// end.
+// The test shows the full-screen display in 80 columns, resizes the terminal to 200 columns, and checks that the
+// terminal is restored at the end.
 func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 	for _, noColour := range []string{"", "1"} {
 		t.Run("NO_COLOR="+noColour, func(t *testing.T) {
@@ -139,7 +140,7 @@ func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 				t.Error("24 lines show what only a large terminal has room for")
 			}
 			resizeTerminal(t, master, 200, 60)
-			// the kernel would send SIGWINCH only to the terminal's own session
+			// Send SIGWINCH explicitly, because the kernel sends it only to processes in the terminal's own session.
 			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH)
 			person.await(t, at, "checked at the end")
 			fmt.Fprint(person, "h")
@@ -175,18 +176,18 @@ func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 	}
 }
 
-// The test does not read the view's output, so the terminal's buffer fills up. The run's callbacks must not block.
+// The test does not read the display's output, so the terminal's buffer fills up. The run's callbacks must not block.
 func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 	t.Setenv("TERM", "xterm-256color")
 	slave, master := openPTY(t)
 	resizeTerminal(t, master, 400, 100)
 	v, o := newAttachedView(t, slave)
-	for i := range 2000 { // more output than the terminal buffers without a reader
+	for i := range 2000 { // this produces more output than the terminal buffers without a reader
 		o.Event(run.Event{Type: run.Note, Text: strings.Repeat(fmt.Sprint(i, " "), 100)})
 		o.Status(workload.Progress{OK: int64(i)})
 		o.Sample(run.Sample{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{run.CgroupCPU: float64(i)}})
 	}
-	v.close() // as the signal handler does
+	v.close() // the signal handler closes the display in the same way
 	select {
 	case <-v.ended:
 		t.Error("the terminal took everything: this shows nothing")
@@ -238,8 +239,8 @@ func awaitRunEvent(t *testing.T, dir string, what run.EventType) {
 	}
 }
 
-// The test holds the fault phase for longer than planned. The fault must stay active, the next phase must start later,
-// and the metrics must cover the actual phases.
+// The test presses the space key to make the fault phase last longer than planned. The fault must stay active, the next
+// phase must start later, and the metrics must cover the actual phases.
 func TestViewSpaceKeyHoldsPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -18,15 +18,15 @@ import (
 	"brownout/internal/workload"
 )
 
-// The size of the recorded terminal in cells, and the size of a cell in pixels.
+// These are the size of the recorded terminal in character cells, and the size of one cell in pixels.
 const (
 	recordWidth, recordHeight = 96, 27
 	cellWidth, cellHeight     = 8.4, 17
 )
 
-// TestRecordTheView runs quickstart and records its live view as an animated SVG:
+// The test runs the quickstart scenario and records its full-screen display as an animated SVG:
 //
-//	BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordTheView
+//	BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordFullScreenDisplayAsSVG
 func TestRecordTheView(t *testing.T) {
 	file := os.Getenv("BROWNOUT_RECORD")
 	if file == "" {
@@ -70,7 +70,7 @@ func TestRecordTheView(t *testing.T) {
 	}
 }
 
-// cssClasses maps the view's ANSI style codes to the CSS classes of the SVG.
+// cssClasses maps the ANSI style codes of the full-screen display to the CSS classes of the SVG.
 var cssClasses = map[string]string{"1": "b", "2": "f", "31": "r", "32": "g", "33": "y", "36": "c"}
 
 // animatedSVG draws the frames side by side, and animates them by shifting one frame at a time into view.

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestExternalWatchWithAClientProgram runs the example of docs/write/workloads.md, with and without its planted bug.
+// The test runs the watch example of docs/write/workloads.md, with and without the planted bug that makes it skip
+// events.
 func TestExternalWatchWithAClientProgram(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Python)

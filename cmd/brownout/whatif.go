@@ -73,7 +73,8 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 	})
 }
 
-// runExperiment runs the experiment on a scenario and prints its ranking, also after an interrupt.
+// runExperiment runs a scenario while it changes one resource at a time, and prints the resources ranked by their share
+// of the latency. It prints that ranking even after an interrupt.
 func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedScenario) (err error) {
 	if opt.Length <= 0 || opt.Length > time.Hour {
 		return &usageError{fmt.Errorf("--for %v: want more than 0, and at most 1h", opt.Length)}
@@ -115,8 +116,8 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	return cmp.Or(outcome.Err, shown)
 }
 
-// showRanking prints the ranking of the run in dir, and saves it there if store is true. It returns a nonzero exit code
-// as an error.
+// showRanking prints the resources of the run in dir, ranked by their share of the latency. It also saves the ranking
+// in dir if store is true. It returns a nonzero exit code as an error.
 func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	r, err := whatif.Analyze(run.FS(dir), opt.Metric)
 	if err != nil {
