@@ -31,6 +31,8 @@ type blindOptions struct {
 	rescoreDirs []string
 }
 
+// newBlindtestCommand returns the command that scores brownout's diagnosis on runs with random causes of slowness,
+// which the diagnosis is not told.
 func blindtestCommand() *cobra.Command {
 	var opt blindOptions
 	cmd := &cobra.Command{
@@ -68,12 +70,12 @@ func blindtestCommand() *cobra.Command {
 	return cmd
 }
 
-// diagnoseRun is the diagnosis under test.
+// diagnoseRun returns brownout's diagnosis of the run in fsys. This is the function whose accuracy the command scores.
 func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 	return diagnose.Run(fsys, diagnose.Options{BlackBox: blackbox})
 }
 
-// recordBlindRuns runs the generated cases and returns the run directories.
+// recordBlindRuns generates scenarios with random causes of slowness, runs them, and returns the run directories.
 func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
 		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) &&
@@ -104,6 +106,8 @@ func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err 
 	return dirs, errors.Join(errs...)
 }
 
+// recordBlindRun runs one generated scenario in dir. If the scenario's cause of slowness is not an injected fault, it
+// also writes that cause into dir.
 func runBlindTrial(ctx context.Context, s blindtest.Trial, dir string) error {
 	scenario, err := scenarios.Parse(s.Source, filepath.Join(blindtest.ExampleDir, "blindtest.yaml"))
 	if err != nil {
@@ -133,7 +137,7 @@ func runBlindTrial(ctx context.Context, s blindtest.Trial, dir string) error {
 	for _, name := range []string{"data", "*disk.img"} {
 		found, _ := filepath.Glob(filepath.Join(dir, "nodes", "*", name))
 		for _, path := range found {
-			_ = os.RemoveAll(path) // large, and not needed to score the run
+			_ = os.RemoveAll(path) // the nodes' data is large, and is not needed to score the run
 		}
 	}
 	if done.Err != nil || s.Cause == nil {

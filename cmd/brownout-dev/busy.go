@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// startBusy starts a process that uses the given share of one CPU outside brownout's cgroups, as any other program
-// on the host would. The process exits when its stdin closes: on stop, or when this process dies.
+// startCPUBurner starts a process that uses the given share of one CPU outside brownout's cgroups, as any other program
+// on the host would. The process exits when its stdin closes, which happens when stop is called or when this process
+// dies.
 func startBusy(share float64) (stop func(), err error) {
 	if share <= 0 {
 		return func() {}, nil
@@ -25,6 +26,7 @@ func startBusy(share float64) (stop func(), err error) {
 	return sync.OnceFunc(func() { _, _ = stdin.Close(), cmd.Wait() }), cmd.Start()
 }
 
+// newCPUBurnerCommand returns the hidden command that [startCPUBurner] runs.
 func busyCommand() *cobra.Command {
 	const period = 20 * time.Millisecond
 	cmd := &cobra.Command{Use: "busy", Hidden: true}

@@ -26,7 +26,8 @@ type comparetestOptions struct {
 	log   string
 }
 
-// comparetestCommand returns the command behind "make comparetest", which measures how often compare is right.
+// newComparetestCommand returns the command behind "make comparetest", which measures how often "brownout compare"
+// gives the right answer.
 func comparetestCommand() *cobra.Command {
 	var opt comparetestOptions
 	cmd := &cobra.Command{
@@ -76,7 +77,8 @@ func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 	return err
 }
 
-// record runs pairs until the log holds opt.times of them, and returns all pairs in the log.
+// recordPairs runs the scenario on both configurations until the log file holds opt.wantedPairs pairs of runs, and
+// returns all pairs in the log.
 func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, scenario string) (logged []compare.Pair,
 	err error,
 ) {
@@ -132,8 +134,8 @@ func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, sc
 	return logged, nil
 }
 
-// printAnswerRates splits the logged pairs into consecutive comparisons that share no pair, and prints how often each
-// answer was given.
+// printAnswerRates splits the logged pairs of runs into consecutive comparisons that share no pair. It prints how often
+// the comparisons reached each conclusion, such as "no difference".
 func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, logged []compare.Pair) error {
 	var all [][]compare.Answer
 	used := 0

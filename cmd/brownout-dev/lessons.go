@@ -14,6 +14,8 @@ import (
 	"brownout/internal/runner"
 )
 
+// newLessonsCommand returns the command that prints tables of the measurements in runs of the guided examples of
+// "brownout learn".
 func lessonsCommand() *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
@@ -42,7 +44,7 @@ func lessonsCommand() *cobra.Command {
 	return cmd
 }
 
-// runsIn expands each directory of runs to the runs in it.
+// expandRunDirs replaces each directory of runs in dirs with the run directories in it.
 func runsIn(dirs []string) (all []string) {
 	for _, dir := range dirs {
 		if inside, _ := filepath.Glob(filepath.Join(dir, "*", run.ResultFile)); len(inside) > 0 {

@@ -9,6 +9,8 @@ import (
 	"brownout/internal/dev/pidtest"
 )
 
+// newPidtestCommand returns the command that scores "brownout diagnose --pid" and "--cgroup" against known causes of
+// slowness.
 func pidtestCommand() *cobra.Command {
 	opt := pidtest.Options{Out: stdout}
 	cmd := &cobra.Command{
