@@ -56,7 +56,6 @@ const (
 type Options struct {
 	Budget time.Duration // wall time limit of the search; default 2 min
 	// Memory is the number of bytes that the search may add to the heap. The default is half of the available memory,
-	// PLACEHOLDER
 	// but at most 2 GiB.
 	Memory  int64
 	Workers int           // number of keys checked in parallel; default GOMAXPROCS
