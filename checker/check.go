@@ -54,16 +54,16 @@ const (
 
 // Options configure a check and limit its resources. A zero value selects the field's default.
 type Options struct {
-	Budget time.Duration // wall time limit of the search; default 2 min
+	Budget time.Duration // the wall time limit of the search for a linearization; default 2 min
 	// Memory is the number of bytes that the search may add to the heap. The default is half of the available memory,
 	// but at most 2 GiB.
 	Memory  int64
-	Workers int           // number of keys checked in parallel; default GOMAXPROCS
-	Keys    int           // maximum number of violating keys to explain; default 20
-	Untimed bool          // set if the times are line numbers, which messages then print as such
+	Workers int           // the number of keys that are checked in parallel; default GOMAXPROCS
+	Keys    int           // the maximum number of violating keys to explain; default 20
+	Untimed bool          // set if the history's times are line numbers, which messages then print as such
 	Names   Names         // names the operations in messages; the default is like "client 3's put"
-	Lock    bool          // set if the keys are locks, initially free, that swaps acquire and release
-	Explain time.Duration // wall time limit for explaining conflicts and shrinking them; default 5 s
+	Lock    bool          // set if each key is a lock, initially free, that cas operations acquire and release
+	Explain time.Duration // the wall time limit for explaining conflicts and shrinking them; default 5 s
 }
 
 // Names returns an operation's name in the terms of the tool that recorded it.
@@ -89,15 +89,17 @@ func (o Options) withDefaults() Options {
 type Result struct {
 	Model   string // always "kv"
 	Verdict Verdict
-	Engine  string // "blocks", or "porcupine" if any key needed porcupine's search
+	Engine  string // the algorithm: "blocks" (see blocks.go), or "porcupine" if any key needed its search
 	Ops     int    // the number of operations of all outcomes, excluding a synthetic initial write
 	Keys    int
-	CPU     time.Duration // the sum of the workers' busy time
+	CPU     time.Duration // the total time that the workers spent checking keys
 	Why     string        // the reason for an Unknown verdict
 
-	Illegal   int        // the number of keys that are not linearizable; Conflicts explains the clearest
-	Conflicts []Conflict // one per key: lost or wrong data before stale reads, then in time order
-	Found     int        // the number of distinct conflicts on all keys that are not linearizable
+	Illegal int // the number of keys that are not linearizable; Conflicts explains the clearest
+	// Conflicts holds one conflict per key. Lost or wrong data comes before stale reads, and each group is in time
+	// order.
+	Conflicts []Conflict
+	Found     int // the number of distinct conflicts on all keys that are not linearizable
 
 	// Counts shows how much evidence the history holds. An OK verdict without reads proves nothing.
 	Counts Counts
@@ -105,13 +107,15 @@ type Result struct {
 
 // Counts classify the operations of a history.
 type Counts struct {
-	Reads   int // completed get and cas operations, each of which constrains the order
-	Writes  int // acknowledged writes
-	Unknown int // operations without a known outcome
+	Reads   int // the number of completed get and cas operations, each of which constrains the order
+	Writes  int // the number of acknowledged writes
+	Unknown int // the number of operations without a known outcome
 	Failed  int
-	Pruned  int // writes with an unknown outcome that no read observed; dropped
-	Bounded int // writes with an unknown outcome that a read observed; bounded by that read
-	Pieces  int // segments (parts of a key's history that are decided separately) that were checked
+	Pruned  int // the number of writes with an unknown outcome that were dropped, since no read observed them
+	// Bounded is the number of writes with an unknown outcome that a read observed. The read's return bounds the time
+	// at which such a write took effect.
+	Bounded int
+	Pieces  int // the number of segments (parts of a key's history) that were checked separately
 	Longest int // the number of operations in the largest segment
 }
 
@@ -119,20 +123,20 @@ type Counts struct {
 type Conflict struct {
 	Key   string
 	Label string  // the kind of conflict, such as "stale read" or "lost update"
-	Ops   []int64 // the operations that contradict each other, in the order of their calls
+	Ops   []int64 // the IDs of the operations that contradict each other, in the order of their calls
 	Text  string  // the explanation, in one or two sentences
 	At    int64   // the earliest time at which the conflict was detectable, in ns since the run's start
 	More  int     // the number of further conflicts on the same key
 
 	Overtaken *Overtaken // set if an operation missed an acknowledged write
 
-	Arrows []string     // the ordering constraints that form the cycle
-	Core   []history.Op // Ops and the writes that they read, in call order
+	Arrows []string     // one sentence for each ordering constraint; together the constraints form a cycle
+	Core   []history.Op // the counterexample: the operations in Ops and the writes that they read, in call order
 
-	Steps []Step // replaces Key, Arrows and Core in checks other than linearizability
+	Steps []Step // the events of the conflict; other workloads set this instead of Key, Arrows and Core
 
-	Anomaly string       // formal name of an isolation anomaly, such as G2-item
-	Cycle   []Dependency // one for each of Steps, if they form a cycle of transactions
+	Anomaly string       // the formal name of an isolation anomaly, such as G2-item
+	Cycle   []Dependency // the dependency of each of Steps, if the steps form a cycle of transactions
 }
 
 // Overtaken identifies an operation that missed a write. Op is the ID of the operation, which observed an old state.
@@ -150,24 +154,24 @@ func (e *InvalidError) Error() string {
 	return fmt.Sprintf("history: operation %d (position %d): %s", e.Op, e.Index+1, e.Why)
 }
 
-// never is the return time of an operation whose outcome is unknown: it may
-// take effect at any time after its call.
+// timeNever is later than every timestamp. It is the return time of an operation whose outcome is unknown, because such
+// an operation may take effect at any time after its call.
 const never = math.MaxInt64
 
-// An op is an operation as the engines see it.
+// An op is a recorded operation, together with the return time that the checking algorithms use for it.
 type op struct {
 	*history.Op
-	ret int64 // the time by which the operation has certainly taken effect, or [never]
+	ret int64 // the time by which the operation has certainly taken effect, or [timeNever]
 }
 
 func (o *op) completed() bool { return o.Outcome == history.OK }
 
-// observes reports whether o completed and returned the value that it found.
+// observesState reports whether o is a get or a cas that completed and returned the value that it found.
 func (o *op) observes() bool {
 	return o.completed() && (o.Kind == history.Get || (o.Kind == history.CAS && !o.Blind))
 }
 
-// writes reports whether o may change the state.
+// mayWrite reports whether o may change the state.
 func (o *op) writes() bool {
 	switch o.Kind {
 	case history.Get:
@@ -178,11 +182,11 @@ func (o *op) writes() bool {
 	return true
 }
 
-// isBareDelete reports whether o is a delete that leaves the key absent instead of writing a tombstone value.
+// isDeleteToAbsent reports whether o is a delete that leaves the key absent instead of writing a tombstone value.
 func (o *op) isBareDelete() bool { return o.Kind == history.Delete && o.Value == nil }
 
-// Validate checks the rules that every engine relies on: operation IDs are unique, a client has one operation in flight
-// at a time, and only a client's last operation may have an unknown outcome.
+// Validate checks the rules that the checking algorithms rely on: operation IDs are unique, a client has one operation
+// in flight at a time, and only a client's last operation may have an unknown outcome.
 func Validate(ops []history.Op) error {
 	r := newValidator(ops)
 	for i := range ops {
@@ -194,7 +198,7 @@ func Validate(ops []history.Op) error {
 }
 
 // findInvalidOp returns an [*InvalidError] for an operation that breaks the rules of [Validate], or nil. Unlike a
-// [validator], it is exact for operations in any order.
+// [fastValidator], it is exact for operations in any order.
 func findInvalidOp(ops []history.Op) error {
 	seen := make(map[int64]int, len(ops))
 	order := make([]int, len(ops))
@@ -239,7 +243,7 @@ func findInvalidOp(ops []history.Op) error {
 }
 
 // unknownSortKey returns 1 for an operation with an unknown outcome, and 0 otherwise. It breaks ties between a client's
-// operations that have identical times, of which the unknown one must be the last.
+// operations that have identical times, because an operation with an unknown outcome must be the client's last.
 func unknownSortKey(o *history.Op) int {
 	if o.Outcome == history.Unknown {
 		return 1
@@ -247,9 +251,9 @@ func unknownSortKey(o *history.Op) int {
 	return 0
 }
 
-// A validator is the single-pass fast path of [Validate]. It accepts a valid history if each client's operations are in
-// order, as recorders write them, and the IDs are close together. If it rejects a history, the history may still be
-// valid, and [findInvalidOp] decides.
+// A fastValidator is the single-pass fast path of [Validate]. It accepts a valid history if each client's operations
+// are in order, as recorders write them, and the IDs are close together. If it rejects a history, the history may still
+// be valid, and [findInvalidOp] decides.
 type validator struct {
 	ops           []history.Op
 	seenIDs       map[int64]*[wordsPerPage]uint64 // a bitmap of the operation IDs seen, by page number
@@ -263,11 +267,11 @@ type validator struct {
 }
 
 const (
-	wordsPerPage    = 1 << 10 // 64-bit words in one page of the ID bitmap
+	wordsPerPage    = 1 << 10 // the number of 64-bit words in one page of the bitmap of operation IDs
 	minSparseClient = 1 << 20
 )
 
-// A clientLastOp is what a validator keeps of a client's previous operation.
+// A clientLastOp is what a fastValidator keeps of a client's previous operation.
 type clientLastOp struct {
 	ret     int64
 	exists  bool // set if the client has a previous operation
@@ -334,12 +338,12 @@ func isOtherWorkload(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyVal
 // A keyHistory is the history of one key.
 type keyHistory struct {
 	key    string
-	ops    []op // the operations that may have taken effect: all with outcome OK, and unknown writes
+	ops    []op // the operations that may have taken effect: the completed ones, and writes with an unknown outcome
 	failed []*history.Op
 
 	numWrites   int  // the number of ops that may write
 	hasAppends  bool // set if ops contains an append
-	hasBlindCAS bool // set if ops contains a refused swap that did not return the value it found
+	hasBlindCAS bool // set if ops contains a rejected cas that did not return the value it found
 }
 
 // splitByKey divides a history by key. The keys are sorted by name. Each key's operations keep their order in the
@@ -352,15 +356,15 @@ func splitByKey(ops []history.Op) []keyHistory {
 	return s.finish()
 }
 
-// A splitter divides a history by key. It collects all that it needs in a single pass, because reading millions of
+// A keySplitter divides a history by key. It collects all that it needs in a single pass, because reading millions of
 // operations again would dominate the running time.
 type splitter struct {
 	ops      []history.Op
 	keyIndex map[string]int32
 	keys     []keyHistory
 	all      []op    // the operations of all keys that may have taken effect
-	keyOf    []int32 // for each entry of all, the index of its key
-	sizes    []int   // the number of entries in all, by key index
+	keyOf    []int32 // for each entry of allOps, the index of its key
+	sizes    []int   // for each key index, the number of entries in allOps
 	lastKey  int32   // the key index of the previous operation
 }
 
@@ -517,7 +521,8 @@ func (res *Result) validateAndSplit(ops []history.Op) (keys []keyHistory, backTo
 			return nil, backToBack, err
 		}
 	}
-	r.backToBack.all = !accepted // the validator stopped early, so any client may have back-to-back operations
+	// If the validator stopped early, any client may have called an operation at the instant of its previous return.
+	r.backToBack.all = !accepted
 	return s.finish(), r.backToBack, nil
 }
 
@@ -584,12 +589,12 @@ func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *budget, w
 }
 
 // maxFullExplainOps is the largest number of operations for which a whole key is searched for the clearest conflict.
-// For a longer key, only the contradictions that the block engine found are searched.
+// For a longer key, only the operations in blockResult.relevantOps are searched.
 const maxFullExplainOps = 50_000
 
-// checkKeyByTimes checks one key, using only call and return times to order its operations. The block engine decides if
-// the values are unique. Otherwise the fast conflict rules of explain.go run first, and then the search. A violation
-// that no rule explains is shrunk to a small counterexample.
+// checkKeyByTimes checks one key, using only call and return times to order its operations. If the written values are
+// unique, decideByBlocks gives the verdict. Otherwise the fast rules of a [conflictFinder] run first, and then the
+// search. A violation that no rule explains is shrunk to a small counterexample.
 func checkKeyByTimes(k *keyHistory, limit *budget) keyResult {
 	r := decideByBlocks(k, false)
 	if r.verdict == OK {
@@ -621,7 +626,7 @@ func checkKeyByTimes(k *keyHistory, limit *budget) keyResult {
 		a.longestSegment = len(k.ops)
 		var done bool
 		a.conflict, done = shrink(k, segment{ops: r.fullCore}, limit)
-		if !done { // shrinking ran out of time, so report the block engine's core
+		if !done { // shrinking ran out of time, so report the counterexample from decideByBlocks as it is
 			a.conflict = limit.conflictFromCore(k, r)
 		}
 		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, values, limit)

@@ -15,7 +15,8 @@ import (
 	"brownout/internal/history"
 )
 
-// rounds returns the number of random histories to try: a fraction of n, or n times BROWNOUT_ROUNDS as in `make fuzz`.
+// scaledRounds returns the number of random histories to try: a fraction of n by default, or n times BROWNOUT_ROUNDS if
+// that variable is set, as in `make fuzz`.
 func rounds(t *testing.T, n int) int {
 	if testing.Short() {
 		return n / 10
@@ -63,7 +64,8 @@ func check(t *testing.T, ops []history.Op, opt Options) Result {
 }
 
 // verifyConflicts checks that each conflict has a label and a text, that the operations it names exist on its key, and
-// that its core is not linearizable by itself. It passes shrunk counterexamples to verifyShrunkConflict.
+// that its counterexample (Core) is not linearizable by itself. It passes shrunk counterexamples to
+// verifyShrunkConflict.
 func verifyConflicts(t *testing.T, ops []history.Op, res Result) {
 	t.Helper()
 	for _, c := range res.Conflicts {
@@ -89,7 +91,7 @@ func verifyConflicts(t *testing.T, ops []history.Op, res Result) {
 func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 	t.Helper()
 	if len(ops) > minSegmentOps {
-		return // the counterexample may come from a segment that does not start with an absent key
+		return // the counterexample may come from the middle of the history, where the key is not absent
 	}
 	var kept []history.Op
 	for _, o := range ops {
@@ -107,7 +109,7 @@ func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 	for _, o := range kept {
 		for _, w := range ops {
 			unique := w.Value != nil && strings.HasSuffix(*w.Value, ".")
-			// a write called later is not part of the counterexample's prefix
+			// The counterexample ends at c.At, so it need not contain a write that was called later.
 			if o.Result != nil && unique && w.Key == o.Key && w.Call < c.At &&
 				w.Outcome != history.Fail && strings.Contains(*o.Result, *w.Value) && !slices.Contains(c.Ops, w.ID) {
 				t.Errorf("operation %d of the counterexample %v found what %d wrote, which is not in it:\n%s", o.ID,
@@ -132,8 +134,9 @@ var historyFamilies = []struct {
 	{"long ones with quiet moments", genConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknown: 0.01, appends: true, deletes: true}},
 }
 
-// TestAgreesWithPlainPorcupine is the checker's main correctness test. Dropping or bounding writes, cutting keys and
-// applying conflict rules must never change the verdict.
+// TestCheckAgreesWithPlainPorcupine is the checker's main correctness test. The checker's shortcuts (pruning writes
+// with an unknown outcome, splitting a key's history, and rules that find conflicts without a search) must never change
+// the verdict.
 func TestAgreesWithPlainPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	for f, fam := range historyFamilies {
@@ -191,7 +194,7 @@ func TestCheckFindsEveryInjectedBugInLargeHistories(t *testing.T) {
 	for i, b := range bugs {
 		t.Run(string(b), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(100+i)))
-			// each bug is found in at least a third of the runs
+			// Each bug is found in at least a third of the runs, so 24 runs are enough to find it at least once.
 			found, labels, runs := 0, map[string]int{}, max(rounds(t, 40), 24)
 			for range runs {
 				ops, ok := generate(rng, c, b)
@@ -384,7 +387,7 @@ func TestResultReportsCountsAndEngine(t *testing.T) {
 }
 
 func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
-	// The values repeat, so that no conflict rule applies, and many operations are concurrent.
+	// The values repeat, so that the shortcuts for unique values do not apply, and many operations are concurrent.
 	rng := rand.New(rand.NewPCG(1, 1))
 	c := genConfig{ops: 600, clients: 40, keys: 1, maxDuration: 500, maxPause: 1, alphabet: []string{"a", "b", "c"}, appends: false}
 	ops, _ := generate(rng, c, noBug)
@@ -415,7 +418,7 @@ func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
 	}
 }
 
-// This test runs porcupine's search directly, without the block engine and the conflict rules that Check tries first.
+// This test runs porcupine's search directly, without the faster methods that Check tries first.
 func TestSearchModelSemantics(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -7,12 +7,13 @@ import (
 	"brownout/internal/history"
 )
 
-// maxCoreOps limits the size of a conflict's core. Without it, a read of a list with a thousand elements would pull in
-// all their writers.
+// maxCoreOps limits the size of Conflict.Core, the counterexample of a conflict. Without the limit, a read of a list
+// with a thousand elements would pull in all their writers.
 const maxCoreOps = 64
 
-// coreOf returns the operations with the given IDs, and the writers of the values that they found, up to maxCoreOps.
-// For a cas that returned no value, it adds the writers of the expected value. w must be the value index of ops.
+// buildConflictCore returns the counterexample for Conflict.Core: the operations with the given IDs, and the writers of
+// the values that they found, up to maxCoreOps. For a cas that returned no value, it adds the writers of the expected
+// value. w must be the value index of ops.
 func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budget) []history.Op {
 	picked := map[int]bool{}
 	var todo []int
@@ -63,8 +64,8 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budge
 	return core
 }
 
-// dropRedundantWriters shrinks a core in which several operations wrote the same value. It removes each such writer
-// that is not in ids, provided that the core stays illegal.
+// dropRedundantWriters shrinks a counterexample in which several operations wrote the same value. It removes each such
+// writer that is not in ids, provided that the rest is still not linearizable.
 func dropRedundantWriters(core []op, ids []int64, l *budget) []op {
 	until := time.Now().Add(50 * time.Millisecond)
 	for i := len(core) - 1; i >= 0; i-- {

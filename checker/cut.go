@@ -6,8 +6,8 @@ import (
 	"brownout/internal/history"
 )
 
-// minSegmentOps is the minimum number of operations in a segment, except for a key's last segment. For smaller
-// segments, the engine's fixed cost outweighs what a cut saves.
+// minSegmentOps is the minimum number of operations in each segment into which a key's history is split, except for the
+// last. For smaller segments, the fixed cost of a check outweighs what the split saves.
 const minSegmentOps = 48
 
 // A segment is a part of a key's history that can be decided on its own.
@@ -16,7 +16,7 @@ type segment struct {
 	ops  []op    // sorted by call time
 }
 
-// cutIntoSegments divides a key's operations at instants at which no operation is in flight and the state is the same
+// splitIntoSegments divides a key's operations at instants at which no operation is in flight and the state is the same
 // in every linearization. This cannot change the verdict, since every linearization passes through that state at that
 // instant. Every segment but the last has at least minOps operations.
 //
@@ -49,8 +49,8 @@ func cutIntoSegments(ops []op, minOps int) []segment {
 type stateTracker struct {
 	known     bool
 	state     *string
-	lastWrite int64 // the latest return of a write
-	lastRead  int64 // the return of the read that revealed the state; math.MinInt64 if a write set it
+	lastWrite int64 // the latest return time of a write
+	lastRead  int64 // the return time of the read that revealed the state; math.MinInt64 if a write set the state
 }
 
 func (s *stateTracker) add(o *op) {
@@ -68,7 +68,7 @@ func (s *stateTracker) add(o *op) {
 	case o.Kind != history.Append: // the write's effect does not depend on the previous state
 		s.known = true
 		s.state = o.Value
-	case s.known && s.lastRead < o.Call: // an overlapping read may already have seen this append
+	case s.known && s.lastRead < o.Call: // if a read overlaps the append, its value may already include the element
 		s.state = concat(s.state, *o.Value)
 	default:
 		s.known = false

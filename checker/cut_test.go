@@ -9,7 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
-// This test cuts short histories at every allowed point. A history must be linearizable if and only if each of its
+// This test splits short histories at every allowed point. A history must be linearizable if and only if each of its
 // segments is, starting from the segment's initial state.
 func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 11))
@@ -69,7 +69,7 @@ func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 	}
 }
 
-// After two concurrent writes, a refused swap that returned no value does not reveal which write was the last.
+// After two concurrent writes, a rejected cas that returned no value does not reveal which write was the last.
 func TestBlindCASDoesNotAllowACut(t *testing.T) {
 	ops := splitByKey(newScript().put("a", 0, 5).put("b", 0, 5).blindCAS("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
 	if pieces := cutIntoSegments(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" ||
@@ -78,7 +78,8 @@ func TestBlindCASDoesNotAllowACut(t *testing.T) {
 	}
 }
 
-// linearizableFrom checks a segment with plain porcupine. A synthetic put before the segment sets its initial state.
+// isSegmentLinearizable checks a segment with plain porcupine. A synthetic put before the segment sets its initial
+// state.
 func linearizableFrom(p segment) bool {
 	var ops []history.Op
 	if p.init != nil {
@@ -111,7 +112,7 @@ func TestCutRespectsMinimumSegmentSize(t *testing.T) {
 	}
 }
 
-// Either of two concurrent writes may be the last. A later read reveals the state, which allows a cut.
+// Either of two concurrent writes may be the last. A later read reveals the state, so the history can be split there.
 func TestReadAfterConcurrentWritesAllowsACut(t *testing.T) {
 	at := func(id int64, kind history.Kind, v string, call, ret int64) op {
 		o := &history.Op{ID: id, Client: int(id), Key: "k", Kind: kind, Outcome: history.OK, Call: call, Return: ret}

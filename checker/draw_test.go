@@ -9,7 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Porcupine's page inserts a state as HTML and the label of an operation as text.
+// Porcupine's HTML page inserts a state as HTML, so states must be escaped. It inserts an operation's label as text.
 func TestVisualizeEscapesStatesButNotOperationLabels(t *testing.T) {
 	value := "<b id=inj>"
 	var page strings.Builder

@@ -16,25 +16,27 @@ const Lost Verdict = "lost"
 // finalPhase is the phase of the reads that run after all faults have healed and the load has stopped.
 const finalPhase = history.Final
 
-// maxLost limits the lost writes that a result lists.
+// maxListedLostWrites limits the number of lost writes that a result lists.
 const maxLost = 50_000
 
-// maxAudits limits the audit reads that are compared with all writes of a key: only the first and the last maxAudits
-// are. A loss that only the other audit reads show still violates linearizability.
+// maxAuditReads limits how many of a key's audit reads (reads that follow a crash or a failover) are compared with all
+// its writes: only the first and the last maxAuditReads are. A loss that only the other audit reads show still violates
+// linearizability.
 const maxAudits = 64
 
-// A DurabilityResult compares acknowledged writes with the audit reads and the final reads.
+// A DurabilityResult reports whether acknowledged writes survived. It is based on the audit reads, which follow a crash
+// or a failover, and on the final reads at the end of the run.
 type DurabilityResult struct {
 	Verdict Verdict // OK, Lost or Unknown
-	// Acknowledged counts the puts, successful swaps, appends and deletes that were acknowledged. It includes writes
-	// with an unknown outcome that were read and then lost.
+	// Acknowledged counts the puts, successful cas operations, appends and deletes that were acknowledged. It includes
+	// writes with an unknown outcome that were read and then lost.
 	Acknowledged int
 	Lost         []LostWrite
 	Unlisted     int    // the number of lost writes beyond the 50 000 that Lost lists
 	Why          string // the reason for an Unknown verdict
 
-	// Kept counts the acknowledged writes that an audit read or a final read returned. No read could have shown the
-	// loss of the other writes.
+	// Kept counts the acknowledged writes that were read back after a crash or a failover (by an audit read) or at the
+	// end of the run (by a final read). No read could have shown the loss of the other writes.
 	Kept int
 	// Survived counts the writes of any outcome that were sent before a [Crash], and that an audit read or a final read
 	// returned after it.
@@ -47,11 +49,12 @@ type LostWrite struct {
 	Op    int64
 	Key   string
 	Text  string
-	Brief string // Text with short names for the operations
+	Brief string // the same explanation as Text, but with short names for the operations
 }
 
-// Durability returns the acknowledged writes that the reads of the phases "audit" and "final" prove lost. It has no
-// false positives. It cannot detect the loss of a write that is overwritten before such a read.
+// Durability returns the acknowledged writes that the reads of the phases "audit" (after a crash or a failover) and
+// "final" prove lost. It has no false positives. It cannot detect the loss of a write that is overwritten before such a
+// read.
 //
 // Suppose that such a read r returns a base write b followed by appended elements. An acknowledged write w that is not
 // part of this value, and that returned before r was called, must precede b. That is impossible if w was called after b
@@ -78,17 +81,19 @@ type durabilityCheck struct {
 	unreadKeys, untraceableKeys keyList
 	crashes                     []Crash
 	staleReads                  bool
-	lostInAudit                 map[int64]bool  // the IDs of up to maxLost writes that audit reads prove lost
-	hasDurabilityReads          bool            // set if the history has audit reads or final reads
-	lostKeys                    map[string]bool // the keys with a lost write
+	// the IDs of up to maxListedLostWrites writes that a read after a crash or failover proves lost
+	lostInAudit        map[int64]bool
+	hasDurabilityReads bool            // set if the history has final reads, or reads of the phase "audit"
+	lostKeys           map[string]bool // the keys with a lost write
 }
 
-// addCounts adds one key's write counts to the result. It reports whether the key has audit reads or final reads.
+// addCounts adds one key's write counts to the result. It reports whether the key has reads that can prove a loss,
+// which are those of the phases "audit" and "final".
 func (d *durabilityCheck) addCounts(c writeCounter) bool {
 	d.hasDurabilityReads = d.hasDurabilityReads || c.finalReads+c.auditReads > 0
 	switch {
 	case c.finalReads+c.auditReads == 0 && c.acked == c.preloaded:
-		// the final reads may cover only a sample of the preloaded keys
+		// Skip a key that only the preload wrote, since the final reads may cover just a sample of such keys.
 		return false
 	case c.finalReads == 0 && c.acked > 0:
 		d.unreadKeys.add(c.key)
@@ -129,8 +134,8 @@ func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
 	}
 }
 
-// stillMissing filters the writes that read r lacks. If r is an audit read, it removes those that a later read
-// returned, because r was merely stale for them.
+// dropWritesReadLater filters the writes that are missing from read r. Unless r is a final read, it removes the writes
+// that a later read returned, because r was merely stale for those writes.
 func stillMissing(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 	if r.Phase == finalPhase || len(lost) == 0 {
 		return lost
@@ -146,8 +151,8 @@ func stillMissing(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 	return slices.DeleteFunc(lost, func(x *op) bool { return x.Value != nil && found[*x.Value] })
 }
 
-// addLongKey checks a key that is too long to load into memory. It loads only the writes that produced the values of
-// the audit reads and final reads, and compares the other writes with them in chunks of n operations.
+// addLongKey checks a key that is too long to load into memory. It loads only the writes whose values the reads of the
+// phases "audit" and "final" returned, and compares the other writes with them in chunks of n operations.
 func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n int) {
 	count := writeCounter{crashes: d.crashes}
 	var finals, sources keyHistory
@@ -172,7 +177,8 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 		}
 	}
 	w := newValueIndex(sources.ops)
-	for o := range key.Ops() { // a write of unknown outcome took effect before the first read of it returned
+	// A write with an unknown outcome took effect before the first read of its value returned.
+	for o := range key.Ops() {
 		extends := func(r op) bool { return r.Result != nil && strings.HasPrefix(*r.Result, *o.Result) }
 		if !(&op{Op: o}).observes() || o.Result == nil || !slices.ContainsFunc(finals.ops, extends) {
 			continue
@@ -207,7 +213,7 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 // the parsed value that r found.
 func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
-		// a store that allows stale reads may show a write before it is durable
+		// A store that allows stale reads may show an unacknowledged write before that write is durable.
 		if reported[x.ID] || (d.staleReads && !x.completed()) {
 			continue
 		}
@@ -234,7 +240,7 @@ func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reporte
 	}
 }
 
-// trim sorts the lost writes by key, keeps the first maxLost, and counts the rest as unlisted.
+// trimLostWrites sorts the lost writes by key, keeps the first maxListedLostWrites, and counts the rest as unlisted.
 func (d *durabilityCheck) trim() {
 	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
 	if n := len(d.res.Lost); n > maxLost {
@@ -261,14 +267,15 @@ func (d *durabilityCheck) result() DurabilityResult {
 	return res
 }
 
-// writesLostBy returns the applied writes that read r proves lost, and the parsed value that r found. traceable is
+// findLostWrites returns the applied writes that read r proves lost, and the parsed value that r found. traceable is
 // false if that value does not identify its writes.
 func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, traceable bool) {
 	p = w.parse(r.Result)
 	if p.parseCount != 1 {
 		return nil, p, false
 	}
-	since := int64(math.MinInt64) // a write that is called after since cannot precede the value's base
+	// A write that is called after the time since cannot precede the put or delete that the value starts with.
+	since := int64(math.MinInt64)
 	switch {
 	case p.hasBase:
 		for _, i := range w.writers[p.parts[0]] {
@@ -290,7 +297,7 @@ func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, tr
 		if !x.writes() || x.ret >= r.Call || x.Call <= since {
 			continue
 		}
-		// A delete that explains an absent key was called before since, so it does not reach this point.
+		// A delete that explains an absent key was called before the time since, so the test above has skipped it.
 		if x.Value == nil || !inValue[*x.Value] {
 			lost = append(lost, x)
 		}

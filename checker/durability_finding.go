@@ -2,7 +2,8 @@ package checker
 
 import "fmt"
 
-// durableFinding returns the finding [Durable]. If the run had a crash, only writes from before it count as evidence.
+// durabilityFinding returns the finding [Durable]. If the run had a crash, only writes from before the crash count as
+// evidence.
 func (k *KeyValue) durableFinding(d DurabilityResult) Finding {
 	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Kept, "writes read back"}}
 	f.Main = k.durability.staleReads

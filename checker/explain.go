@@ -14,17 +14,19 @@ import (
 // directly, without a search.
 type conflictFinder struct {
 	formatter
-	keyHist       *keyHistory
-	ops           []op
-	values        *valueIndex
-	blocks        map[*op]*block // the versions by writer; the nil key is the initial version
-	blockOrder    []*block       // the values of blocks, in the order of their first appearance
-	found         []Conflict
-	conflictIndex map[*op]int    // for each operation that reportLateObservation reported: the conflict's index in found
+	keyHist    *keyHistory
+	ops        []op
+	values     *valueIndex
+	blocks     map[*op]*block // the versions by their write; the nil key is the initial version
+	blockOrder []*block       // the values of versionByWriter, in the order of their first appearance
+	found      []Conflict
+	// conflictIndex maps each operation that reportLateObservation reported to the index of its conflict in conflicts.
+	conflictIndex map[*op]int
 	lostWrites    map[int64]bool // the IDs of acknowledged writes that a final read proves lost
 	omitted       int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
 
-	rejectedWrites map[string]*op // by value: the first write of it that failed or was refused; built by reportAbortedWrite
+	// rejectedWrites maps a value to its first write that failed or was rejected. reportAbortedWrite builds the map.
+	rejectedWrites map[string]*op
 
 	stop     func() bool // reports whether the time for explanations has run out
 	steps    int
@@ -40,11 +42,12 @@ func (f *conflictFinder) outOfTime() bool {
 	return f.timedOut
 }
 
-// maxDescribedConflicts limits the conflicts of one key that get a text and compete for being reported.
+// maxDescribedConflicts limits how many conflicts of one key are described. The conflict to report is chosen among
+// them.
 const maxDescribedConflicts = 200
 
-// findBestConflict applies the conflict rules to a key and returns the most severe conflict, the earliest among equals.
-// If stop returns true, it chooses among the conflicts found so far.
+// findBestConflict runs all rules of a [conflictFinder] on a key. It returns the most severe conflict, and the earliest
+// if several are equally severe. If stop returns true, it chooses among the conflicts found so far.
 func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop func() bool) (Conflict, bool) {
 	w = w.allowingEmptyValue()
 	f := &conflictFinder{
@@ -98,7 +101,7 @@ func (f *conflictFinder) addConflict(label, text string, at int64, ops ...*op) {
 	f.found = append(f.found, c)
 }
 
-// markOvertaken records in the last conflict that o missed an acknowledged write.
+// markMissedWrite records in the last conflict that o missed an acknowledged write.
 func (f *conflictFinder) markOvertaken(o, write *op) {
 	if write.Client >= 0 { // the initial state does not count as a write
 		f.found[len(f.found)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
@@ -162,21 +165,22 @@ func (f *conflictFinder) findImpossibleValues() {
 	}
 }
 
-// indexWithFailedWrites returns a value index that also contains the values of failed writes and refused swaps.
+// indexWithFailedWrites returns a value index that also contains the values of failed writes and of rejected cas
+// operations.
 func (f *conflictFinder) indexWithFailedWrites() *valueIndex {
 	ops := slices.Clone(f.ops)
 	for _, o := range f.rejectedOps() {
 		if o.Kind != history.Get {
 			failed := *o.Op
-			failed.Outcome = history.Unknown // so that the index counts it as a writer
+			failed.Outcome = history.Unknown // change the outcome so that the index counts the operation as a writer
 			ops = append(ops, op{&failed, never})
 		}
 	}
 	return newValueIndex(ops).allowingEmptyValue()
 }
 
-// rejectedOps returns the key's failed operations and refused swaps. It does not use f.ops, which for a long key holds
-// only the operations near the violation.
+// rejectedOps returns the key's failed operations and rejected cas operations. It does not use f.ops, which for a long
+// key holds only the operations near the violation.
 func (f *conflictFinder) rejectedOps() []op {
 	var out []op
 	for _, o := range f.keyHist.failed {
@@ -190,7 +194,8 @@ func (f *conflictFinder) rejectedOps() []op {
 	return out
 }
 
-// reportAbortedWrite reports that read o, whose parsed value is p, found the value of a failed write or a refused swap.
+// reportAbortedWrite reports that read o, whose parsed value is p, found the value of a failed write or of a rejected
+// cas.
 func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 	if f.rejectedWrites == nil {
 		f.rejectedWrites = map[string]*op{}
@@ -254,7 +259,8 @@ func (f *conflictFinder) findReorderedAppends(o *op, p parsedValue) {
 	}
 }
 
-// blockOf returns the version that an observed value belongs to, or nil if the value does not identify one.
+// versionOfValue returns the version that an observed value belongs to, or nil if the value does not identify a
+// version.
 func (f *conflictFinder) blockOf(found *string) *block {
 	p := f.values.parse(found)
 	if p.parseCount != 1 {
@@ -271,7 +277,7 @@ func (f *conflictFinder) blockOf(found *string) *block {
 
 // findAppendsInTwoPlaces finds appends whose element was observed directly after two different versions.
 func (f *conflictFinder) findAppendsInTwoPlaces() {
-	first := map[*op]*block{} // by append: the first version that it was found to follow
+	first := map[*op]*block{} // for each append, the first version that it was found to follow
 	for _, b := range f.blockOrder {
 		for _, o := range b.successors {
 			if o.Kind != history.Append || b.proof[o] == nil {
@@ -356,7 +362,7 @@ func (f *conflictFinder) findDoubleSuccessors() {
 	}
 }
 
-// setArrows sets the ordering constraints that make up the last conflict.
+// setOrderingConstraints sets the sentences that describe the ordering constraints of the last conflict.
 func (f *conflictFinder) setArrows(texts ...string) { f.found[len(f.found)-1].Arrows = texts }
 
 // describeSuccession returns a sentence that explains how it is known that o directly followed version b.
@@ -385,8 +391,8 @@ func (f *conflictFinder) describeVersion(b *block) string {
 // findConflictingPairs finds versions a and b that would each have to precede the other: an operation of a returned
 // before an operation of b was called, and vice versa.
 func (f *conflictFinder) findConflictingPairs() {
-	// A forward version must have been current throughout an interval. A backward version may have been current for
-	// only an instant.
+	// A forward version has a return before one of its calls, so it was current throughout the interval between them.
+	// Any other version is called backward, and may have been current for only an instant.
 	var forward, backward []*block
 	for _, b := range f.blockOrder {
 		switch {
@@ -398,7 +404,7 @@ func (f *conflictFinder) findConflictingPairs() {
 		}
 	}
 	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.minReturn, b.minReturn) })
-	longest := make([]*block, len(forward)) // longest[i] is the block in forward[:i+1] with the largest maxCall
+	longest := make([]*block, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
 		longest[i] = b
 		if i > 0 {
@@ -419,7 +425,8 @@ func (f *conflictFinder) findConflictingPairs() {
 	}
 }
 
-// reportPair reports versions a and b, for which a.minReturn < b.maxCall and b.minReturn < a.maxCall.
+// reportConflictingPair reports versions a and b, which would each have to precede the other: a.minReturn < b.maxCall
+// and b.minReturn < a.maxCall.
 func (f *conflictFinder) reportPair(a, b *block) {
 	if f.outOfTime() || f.countIfFull() {
 		return
@@ -468,8 +475,8 @@ func (f *conflictFinder) proofOfWrite(x *op) *op {
 	return &f.ops[i]
 }
 
-// derivesFrom reports whether value v contains the written value part, or results by swaps from a value that contains
-// it.
+// derivesFrom reports whether value v contains the written value part, or results by cas operations from a value that
+// contains part.
 func (f *conflictFinder) derivesFrom(v *string, part string) bool {
 	seen := map[string]bool{}
 	for todo := []*string{v}; len(todo) > 0; todo = todo[1:] {
@@ -489,8 +496,8 @@ func (f *conflictFinder) derivesFrom(v *string, part string) bool {
 	return false
 }
 
-// countIfFull reports whether maxDescribedConflicts is reached. If so, it counts one omitted conflict, which the caller
-// must not add.
+// omitIfFull reports whether maxDescribedConflicts is reached. If so, it counts the caller's conflict as omitted, and
+// the caller must not add that conflict.
 func (f *conflictFinder) countIfFull() bool {
 	if len(f.found) < maxDescribedConflicts {
 		return false
@@ -516,12 +523,12 @@ func (f *conflictFinder) describeVisibility(a *block, since *op) string {
 		f.formatTime(since.ret))
 }
 
-// reportLateObservation reports that z observed version a after version b had replaced it. If z is reported more than
-// once, the explanation with the fewest operations is kept.
+// reportLateObservation reports that operation reader observed version a after version b had replaced it. If the same
+// operation is reported more than once, the explanation with the fewest operations is kept.
 func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because string, more ...*op) {
 	if b.writer != nil && b.writer.Value != nil && z.observes() &&
 		slices.Contains(f.values.parse(z.Result).parts, *b.writer.Value) {
-		return // z's value includes b's write, so z did not miss it
+		return // the value that was read includes b's write, so the read did not miss that write
 	}
 	proof := f.proofBefore(b, z.Call)
 	named := map[*op]bool{z: true, proof: true, a.writer: true, b.writer: true}
@@ -533,7 +540,7 @@ func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because strin
 	if reported && len(named) >= len(f.found[n].Ops) {
 		return
 	}
-	var seen string // describes the proof that b had taken effect
+	var seen string // a phrase that explains how version b is known to have taken effect
 	switch {
 	case proof == b.writer && b.writer.completed():
 		seen = fmt.Sprintf("%s had been acknowledged", f.nameWithValue(proof))
@@ -588,7 +595,7 @@ func (f *conflictFinder) findReadsOfReplacedVersions() {
 	}
 }
 
-// maxComparisons limits the work of findMissingWrites on one key.
+// maxMissingWriteComparisons limits how many pairs of a read and a write findMissingWrites compares on one key.
 const maxComparisons = 4_000_000
 
 // findMissingWrites finds reads of values with appended elements that lack an acknowledged write.
@@ -596,7 +603,7 @@ func (f *conflictFinder) findMissingWrites() {
 	if len(f.values.elems) == 0 {
 		return
 	}
-	latest := map[string]*op{} // by value: the reader that was called last
+	latest := map[string]*op{} // for each value, the read of it that was called last
 	var values []string
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -622,7 +629,7 @@ func (f *conflictFinder) findMissingWrites() {
 		for _, word := range p.parts {
 			inValue[word] = true
 		}
-		// The operations are sorted by call time. Those called after z cannot matter.
+		// The operations are sorted by call time, so the loop can stop at the first one that was called after the read.
 		from, _ := slices.BinarySearchFunc(f.ops, since, func(o op, t int64) int { return cmp.Compare(o.Call, t+1) })
 		for i := from; i < len(f.ops) && f.ops[i].Call < z.Call; i++ {
 			left--
@@ -664,9 +671,9 @@ func (f *conflictFinder) findMissingWrites() {
 	}
 }
 
-// baseWriteTime returns the time by which the base of value v was written. If the base write's outcome is unknown,
-// proof is the read that shows that it took effect. ok is false if v has no appended elements, or if it does not
-// identify its writes.
+// baseWriteTime returns the time by which the base of value v (the part before the appended elements) was written. If
+// the base write's outcome is unknown, proof is the read that shows that it took effect. ok is false if v has no
+// appended elements, or if it does not identify its writes.
 func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
 	p := f.values.parse(&v)
 	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasBareDelete) ||

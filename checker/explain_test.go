@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A script builds a test history, with times in ms. By default, every operation has its own client.
+// A testHistory builds a history for a test, with times in ms. By default, every operation has its own client.
 type script struct{ ops []history.Op }
 
 func (s *script) add(kind history.Kind, call, ret int64, set func(*history.Op)) *script {
@@ -40,9 +40,10 @@ func (s *script) get(v string, call, ret int64) *script {
 	return s.add(history.Get, call, ret, func(o *history.Op) { o.Result = absentOr(v) })
 }
 
-// noValue is the setter to pass to script.add for an operation without a value.
+// noValue is the setter to pass to testHistory.add for an operation without a value.
 func noValue(*history.Op) {}
 
+// parseOptionalValue returns nil, which stands for an absent key, if v is "-". Otherwise it returns a pointer to v.
 func absentOr(v string) *string {
 	if v == "-" {
 		return nil
@@ -57,19 +58,21 @@ func (s *script) cas(expect, v, found string, call, ret int64) *script {
 	})
 }
 
-// blindCAS adds a swap that was refused and did not return the value it found.
+// rejectedCAS adds a cas that was rejected and did not return the value it found.
 func (s *script) blindCAS(expect string, call, ret int64) *script {
 	return s.add(history.CAS, call, ret, func(o *history.Op) {
 		o.Expect, o.Value, o.Blind = absentOr(expect), absentOr("never"), true
 	})
 }
 
+// asUnknown gives the last operation an unknown outcome.
 func (s *script) unknown() *script {
 	o := &s.ops[len(s.ops)-1]
 	o.Outcome, o.Result, o.Swapped = history.Unknown, nil, false
 	return s
 }
 
+// asFailed marks the last operation as having certainly failed.
 func (s *script) failed() *script {
 	s.unknown().ops[len(s.ops)-1].Outcome = history.Fail
 	return s
@@ -80,6 +83,7 @@ func (s *script) onNode(node string) *script {
 	return s
 }
 
+// inFinalPhase moves the last operation to the phase of the final reads.
 func (s *script) final() *script {
 	s.ops[len(s.ops)-1].Phase = "final"
 	return s
@@ -439,7 +443,7 @@ func TestConflictLabelsAndMessages(t *testing.T) {
 
 // This test checks with plain porcupine that the operations that a conflict names are not linearizable by themselves.
 // It skips the cases with appends, because the state after an append depends on all earlier writes.
-// TestCoresAreIllegalByThemselves covers those.
+// TestCounterexamplesAreNotLinearizableByThemselves covers those cases.
 func TestOperationsNamedByAConflictAreNotLinearizable(t *testing.T) {
 	for _, tt := range conflictCases {
 		if strings.Contains(tt.name, "append") {
@@ -472,7 +476,7 @@ func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
 	}
 }
 
-// The key has four conflicts: three reads of a value that a swap had replaced, and one read of an overwritten value.
+// The key has four conflicts: three reads of a value that a cas had replaced, and one read of an overwritten value.
 func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 	h := newScript()
 	for i := range int64(maxFullExplainOps) {
@@ -489,8 +493,9 @@ func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 	}
 }
 
-// For a long key, the conflict rules see only the operations near a value that was never written. The refused swap that
-// tried to write the value may be far away, and must still be found. The history has one refused swap for each read.
+// For a long key, the explanation uses only the operations near the read of a value that was never written. The
+// rejected cas that tried to write the value may be far away, and must still be found. The history has one rejected cas
+// for each read.
 func TestAbortedWriteIsIdentifiedInALongKey(t *testing.T) {
 	h := newScript().put("v", 0, 1)
 	for i := range int64(maxFullExplainOps) {
@@ -517,8 +522,8 @@ func TestOptionsKeysLimitsTheListedConflicts(t *testing.T) {
 }
 
 func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
-	// The values repeat, and a swap with an unknown outcome could have written "a" if its expected value had ever
-	// existed. No rule explains this conflict, so it must be found by the search and then shrunk.
+	// The values repeat, and a cas with an unknown outcome could have written "a" if its expected value had ever
+	// existed. No rule of conflictFinder explains this conflict, so it must be found by the search and then shrunk.
 	h := newScript().cas("z", "a", "z", 0, 1).unknown()
 	for i := range int64(60) {
 		h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
@@ -537,7 +542,7 @@ func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
 	}
 }
 
-// The core of every conflict must be illegal by itself, according to porcupine's search too.
+// The counterexample (Core) of every conflict must be illegal by itself, according to porcupine's search too.
 func TestCoresAreIllegalByThemselves(t *testing.T) {
 	for _, tt := range conflictCases {
 		t.Run(tt.name, func(t *testing.T) {
@@ -551,7 +556,7 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 					t.Errorf("operation %d is not in the core", id)
 				}
 			}
-			// The core must contain a writer of each value that it reads.
+			// The counterexample must contain a writer of each value that it reads.
 			for _, o := range c.Core {
 				wrote := func(w history.Op) bool {
 					return o.Result != nil && w.Value != nil && w.Outcome != history.Fail && *o.Result == *w.Value
@@ -575,8 +580,8 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 	}
 }
 
-// The core must be minimal regardless of which method found the conflict, of the history's length, and of how many
-// operations wrote the same value.
+// The counterexample (Core) must be minimal regardless of which method found the conflict, of the history's length, and
+// of how many operations wrote the same value.
 func TestConflictCoresAreMinimal(t *testing.T) {
 	long := newScript()
 	for i := range int64(maxFullExplainOps) {
@@ -661,7 +666,8 @@ func TestVisualizeLabelsEachOperation(t *testing.T) {
 	}
 	want := []string{
 		`1: put@n1 "a" until 1000000`, `2: get found "a" until 3000000`, `3: cas@n3 "a"→"b" found "a" until 5000000`,
-		`4: put@n4 "c" (unknown) until 9900001`, // an unknown write is drawn as ending after all others
+		// A write with an unknown outcome is drawn as ending after all other operations.
+		`4: put@n4 "c" (unknown) until 9900001`,
 		`5: get@n5 found "b" until 8000000`,
 		"and", `6: get@n6 (unknown)`, `7: put@n4 "c" (failed)`, "net.delay",
 		"order", `"a"`, `"a"`, `"b"`, `"b"`, `"c"`,

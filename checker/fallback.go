@@ -10,14 +10,14 @@ import (
 	"brownout/internal/history"
 )
 
-// This file explains violations that no conflict rule covers. A search that finds no linearization gives no reason.
-// However, the history was linearizable until one particular operation returned. One more search for each candidate
-// value shows which values that operation could have found instead.
+// This file explains violations that no rule of a [conflictFinder] covers. A search that finds no linearization gives
+// no reason. However, the history was linearizable until one particular operation returned. One more search for each
+// candidate value shows which values that operation could have found instead.
 
 // maxCandidateValues limits the values that diagnoseOp tries.
 const maxCandidateValues = 16
 
-// A diagnosis explains a violation that no conflict rule covers. It has a label, and optionally a sentence about the
+// A diagnosis explains a violation that only a search could find. It has a label, and optionally a sentence about the
 // operation that caused the violation.
 type diagnosis struct{ label, text string }
 
@@ -39,7 +39,7 @@ func (l *budget) diagnose(init *string, ops []op, at int64) diagnosis {
 // result was possible, or if the searches are inconclusive.
 func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
 	z := &ops[i]
-	// read decides the history with z replaced by a get that is called at time from and finds v.
+	// read checks the history with the suspect operation replaced by a get that is called at time from and finds v.
 	read := func(v *string, from int64) Verdict {
 		o := *z.Op
 		o.Kind = history.Get
@@ -74,7 +74,7 @@ func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g di
 	switch wasPossible := slices.ContainsFunc(possible, found); {
 	case len(possible) == 0: // another operation that returned at the same time is at fault, or there are appends
 		return g, false
-	case wasPossible && z.writes(): // z could have found the value, but could not have replaced it
+	case wasPossible && z.writes(): // the cas could have found the value, but could not have replaced it
 		return l.diagnoseCompetingSwaps(z, ops), true
 	case wasPossible:
 		return g, false
@@ -102,8 +102,8 @@ func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g di
 	return g, true
 }
 
-// diagnoseCompetingSwaps explains a swap z that can have found its value but cannot have replaced it, because other
-// swaps found and replaced the same value.
+// diagnoseCompetingSwaps explains a successful cas that can have found its value but cannot have replaced it, because
+// other cas operations found and replaced the same value.
 func (l *budget) diagnoseCompetingSwaps(z *op, ops []op) diagnosis {
 	g := diagnosis{label: "lost update"}
 	names := []string{}
@@ -138,11 +138,11 @@ func candidateValues(init *string, ops []op) []*string {
 	return out
 }
 
-// maxListed limits the operations that one sentence lists.
+// maxOpsPerSentence limits the number of operations that one sentence lists.
 const maxListed = 8
 
 // describeCounterexample returns a text that lists ops and states that no order of them explains their results. The
-// text of the diagnosis comes first, and replaces the list if there are more than maxListed operations.
+// text of the diagnosis comes first, and replaces the list if there are more than maxOpsPerSentence operations.
 func (l *budget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
 	if key != "" {
 		key += ": "

@@ -7,7 +7,7 @@ import (
 )
 
 // A Checker checks one history, which it receives one operation at a time. [KeyValue] is the Checker for key-value
-// histories. Subpackages provide those for other workloads.
+// histories. Subpackages provide the Checkers for other workloads.
 type Checker interface {
 	// Add takes the next operation, in call order. It retains neither the operation nor its strings.
 	Add(*Operation)
@@ -36,9 +36,9 @@ type Finding struct {
 	Evidence  Evidence
 	Why       string // the reason for the verdict, as a phrase that can stand alone
 	Code      string // refines an Unknown verdict: [NeedsMonitoring], or ""
-	Missing   string // for NotChecked: the end of Why, which says what evidence is missing
-	Note      string // for OK: the remark in parentheses at the end of Why
-	Caveat    string // for OK: a kind of violation that the history could not have shown
+	Missing   string // the part of Why that names the missing evidence, if the verdict is NotChecked
+	Note      string // the remark in parentheses at the end of Why, if the verdict is OK
+	Caveat    string // a kind of violation that the history could not have shown, if the verdict is OK
 	Conflicts []Conflict
 	Strongest string // the strongest isolation level that held, or "none"; only for transactions
 }
@@ -50,7 +50,7 @@ const NeedsMonitoring = "needs_monitoring"
 // Evidence counts the observations that could have shown a violation.
 type Evidence struct {
 	N    int
-	Unit string // a plural, such as "reads" or "expired leases"
+	Unit string // what N counts, as a plural such as "reads" or "expired leases"
 }
 
 // A Step is an operation's part in a [Conflict].

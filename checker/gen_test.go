@@ -12,20 +12,20 @@ import (
 	"brownout/internal/history"
 )
 
-// A genConfig configures random histories, in which each key is a simulated register.
+// A generatorConfig configures random histories, in which each key is a simulated register.
 type genConfig struct {
 	ops, clients, keys int
 	maxDuration        int64 // the maximum duration of an operation; small values make many timestamps equal
 	maxPause           int64 // the maximum pause between a client's operations
 	appends, deletes   bool
 	onlyAppends        bool // generate only appends and reads
-	bareDeletes        bool // deletes leave the key absent instead of writing a tombstone
+	bareDeletes        bool // set if deletes leave the key absent instead of writing a tombstone
 	unknown, fail      float64
 	alphabet           []string // the values to choose from, with repeats; if nil, every value is unique
 	finalReads         bool
 }
 
-// A bug is an error that the simulated register makes once in a history.
+// An injectedBug is an error that the simulated register makes once in a history.
 type bug string
 
 const (
@@ -44,16 +44,17 @@ const (
 
 var bugs = []bug{staleRead, loseWrite, applyTwice, phantomValue, applyFailed, swapOnMismatch, refuseSwap, dropElement, applyBeforeCall, restoreOldValue}
 
+// A plannedOp is a generated operation that has not been applied to the simulated register yet.
 type plannedOp struct {
 	op history.Op
-	at int64 // the time at which the operation takes effect, or never
+	at int64 // the time at which the operation takes effect, or timeNever
 	n  int
 }
 
 func ptr(s string) *string { return &s }
 
-// generate simulates clients of a register that is correct except for bug b, and returns their history. It returns
-// false if the history has no operation that the bug applies to.
+// generateHistory simulates clients of a register that is correct except for bug b, and returns their history. It
+// returns false if the history has no operation that the bug applies to.
 func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 	plans := schedule(rng, c)
 	victim := -1
@@ -90,7 +91,7 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 			bad = b
 		}
 		if p.op.Kind == history.CAS && p.op.Expect == nil && rng.IntN(4) > 0 {
-			p.op.Expect = state[p.op.Key] // make most swaps expect the current value
+			p.op.Expect = state[p.op.Key] // make most cas operations expect the current value
 		}
 		if p.at != never || bad == applyFailed {
 			past[p.op.Key] = append(past[p.op.Key], state[p.op.Key])
@@ -121,7 +122,7 @@ func bugAppliesTo(b bug, o *history.Op) bool {
 	return false
 }
 
-// apply runs one operation on the state, with bug bad. past holds the key's earlier values.
+// applyToRegister runs one operation on the simulated state, with the given bug. past holds the key's earlier values.
 func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*string, bad bug) {
 	now := state[o.Key]
 	set := func(v *string) { state[o.Key] = v }
@@ -174,6 +175,7 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 	}
 }
 
+// planOps generates the operations of a history with their times and outcomes, but without their results.
 func schedule(rng *rand.Rand, c genConfig) []plannedOp {
 	type client struct {
 		id   int
@@ -260,13 +262,12 @@ func randomValue(rng *rand.Rand, c genConfig, n int) string {
 	return fmt.Sprintf("v%d.", n)
 }
 
-// referenceCheck reports whether a history is linearizable, using plain porcupine with an independent model. It drops,
-// bounds and cuts nothing. If a client calls an operation at the instant at which its previous operation on the key
+// referenceCheck reports whether a history is linearizable, using plain porcupine with an independent model and none of
+// the checker's shortcuts. If a client calls an operation at the instant at which its previous operation on the key
 // returned, the two stay in that order: the model's state records which operations are done.
 func referenceCheck(ops []history.Op) bool { return checkWithPorcupine(ops, true) }
 
-// referenceCheckByTime is [referenceCheck] without the order of each client's operations. Like the engines, it uses
-// only timestamps.
+// referenceCheckByTime is [referenceCheck] without the order of each client's operations. It uses only timestamps.
 func referenceCheckByTime(ops []history.Op) bool { return checkWithPorcupine(ops, false) }
 
 func checkWithPorcupine(ops []history.Op, ordered bool) bool {

@@ -16,17 +16,19 @@ type Crash struct{ From, To int64 }
 // SetCrashes sets the crashes that [DurabilityResult.Survived] refers to. They must be sorted by time.
 func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 
-// AllowStaleReads declares that only audit reads and final reads must be up to date. [KeyValue] then reports no
-// conflict that a stale read explains. A write with an unknown outcome may then be lost even if a read returned it.
+// AllowStaleReads declares that only the reads of the phases "audit" (after a crash or a failover) and "final" must be
+// up to date. [KeyValue] then reports no conflict that a stale read explains. A write with an unknown outcome may then
+// be lost even if a read returned it.
 func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
 
-// isDurabilityRead reports whether o is a completed audit read or final read.
+// isDurabilityRead reports whether o is a completed read that checks for lost writes, either at the end of the run (a
+// final read) or after a crash or a failover (an audit read).
 func (o *op) isDurabilityRead() bool {
 	return (o.Phase == finalPhase || o.Phase == history.Audit) && o.observes()
 }
 
-// A writeCounter counts a key's acknowledged writes, its audit reads and final reads, and the writes that those reads
-// returned. Operations must be added in call order, or else it counts too few writes as kept.
+// A writeCounter counts a key's acknowledged writes, its durability reads (see [op.isDurabilityRead]), and the writes
+// that those reads returned. Operations must be added in call order, or else it counts too few writes as read back.
 type writeCounter struct {
 	crashes []Crash
 
@@ -35,12 +37,13 @@ type writeCounter struct {
 	auditReads, finalReads int
 	kept, survived         int
 
-	live    []liveWrite // includes every acknowledged write that is not certainly overwritten
+	live    []liveWrite // the recent writes, including every acknowledged write that is not certainly overwritten
 	pruneAt int         // overwritten writes are removed when live grows beyond this length
 }
 
+// A liveWrite is a write whose value a later read may still return.
 type liveWrite struct {
-	value            string // "" for a delete without a tombstone
+	value            string // the written value; "" for a delete without a tombstone
 	call, ret        int64
 	appends, unknown bool
 	kept, survived   bool
@@ -82,7 +85,7 @@ func (c *writeCounter) dropOverwritten(now int64) {
 	c.pruneAt = 2 * len(c.live)
 }
 
-// addRead counts an audit read or a final read, and the writes that it returned.
+// addRead counts a read of the phase "audit" or "final", and the writes that it returned.
 func (c *writeCounter) addRead(r *op) {
 	if r.Phase == finalPhase {
 		c.finalReads++
@@ -105,7 +108,8 @@ func (c *writeCounter) addRead(r *op) {
 	})
 	for i := range c.live {
 		w := &c.live[i]
-		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // other tools do not start elements with "+"
+		// The appended elements in histories from other tools do not start with "+".
+		unmarked := w.appends && !strings.HasPrefix(w.value, "+")
 		if (w.unknown && w.value == "") || (!w.unknown && w.ret >= r.Call) {
 			continue
 		}
@@ -135,8 +139,9 @@ func (d *durabilityCheck) countWrites(ops []op) writeCounter {
 	return c
 }
 
-// relabel makes the labels of conflicts agree with the durability check, if the history has reads for that check. Seen
-// in isolation, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
+// relabelConflicts makes the labels of conflicts agree with the durability check, if the history has reads for that
+// check. Seen in isolation, a read after a crash that proves a loss looks merely stale, and a stale final read can look
+// like a loss.
 func (d *durabilityCheck) relabel(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]

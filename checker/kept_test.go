@@ -6,6 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
+// inAuditPhase marks the last operation as a read that checks for lost writes after a crash.
 func (s *script) audit() *script {
 	s.ops[len(s.ops)-1].Phase = history.Audit
 	return s

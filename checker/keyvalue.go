@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Names of the findings of [KeyValue].
+// These are the names of the findings of [KeyValue].
 const (
 	Linearizable = "linearizable"
 	Durable      = "durable"
@@ -17,7 +17,8 @@ const (
 // revisions.
 type KeyValue struct {
 	*Survey
-	// Unaudited marks a history whose load sent no audit reads. Its final reads then count as evidence after a crash.
+	// Unaudited is set if the workload sent no audit reads, which read a key after a crash before it is written again.
+	// The final reads then count as the evidence that writes survived a crash.
 	Unaudited bool
 
 	evidence readEvidence
@@ -51,7 +52,7 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durableFinding(d)}, nil
 }
 
-// staleExplains reports whether a stale read can cause conflict c. That includes apparent losses, because the
+// isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes apparent losses, because the
 // durability check decides which writes are really lost.
 func staleExplains(c Conflict) bool {
 	switch c.Label {

@@ -6,13 +6,13 @@ import (
 	"brownout/internal/history"
 )
 
-// Labels of conflicts in which a read was out of date, but no data is known to be lost.
+// These labels are for conflicts in which a read was out of date, but no data is known to be lost.
 const (
 	labelStale        = "stale read"
 	labelNonMonotonic = "non-monotonic read"
 )
 
-// Labels of conflicts in which a write is missing.
+// These labels are for conflicts in which a write is missing.
 const (
 	labelLostWrite     = "lost acknowledged write"
 	labelLostAppend    = "lost append"
@@ -55,7 +55,8 @@ func (f *conflictFinder) isLost(x *op, a *block) bool {
 		(a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret })))
 }
 
-// lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.
+// lateObservationLabel returns the label for operation reader, which observed version a after version b had replaced
+// it.
 func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 	switch {
 	case z == a.writer:
@@ -64,12 +65,12 @@ func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 		return "lost update"
 	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return &&
 		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
-		// a delete after which the old value returned, and no later read found the key deleted
+		// The old value came back after a delete, and no later read found the key deleted.
 		return "resurrected value"
 	case b.writer != nil && f.lostWrites[b.writer.ID]:
 		return lostLabel(b.writer)
 	case b.writer != nil && a.minReturn < b.writer.Call && f.isLost(b.writer, a):
-		// without the time check, b's write might have preceded a's
+		// Without the comparison of the times, b's write might have preceded a's write.
 		return lostLabel(b.writer)
 	case f.proofBefore(b, z.Call) != b.writer:
 		return labelNonMonotonic
@@ -79,8 +80,8 @@ func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 	return labelStale
 }
 
-// neverSeen reports whether b's write is lost rather than delayed. That is the case if z is a final read, or if after b
-// took effect there was no other write and every read found the same value as z.
+// isWriteNeverSeen reports whether b's write is lost rather than delayed. That is the case if reader is a final read,
+// or if after b took effect there was no other write and every read found the same value as reader.
 func (f *conflictFinder) neverSeen(b *block, z *op) bool {
 	if z.Phase == finalPhase {
 		return true
@@ -97,15 +98,16 @@ func (f *conflictFinder) neverSeen(b *block, z *op) bool {
 	return true
 }
 
-// nodeShowedDeletion reports whether the node that served z had returned the deletion b before. In that case version a,
-// which z found, was resurrected; the node was not merely slow to apply the deletion.
+// nodeShowedDeletion reports whether the node that served reader had returned the deletion b before. In that case
+// version a, which reader found, was resurrected; the node was not merely slow to apply the deletion.
 func (f *conflictFinder) nodeShowedDeletion(a, b *block, z *op) bool {
 	if !b.writer.isBareDelete() {
 		return slices.ContainsFunc(b.ops,
 			func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
 	}
 	shown := false
-	for i := range f.ops { // reads of an absent key are in no block, since any of several deletes may explain them
+	// Scan all operations. A read of an absent key belongs to no version, since any of several deletes may explain it.
+	for i := range f.ops {
 		switch o := &f.ops[i]; {
 		case !o.observes() || o.Result != nil:
 		case o.Call > z.Return:

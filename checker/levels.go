@@ -23,16 +23,19 @@ type Level struct {
 	StaleP99    int64 // the 99th percentile of staleness over all reads, in ns
 	VersionsMax int   // the largest number of writes that a single read missed
 
-	ReadYourWrites    Guarantee // a client reads its own last write, or a newer one
-	MonotonicReads    Guarantee // a client never reads an older version than before
-	MonotonicWrites   Guarantee // a reader of a client's write does not then read an earlier write of that client
-	WritesFollowReads Guarantee // a reader of a write does not then read what its writer had read before
+	ReadYourWrites Guarantee // a client reads its own last write, or a newer one
+	MonotonicReads Guarantee // a client never reads an older version than before
+	// MonotonicWrites requires that a client that read a write does not then read an earlier write of the same writer.
+	MonotonicWrites Guarantee
+	// WritesFollowReads requires that a client that read a write does not then read a version that the writer had read
+	// before that write.
+	WritesFollowReads Guarantee
 }
 
 // A Guarantee counts how often a session guarantee was exercised and violated.
 type Guarantee struct {
 	Checked, Broken int
-	First           int64 // id of the first operation that violated it
+	First           int64 // the ID of the first operation that violated the guarantee
 }
 
 // record counts one read, which violated the guarantee if broken is set. g.First is taken from the violating key that
@@ -48,7 +51,7 @@ func (g *Guarantee) record(broken bool, o *op, firstKey *string) {
 	}
 }
 
-// A version is the state of a key from one write to the next.
+// A sessionVersion is the state of a key from one write to the next, as the checks of session guarantees need it.
 type version struct {
 	call      int64 // the call time of the version's write; math.MinInt64 for the initial state
 	client    int   // the client that wrote the version; math.MinInt for the initial state
@@ -273,13 +276,13 @@ func (l *modeTotals) checkGuarantees(s *session, v *version, o *op) {
 }
 
 // observedVersions returns the version that each operation found: the number of its write, counted from 1, or 0 for the
-// initial state, or a negative number if it is unknown. ok is false if the key's values cannot identify their writes at
-// all.
+// initial state, or a negative number if the version is unknown. ok is false if the key's values cannot identify their
+// writes at all.
 func observedVersions(k *keyHistory) (found []int32, ok bool) {
 	ops := k.ops
 	found = make([]int32, len(ops))
 	if !k.hasAppends {
-		// the block engine's table is twice as fast as a value index
+		// Try a blockEngine first, because its hash table is twice as fast as a valueIndex.
 		if e := (blockEngine{ops: ops}); e.registerVersions(k.numWrites, k.hasAppends, k.hasBlindCAS) == "" {
 			for i := range found {
 				found[i] = unwrittenValue

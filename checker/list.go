@@ -21,8 +21,8 @@ import (
 // other operation is affected. So there is also a linearization with b at this position, and the argument repeats for
 // the next position.
 
-// decideAppendOnly decides a segment in which all writes are appends. It returns Unknown if there are other writes, or
-// if the longest list cannot be split into its elements unambiguously.
+// decideAppendOnly decides whether a part of a key's history is linearizable, if all its writes are appends. It returns
+// Unknown if there are other writes, or if the longest list cannot be split into its elements unambiguously.
 func decideAppendOnly(p segment) Verdict {
 	var longest *string
 	for i := range p.ops {
@@ -62,7 +62,8 @@ func decideAppendOnly(p segment) Verdict {
 	}).decide()
 }
 
-// An appendOnlyChecker holds the state of the greedy algorithm that is described at the top of this file.
+// An appendOnlyChecker builds a linearization of an append-only key greedily, one list position at a time. The comment
+// at the top of this file describes the algorithm.
 type appendOnlyChecker struct {
 	ops      []op
 	elements []string // the elements of the longest list that follow the initial value
@@ -76,7 +77,7 @@ type appendOnlyChecker struct {
 
 func (l *appendOnlyChecker) decide() Verdict {
 	l.placed = make([]bool, len(l.ops))
-	reads := map[int][]int32{} // by the length of the value found; -1 if the key was absent
+	reads := map[int][]int32{} // the reads, by the length of the value that they found; -1 if the key was absent
 	writers := map[string][]int32{}
 	for i := range l.ops {
 		o := &l.ops[i]

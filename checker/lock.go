@@ -9,12 +9,12 @@ import (
 	"brownout/internal/history"
 )
 
-// A lock is modeled as a register that is either free or held. Acquiring it is a swap from free to held, and releasing
-// it is the reverse swap. Violations are described in terms of the clients that held the lock.
+// A lock is modeled as a register that is either free or held. Acquiring it is a compare-and-swap from free to held,
+// and releasing it is the reverse. Violations are described in terms of the clients that held the lock.
 
-// findLockViolation finds an acquisition of a held lock, or a release of a free lock. When a successful swap returns,
-// all swaps that have returned have taken effect, and of the others at most those that have been called. If there are
-// more acquisitions at that time than possible releases plus one, the lock was held twice.
+// findLockViolation finds an acquisition of a held lock, or a release of a free lock. When a successful cas returns,
+// every cas that has returned has taken effect, and a cas that has not been called yet has not. If there are more
+// acquisitions at that time than possible releases plus one, the lock was held twice.
 func (f *conflictFinder) findLockViolation() {
 	free := "" // the value that means free, which is the lock's initial value
 	for i := range f.ops {
@@ -35,8 +35,8 @@ func (f *conflictFinder) findLockViolation() {
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	acquires := func(o *op) bool { return *o.Expect == free }
-	// Count the swaps that were called, and those that completed. The map key is true for acquisitions and false for
-	// releases.
+	// Count the cas operations that were called, and those that completed. The map key is true for acquisitions and
+	// false for releases.
 	next := 0
 	calledCount := map[bool]int{}
 	doneCount := map[bool]int{}
@@ -71,7 +71,8 @@ func (f *conflictFinder) findLockViolation() {
 	}
 }
 
-// lockHolders returns the acquisitions in before whose client had not begun to release the lock when z returned.
+// lockHolders returns the acquisitions in before whose client had not begun to release the lock when the operation
+// acquisition returned.
 func (f *conflictFinder) lockHolders(before, called []*op, z *op, acquires func(*op) bool) []*op {
 	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {

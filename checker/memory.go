@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// maxSearchMemory is the default memory limit of a search, in bytes, on a host with plenty of memory.
+// maxSearchMemoryBytes is the default memory limit of a search on a host with plenty of memory.
 const maxSearchMemory = 2 << 30
 
 // A memoryAllowance is an amount of memory, with a description of the limit that it results from.

@@ -15,7 +15,7 @@ func TestSearchMemoryAllowance(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		with map[string]string
-		want int64 // in MB
+		want int64 // the expected allowance, in MB
 		why  string
 	}{
 		{"plenty", nil, 2048, ""},

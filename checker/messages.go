@@ -8,13 +8,13 @@ import (
 	"brownout/internal/history"
 )
 
-// A formatter formats operations, values and times for messages.
+// A messageFormatter formats operations, values and times for messages.
 type formatter struct {
 	untimed bool // set if times are line numbers in a file
 	names   Names
 	isLock  bool
 	brief   bool       // set to give operations short names
-	clock   *fineClock // converts the operations' times back to the history's; nil if they are unchanged
+	clock   *fineClock // converts times on a finer clock back to the recorded times; nil if no such clock is in use
 }
 
 // nameWithValue returns an operation's name together with the value that it found or wrote.
@@ -57,8 +57,8 @@ func (t formatter) opName(o *op) string {
 	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
 }
 
-// Brief returns Summary with short names for the operations: "get 23 (n2, 1.204000s)". It returns "" if the text has no
-// names to shorten, as for another tool's history.
+// Brief returns Summary with short names for the operations, such as "get 23 (n2, 1.204000s)". It returns "" if the
+// text has no names to shorten, as for another tool's history.
 func (c Conflict) Brief() string {
 	var pairs []string
 	for i := range c.Core {
@@ -102,10 +102,10 @@ func (t formatter) formatGap(from, to int64) string {
 	return fmt.Sprintf("at least %s after", time.Duration(ns))
 }
 
-// formatWritten formats a written value, and formatFound a key's whole value. Both use the notation of the tool that
-// recorded the history.
+// formatWritten formats a written value, in the notation of the tool that recorded the history.
 func (t formatter) formatWritten(v *string) string { return t.formatValue(v, false) }
 
+// formatFound formats a key's whole value, in the notation of the tool that recorded the history.
 func (t formatter) formatFound(v *string) string { return t.formatValue(v, true) }
 
 func (t formatter) formatValue(v *string, whole bool) string {

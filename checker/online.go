@@ -22,41 +22,45 @@ type Online struct {
 	evictedKey bool         // set once any key has been evicted
 }
 
-// These limits keep the memory of an Online at about 25 MB (see BenchmarkOnline).
+// These limits keep the memory of an [Online] checker at about 25 MB (see BenchmarkOnline).
 const (
-	maxZones        = 50_000                       // versions of all keys together
-	bucketWidth     = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
-	maxBuckets      = 200                          // per key; covers 10 s, or more if writes are rare
-	maxTotalBuckets = 120_000                      // of all keys together; with many keys, each key gets fewer
+	maxZones    = 50_000                       // the limit on the remembered versions of all keys together
+	bucketWidth = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
+	maxBuckets  = 200                          // the limit for one key; it covers 10 s, or more if writes are rare
+	// the limit for all keys together; with many keys, each key gets fewer buckets
+	maxTotalBuckets = 120_000
 	minBuckets      = 4
 	maxKeys         = 10_000
 )
 
-// A zone is what an Online knows about one version of a key: the earliest return and the latest call of the operations
-// that wrote or read it. token identifies the version, see [lastToken].
+// A versionSpan is what an [Online] checker knows about one version of a key: the earliest return and the latest call
+// of the operations that wrote or read it. token identifies the version, see [lastValuePart].
 type zone struct {
 	token              string
 	minReturn, maxCall int64
 }
 
+// A queuedSpan identifies a remembered version in the eviction queue.
 type queuedZone struct {
 	key   *onlineKey
 	token string
 }
 
-// A bucket covers the zones whose minReturn falls into one time range. It keeps the two with the largest maxCall.
+// A spanBucket covers the versions whose earliest return falls into one time range. It keeps the two versions with the
+// latest call.
 type bucket struct {
-	index, maxCall int64 // the range's number (minReturn / bucketWidth), and the largest maxCall so far
+	index, maxCall int64 // the range's number (minReturn / bucketWidthNs), and the largest maxCall so far
 	top            [2]*zone
 }
 
+// An onlineKey holds the recent versions of one key that an [Online] checker remembers.
 type onlineKey struct {
 	zones           map[string]*zone
 	buckets         []bucket // sorted by index
-	absentAmbiguous bool     // set if a delete may have left the key absent, so that absent is not a unique version
+	absentAmbiguous bool     // set if a delete may have left the key absent, so that absence is not a unique version
 }
 
-// NewOnline returns an empty Online.
+// NewOnline returns an online checker that has seen no operations.
 func NewOnline() *Online { return &Online{keys: map[string]*onlineKey{}} }
 
 // Add checks the next operation. bad reports that the history is not linearizable, and text explains why.
@@ -92,7 +96,7 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 
 // addKey starts to track a new key. It evicts the oldest key if there are more than maxKeys.
 func (c *Online) addKey(key string) *onlineKey {
-	// The key may have been evicted earlier, after a delete without a tombstone.
+	// If this key was evicted earlier, a forgotten delete may have left it absent.
 	k := &onlineKey{
 		zones:           map[string]*zone{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
 		absentAmbiguous: c.evictedKey,
@@ -101,7 +105,7 @@ func (c *Online) addKey(key string) *onlineKey {
 	c.keyQueue = append(c.keyQueue, key)
 	if len(c.keyQueue) > maxKeys {
 		old := c.keys[c.keyQueue[0]]
-		// zoneQueue may still point to the evicted key, so release the key's memory.
+		// spanQueue may still point to the evicted key, so release the key's memory.
 		old.zones = nil
 		old.buckets = nil
 		delete(c.keys, c.keyQueue[0])
@@ -115,8 +119,8 @@ func (c *Online) addKey(key string) *onlineKey {
 // maxTailBytes limits the suffix of a value that is searched for a duplicated append.
 const maxTailBytes = 4 << 10
 
-// checkReply describes a contradiction within a single reply: an inconsistent cas, or a duplicated append. It returns
-// "" if there is none.
+// describeInconsistentReply describes a contradiction within a single reply: an inconsistent cas, or a duplicated
+// append. It returns "" if there is none.
 func checkReply(o *history.Op) string {
 	if o.Kind == history.CAS && o.Swapped != equal(o.Expect, o.Result) {
 		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID,
@@ -127,14 +131,14 @@ func checkReply(o *history.Op) string {
 		return ""
 	}
 	v := *o.Result
-	// the last element ends the value, so a match followed by "+" is a second copy
+	// The last element ends the value, so an occurrence that is followed by "+" is a second copy.
 	if end := v[max(0, len(v)-maxTailBytes):]; strings.Contains(end, last+"+") {
 		return fmt.Sprintf("%s: operation %d found %q twice (%s by client %d)", o.Key, o.ID, last, o.Kind, o.Client)
 	}
 	return ""
 }
 
-// lastToken returns the last part of a value, which identifies the write that produced it: "+a3" for "v1+a2+a3".
+// lastValuePart returns the last part of a value, which identifies the write that produced it: "+a3" for "v1+a2+a3".
 func lastToken(v *string) string {
 	if v == nil {
 		return ""
@@ -142,8 +146,8 @@ func lastToken(v *string) string {
 	return (*v)[max(0, strings.LastIndexByte(*v, '+')):]
 }
 
-// recordVersion extends the zone of the version token with o's call time and with ret, the time by which the version
-// existed. If the zone then contradicts another zone, it returns an explanation and true.
+// recordVersion extends the time span of the version that token identifies, with o's call time and with ret, the time
+// by which the version existed. If the version then contradicts another version, it returns an explanation and true.
 func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
 	z := k.zones[token]
 	if z == nil {
@@ -178,14 +182,14 @@ func zoneName(z *zone) string {
 	return fmt.Sprintf("%q", z.token)
 }
 
-// findContradiction returns a zone that contradicts z, or nil.
+// findContradiction returns a version such that it and z must each precede the other, or nil if there is none.
 func (k *onlineKey) findContradiction(z *zone) *zone {
 	if first := k.zones[""]; first != z && !k.absentAmbiguous && zonesContradict(z, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
 		if k.buckets[i].maxCall <= z.minReturn {
-			continue // no operation in this bucket was called after z existed
+			continue // no operation in this bucket was called after version z existed
 		}
 		for _, other := range k.buckets[i].top {
 			if other != nil && other != z && zonesContradict(z, other) {
@@ -196,11 +200,11 @@ func (k *onlineKey) findContradiction(z *zone) *zone {
 	return nil
 }
 
-// zonesContradict reports whether versions a and b must each precede the other.
+// spansContradict reports whether versions a and b must each precede the other.
 func zonesContradict(a, b *zone) bool { return a.minReturn < b.maxCall && b.minReturn < a.maxCall }
 
-// addToBucket adds a zone to the bucket for its minReturn, where findContradiction can find it. The key keeps at most
-// bucketLimit buckets, and drops the oldest.
+// addToBucket adds version z to the bucket for its minReturn, where findContradiction can find it. The key keeps at
+// most bucketLimit buckets, and drops the oldest.
 func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
 	if z.minReturn == math.MinInt64 {
 		return
@@ -212,7 +216,7 @@ func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
 	}
 	if i == 0 || k.buckets[i-1].index != at {
 		if i == 0 && len(k.buckets) >= bucketLimit {
-			return // the zone is older than all remembered buckets
+			return // the version is older than all remembered buckets
 		}
 		k.buckets = append(k.buckets, bucket{})
 		copy(k.buckets[i+1:], k.buckets[i:])
@@ -222,7 +226,7 @@ func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
 			i -= over
 			if i <= 0 {
-				return // new keys lowered the limit, and the zone is older than the remaining buckets
+				return // new keys lowered the limit, and the version is older than the remaining buckets
 			}
 		}
 	}

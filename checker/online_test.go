@@ -207,7 +207,7 @@ func TestOnlineAcceptsOperationsInAnyOrder(t *testing.T) {
 	}
 }
 
-// This test compares the buckets with a model that keeps every zone that was added.
+// This test compares the buckets with a model that keeps every version that was added.
 func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 8))
 	for range rounds(t, 400) {
@@ -248,7 +248,7 @@ func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 	}
 }
 
-// A bucketModel is a reference implementation of a bucket that keeps all of its zones.
+// A bucketModel is a reference implementation of a spanBucket that keeps all of its versions.
 type bucketModel struct {
 	index int64
 	zones map[*zone]bool
@@ -272,7 +272,7 @@ func addToModel(model []bucketModel, z *zone, bucketLimit int) []bucketModel {
 		return model
 	}
 	if len(model) >= bucketLimit && at < model[0].index {
-		return model // the zone is older than all remembered buckets
+		return model // the version is older than all remembered buckets
 	}
 	model = append(model, bucketModel{at, map[*zone]bool{z: true}})
 	slices.SortFunc(model, func(a, b bucketModel) int { return cmp.Compare(a.index, b.index) })

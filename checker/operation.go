@@ -16,7 +16,7 @@ type Operation = history.Op
 // A Kind is the type of an operation, such as a get or a put.
 type Kind = history.Kind
 
-// Kinds of operation.
+// These are the kinds of key-value operations.
 const (
 	KindGet    = history.Get
 	KindPut    = history.Put
@@ -28,7 +28,7 @@ const (
 // An Outcome is what a client knows about the result of its operation.
 type Outcome = history.Outcome
 
-// Outcomes of an operation.
+// These are the possible outcomes of an operation.
 const (
 	OutcomeOK      = history.OK
 	OutcomeFail    = history.Fail    // the operation certainly did not take effect

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// decideWithClientOrder reports whether a key has a linearization that keeps each client's back-to-back operations in
-// order (see own.go). ok is false if the block engine cannot decide the key.
+// decideWithClientOrder reports whether a key has a linearization that keeps each client's operations in order, even if
+// one is called at the timestamp at which the previous one returned (back-to-back, see own.go). ok is false if a
+// [blockEngine] cannot decide the key.
 //
 // In addition to the time constraint of blocks.go, block A must precede block B if an operation of A comes directly
 // before an operation of B in a back-to-back run. A linearization is an order of the blocks that satisfies all
@@ -20,10 +21,10 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 		return false, v == Illegal
 	}
 	blocks := e.buildBlocks()
-	// For each version, record its block and its position in the block's chain.
+	// For each version, record which block (chain of versions) it belongs to, and its position in that chain.
 	blockOf := make([]int32, len(e.versions))
 	position := make([]int32, len(e.versions))
-	loneAppends := map[int32]int32{} // by operation: the block of an append that no read observed
+	loneAppends := map[int32]int32{} // maps each append that no read observed to its block
 	for i := range blockOf {
 		blockOf[i] = -1
 	}
@@ -52,7 +53,7 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 		for n := 1; n < len(t.ops); n++ {
 			a, b := t.ops[n-1], t.ops[n]
 			switch x, y := block(a), block(b); {
-			case x < 0 || y < 0: // one of the two was never observed, and may be left out
+			case x < 0 || y < 0: // one of the two operations is a write that was never observed, and may be left out
 			case x != y:
 				successors[x] = append(successors[x], y)
 				waits[y]++
@@ -68,9 +69,9 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 	return canOrderBlocks(blocks, successors, waits), true
 }
 
-// canOrderBlocks reports whether all blocks can be removed one by one, as [decideWithClientOrder] describes.
-// successors[b] lists the blocks that must follow b in client order, and waits[b] counts the blocks that must precede
-// b.
+// canOrderBlocks reports whether the blocks have an order that satisfies both their timestamps and each client's order,
+// as [decideWithClientOrder] describes. successors[b] lists the blocks that must follow b in client order, and
+// numPredecessors[b] counts the blocks that must precede b.
 func canOrderBlocks(blocks []blockSpan, successors [][]int32, waits []int32) bool {
 	byMinReturn := make([]int32, len(blocks))
 	next := &blockHeap{blocks: blocks}
@@ -83,7 +84,7 @@ func canOrderBlocks(blocks []blockSpan, successors [][]int32, waits []int32) boo
 	slices.SortFunc(byMinReturn, func(a, b int32) int { return cmp.Compare(blocks[a].minReturn, blocks[b].minReturn) })
 	heap.Init(next)
 	removed := make([]bool, len(blocks))
-	// free reports whether the timestamps allow b to come before all other remaining blocks.
+	// canGoFirst reports whether the timestamps allow b to come before all other remaining blocks.
 	free := func(b int32) bool {
 		for _, other := range byMinReturn {
 			if !removed[other] && other != b {

@@ -23,14 +23,15 @@ import (
 // If values repeat, a violation that needs the order of several clients at one timestamp is left to a search. That
 // search runs only for keys with up to 1000 operations. In a longer key, such a violation is not found.
 
-// Limits on the number of finer clocks that a key is checked on, and on the operations of a key that is searched with
-// all clients' orders at once.
+// maxFineClocks limits the number of finer clocks (see [fineClock]) that a key is checked on. maxOrderSearchOps limits
+// the operations of a key that is searched with the orders of all clients at once.
 const (
 	maxClocks         = 32
 	maxOrderSearchOps = 1000
 )
 
-// A fineClock divides each distinct timestamp of a history into several ticks.
+// A fineClock divides each distinct timestamp of a history into several ticks, so that operations with equal timestamps
+// can be ordered.
 type fineClock struct {
 	times []int64 // the history's distinct timestamps, in ascending order
 	ticks int64   // the number of ticks per timestamp
@@ -65,8 +66,8 @@ type backToBackRun struct {
 	ops []int32
 }
 
-// findBackToBackRuns returns a key's back-to-back runs, sorted by time and then by client number. It returns nil if
-// their order cannot affect the verdict.
+// findBackToBackRuns returns a key's sequences of operations that one client ran with no time in between, sorted by
+// time and then by client number. It returns nil if their order cannot affect the verdict.
 func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBackRun {
 	if !backToBack.all && len(backToBack.clients) == 0 {
 		return nil
@@ -176,7 +177,7 @@ func checkKey(k *keyHistory, l *budget, backToBack backToBackClients) keyResult 
 	}
 	a := keyResult{verdict: OK}
 	for n := range maxClocks {
-		var runs []backToBackRun // the nth run at each timestamp
+		var runs []backToBackRun // the nth sequence of back-to-back operations at each timestamp
 		for i := range all {
 			if i >= n && all[i-n].at == all[i].at && (i == n || all[i-n-1].at != all[i].at) {
 				runs = append(runs, all[i])
@@ -210,7 +211,7 @@ func (l *budget) shortDeadline() time.Time {
 }
 
 // violatesClientOrder reports whether subset, a part of a key's operations, is proven to have no linearization that
-// keeps back-to-back operations in order. The indexes in runs refer to all.
+// keeps the operations of each of the runs in order. The indexes in runs refer to the slice all.
 func (l *budget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
 	at := make(map[*history.Op]int32, len(subset))
 	k := keyHistory{ops: subset}
@@ -243,8 +244,8 @@ func (l *budget) violatesClientOrder(all []op, runs []backToBackRun, subset []op
 	return searchInOrder(subset, before, l, l.shortDeadline()) == Illegal
 }
 
-// clientOrderConflict describes a violation in which the back-to-back operations of several clients cannot all be in
-// order. It shrinks the counterexample for up to 500 ms.
+// clientOrderConflict describes a violation in which operations with equal timestamps cannot be ordered so that every
+// client's own order is kept. It shrinks the counterexample for up to 500 ms.
 func (l *budget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
 	stop := earlier(time.Now().Add(500*time.Millisecond), l.deadline)
 	illegal := func(subset []op) bool { return len(subset) > 0 && l.violatesClientOrder(k.ops, runs, subset) }
@@ -266,7 +267,7 @@ func (l *budget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Confli
 	return c
 }
 
-// restoreTimes converts a conflict that was found on fine clock c back to the history's times.
+// restoreTimes converts the times of a conflict from the ticks of clock c back to the recorded times.
 func (x *Conflict) restoreTimes(k *keyHistory, c *fineClock) {
 	x.At = c.historyTime(x.At)
 	byID := map[int64]*history.Op{}

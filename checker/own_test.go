@@ -50,13 +50,14 @@ func TestCheckKeepsClientOrderAtEqualTimestamps(t *testing.T) {
 }
 
 // The test keeps the random histories that are linearizable by their times, but not in each client's order. Check must
-// find each violation, and report a core that is illegal by itself.
+// find each violation, and report a counterexample that is illegal by itself.
 func TestCheckFindsViolationsOfClientOrderOnly(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 61))
 	found := 0
 	for range rounds(t, 4000) {
 		c := historyFamilies[rng.IntN(len(historyFamilies)-1)].c
-		c.maxPause, c.maxDuration, c.clients = 0, 3, 4 // make most operations back-to-back
+		// make most operations start at the instant at which the previous one returns
+		c.maxPause, c.maxDuration, c.clients = 0, 3, 4
 		ops, ok := generate(rng, c, bugs[rng.IntN(len(bugs))])
 		if !ok || !referenceCheckByTime(ops) || referenceCheck(ops) {
 			continue

@@ -20,7 +20,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A budget holds the time and memory limits that all searches of a check share.
+// A checkBudget holds the time and memory limits that all searches of a check share.
 type budget struct {
 	formatter
 	ctx             context.Context
@@ -40,7 +40,7 @@ func newBudget(ctx context.Context, opt Options) *budget {
 	return l
 }
 
-// withClock returns a budget that shares l's limits, for a key whose times are on fine clock c.
+// withClock returns a budget that shares l's limits, for a key whose times have been converted to the ticks of clock c.
 func (l *budget) withClock(c *fineClock) *budget {
 	same := *l
 	same.clock = c
@@ -50,8 +50,9 @@ func (l *budget) withClock(c *fineClock) *budget {
 // exhausted reports whether the context has ended or the deadline has passed.
 func (l *budget) exhausted() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
 
-// explainByRules applies the conflict rules to a key, within both the budget and the time for explanations. The time
-// spent is charged to the latter only if the key is known to be illegal, or turns out to be.
+// explainByRules looks for a conflict in a key with [findBestConflict], within both the deadline and the time that is
+// left for explanations. It reduces the time for explanations only if the key is known to be illegal, or turns out to
+// be.
 func (l *budget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(l.explainTimeLeft.Load())
@@ -109,7 +110,8 @@ func (t *valueInterner) id(s *string) int32 {
 	return id
 }
 
-// append returns the ID of the value state with elem appended. An absent state counts as empty.
+// append returns the ID of the value that results from appending the value elem to the value state. An absent state
+// counts as empty.
 func (t *valueInterner) append(state, elem int32) int32 {
 	id, ok := t.appendCache[[2]int32{state, elem}]
 	if !ok {
@@ -120,8 +122,8 @@ func (t *valueInterner) append(state, elem int32) int32 {
 	return id
 }
 
-// apply is the sequential model of a key, an optional string. It reports whether s is valid in state, and returns the
-// next state.
+// apply is the sequential model of a key, whose state is an optional string. It reports whether operation s is valid in
+// state, and returns the next state.
 func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 	switch s.kind {
 	case history.Get:
@@ -166,11 +168,12 @@ type searchMonitor struct {
 	ranGC bool
 }
 
-// heapCheckThreshold is the estimated cache size, in bytes, above which a search starts to check the real heap size.
+// heapCheckThresholdBytes is the estimated size of porcupine's cache above which a search starts to check the real heap
+// size.
 const heapCheckThreshold = 4 << 20
 
-// overMemory reports whether the searches exceed their memory limit. The first time that they appear to, it runs the
-// garbage collector and measures again.
+// exceedsMemoryLimit reports whether the searches exceed their memory limit. The first time that they appear to, it
+// runs the garbage collector and measures again.
 func (w *searchMonitor) overMemory() bool {
 	maxHeap := w.budget.baseHeap + uint64(w.budget.memoryLimit().bytes)
 	if heapBytes() <= maxHeap {
@@ -210,9 +213,9 @@ func (w *searchMonitor) shouldStop() bool {
 // itself.
 func search(p segment, l *budget) (Verdict, string) { return searchUntil(p, l, l.deadline) }
 
-// decideSegment decides whether a segment is linearizable. searched reports whether the result comes from porcupine's
-// search rather than the block engine. The search is fast with few clients and few values, and the block engine is fast
-// with many. So the two alternate, in time slices of increasing length.
+// decideSegment decides whether a part of a key's history is linearizable. searched reports whether the result comes
+// from porcupine's search. That search is fast with few clients and few values, and a [readWriteMatcher] is fast with
+// many. So the two alternate, in time slices of increasing length.
 func decideSegment(p segment, l *budget, until time.Time) (v Verdict, why string, searched bool) {
 	v = decideAppendOnly(p)
 	if v != Unknown {
@@ -291,7 +294,9 @@ func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict
 	}
 	type input struct {
 		*modelOp
-		waits, bit int // the bit in done that must be set first, and the bit to set; -1 for none
+		// waitBit is the bit in done that must be set before this operation, and doneBit is the bit that this operation
+		// sets. Each is -1 if there is none.
+		waits, bit int
 	}
 	t := newValueInterner()
 	bits := map[int32]int{}
@@ -350,7 +355,8 @@ type Mark struct {
 	Text       string
 }
 
-// drawTimeout limits the search behind a visualization, which can take exponential time.
+// drawTimeout limits the search for the linearization that a visualization shows. That search can take exponential
+// time.
 const drawTimeout = 300 * time.Millisecond
 
 // Visualize writes porcupine's HTML visualization of a few operations on one key. It shows the longest valid partial
@@ -388,7 +394,7 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		},
 		Equal:             func(a, b any) bool { return a.(int32) == b.(int32) },
 		DescribeOperation: func(input, _ any) string { return label.Operation(input.(drawnOp).op.Op) },
-		// The page inserts a state as HTML, and every other label as text.
+		// The HTML page inserts a state as HTML, and every other label as text, so only states are escaped.
 		DescribeState: func(state any) string {
 			if n := state.(int32); n > 0 {
 				return escape.HTML(label.State(&t.values[n]))
@@ -407,7 +413,8 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	for i := range ops {
 		o := &op{&ops[i], ops[i].Return}
 		at, known := rows[o.Client]
-		// start a new row, since porcupine would draw these operations on top of each other
+		// Start a new row for a new client, or if porcupine would draw this operation on top of the client's previous
+		// one.
 		if !known || at.end >= o.Call {
 			at.n = len(names)
 			names = append(names, label.Client(o.Client))

@@ -14,14 +14,14 @@ import (
 // if it contains the new value of an unknown cas, every part of the value that this cas expects. If a value can be
 // parsed in several ways, the parts of all of them count.
 //
-// Dropping applies only if the key has no blind cas ([history.Op].Blind). Let L be a linearization, and P the unknown
-// writes whose value is not observed. Call the state tainted while it contains the value of a write in P. No completed
-// get or cas runs on a tainted state, because the value would then be observed. An unknown cas that swaps a tainted
-// state expects a value of P, so it is in P too. So only a put or a delete ends a taint, and neither depends on the
-// state. Remove P from L. An unknown cas outside P that ran on a tainted state had no effect there, but could have one
-// after the removal. Move it to the end of L, which its unbounded return allows, and where no operation observes it.
-// Every other operation that can see the state then sees the same state as before. The converse is clear: an unknown
-// write can be linearized after all other operations.
+// Dropping applies only if every rejected cas of the key returned the value that it found (see [history.Op].Blind). Let
+// L be a linearization, and P the unknown writes whose value is not observed. Call the state tainted while it contains
+// the value of a write in P. No completed get or cas runs on a tainted state, because the value would then be observed.
+// An unknown cas that swaps a tainted state expects a value of P, so it is in P too. So only a put or a delete ends a
+// taint, and neither depends on the state. Remove P from L. An unknown cas outside P that ran on a tainted state had no
+// effect there, but could have one after the removal. Move it to the end of L, which its unbounded return allows, and
+// where no operation observes it. Every other operation that can see the state then sees the same state as before. The
+// converse is clear: an unknown write can be linearized after all other operations.
 //
 // Bounding applies if a value has a single writer, and a completed read found a state that must contain that value. The
 // write precedes the read in every linearization, so it took effect before the read returned. The write's own return is
@@ -49,8 +49,8 @@ func pruneUnknownWrites(ops []op) (kept []op, w *valueIndex, pruned, bounded int
 				continue
 			}
 			if _, only := w.soleWriter(*o.Value); only && at != never {
-				// If the read returned before the write was called, that is a conflict. The bound preserves it, because
-				// the value has no other writer.
+				// If the read returned before the write was called, the history is illegal. The new return time keeps
+				// it illegal, because the value has no other writer.
 				o.ret = max(at, o.Call)
 				bounded++
 			}
@@ -63,11 +63,11 @@ func pruneUnknownWrites(ops []op) (kept []op, w *valueIndex, pruned, bounded int
 	return kept, w, pruned, bounded
 }
 
-// observedBounds returns the observed values. It maps each to the earliest return of a read that its write certainly
-// precedes, or to [never].
+// observedValueDeadlines returns the written values that were observed. It maps each value to the earliest return time
+// of a read that its write certainly precedes, or to [timeNever] if there is no such read.
 func observedBounds(ops []op, w *valueIndex) map[string]int64 {
 	bound := map[string]int64{}
-	var worklist []string // a worklist of the values whose bound changed
+	var worklist []string // the values whose time bound has changed, and must be propagated
 	see := func(found *string, ret int64) {
 		p := w.parse(found)
 		if p.parseCount != 1 {

@@ -12,7 +12,7 @@ func TestPruneDropsOrBoundsUnknownWrites(t *testing.T) {
 		name    string
 		h       *script
 		kept    []int64 // the IDs of the remaining operations
-		rets    []int64 // their return times after pruning, in ms
+		rets    []int64 // the return times of the remaining operations, in ms
 		dropped int
 		bounded int
 	}{

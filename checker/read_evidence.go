@@ -8,11 +8,12 @@ import (
 )
 
 // readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, those
-// that found the initial state after a write had restored it, and each cas that swapped. The zero value is empty.
+// that found the initial state after a write had restored it, and each cas that swapped. The zero value is ready to
+// use.
 type readEvidence struct {
 	initialValue   *string // the initial value of the keys; nil means absent
 	count          int
-	restored       map[string]int64 // by key: when the first write that restored the initial state returned
+	restored       map[string]int64 // for each key, the return time of the first write that restored the initial state
 	lastWriteError []byte           // the error text of the last write that had an error
 }
 

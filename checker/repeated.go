@@ -9,10 +9,10 @@ import (
 	"brownout/internal/history"
 )
 
-// This file has the conflict rules for values that are written more than once, so that a read does not identify its
-// write. Such a read is still certainly wrong if all possible writers of its value returned before the key held a
-// different value, and the key held that value before the read was called. Proving this needs no search. It covers most
-// violations in the register histories of other tools, which write only a few distinct values.
+// This file has the rules that find conflicts among values that are written more than once, so that a read does not
+// identify its write. Such a read is still certainly wrong if all possible writers of its value returned before the key
+// held a different value, and the key held that value before the read was called. Proving this needs no search. It
+// covers most violations in the register histories of other tools, which write only a few distinct values.
 
 // stateAfter returns the key's value after an operation: the value that it wrote, or else the value that it found.
 func stateAfter(o *op) *string {
@@ -22,8 +22,8 @@ func stateAfter(o *op) *string {
 	return o.Result
 }
 
-// A latestOps tracks two of the operations added to it: the one that was called last, and the last-called one among
-// those that left a different state than that one.
+// A latestOps tracks two of the operations that are added to it. latest is the operation with the latest call.
+// latestOther has the latest call among the operations that left the key with a different value than latest did.
 type latestOps struct{ latest, latestOther *op }
 
 func (r *latestOps) add(o *op) {
@@ -64,7 +64,7 @@ func (w *valueWriters) add(o *op) {
 
 // findRepeatedValueConflicts finds reads of a repeatedly written value that none of its writes can explain.
 func (f *conflictFinder) findRepeatedValueConflicts() {
-	if len(f.values.elems) > 0 { // with appends, an observed value can have many derivations
+	if len(f.values.elems) > 0 { // with appends, many sequences of writes can explain an observed value
 		f.findMissingRepeatedAppends()
 		return
 	}
@@ -89,7 +89,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	var puts, seen latestOps
-	refused := map[string]*op{} // by expected value: the last-called blind cas that was refused
+	// rejectedCAS maps an expected value to the last-called cas that was rejected without returning the value it found.
+	refused := map[string]*op{}
 	for i := range f.ops {
 		z := &f.ops[i]
 		if f.outOfTime() {
@@ -117,7 +118,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 		if z.Result != nil {
 			by = writersByValue[*z.Result]
 		}
-		// the rules for unique values cover this read
+		// Skip a read whose value has at most one writer, because the rules for unique values cover it.
 		if by == nil || (len(by.all) < 2 && z.Result != nil) || len(by.all) == 0 {
 			continue
 		}
@@ -145,8 +146,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 	}
 }
 
-// reportOverwrittenValue reports that z found a value after operation b had found or written a different one. n writes
-// of z's value were called before z returned, and lastWriter is the one that returned last.
+// reportOverwrittenValue reports that reader found a value after operation b had found or written a different value. n
+// writes of the value were called before reader returned, and lastWriter is the write among them that returned last.
 func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
 	label := labelNonMonotonic
 	what := fmt.Sprintf("%s had found %s", f.opName(b), f.formatFound(stateAfter(b)))
@@ -192,7 +193,8 @@ func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
 // findMissingRepeatedAppends finds reads of a list that contain a repeated element fewer times than it had been
 // appended when the read was called. It applies only if all writes are appends, so that no element can be removed.
 func (f *conflictFinder) findMissingRepeatedAppends() {
-	appends := map[string][]*op{} // by element: the appends that certainly took effect, sorted by return below
+	// appends maps each element to its appends that certainly took effect. They are sorted by return time below.
+	appends := map[string][]*op{}
 	for i := range f.ops {
 		switch o := &f.ops[i]; {
 		case !o.writes():

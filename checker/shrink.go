@@ -10,9 +10,9 @@ import (
 	"brownout/internal/history"
 )
 
-// shrink reduces an illegal segment to a small illegal history by delta debugging (Zeller and Hildebrandt 2002): it
-// removes operations as long as the rest stays illegal. Every step only relaxes constraints (see
-// [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
+// shrinkCounterexample reduces an illegal part of a key's history to a small illegal history by delta debugging (Zeller
+// and Hildebrandt 2002): it removes operations as long as the rest stays illegal. Every step only relaxes constraints
+// (see [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
 // first.
 func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
 	stop := earlier(time.Now().Add(min(time.Duration(max(l.explainTimeLeft.Load(), 0)), time.Second)), l.deadline)
@@ -44,7 +44,7 @@ func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
 	return c, time.Now().Before(stop)
 }
 
-// conflictFromCore builds a conflict from the block engine's core, without shrinking it.
+// unshrunkConflict builds a conflict from the counterexample in r, without shrinking it.
 func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
@@ -54,7 +54,8 @@ func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
 	ops := make([]op, len(r.core))
 	for i := range r.core {
 		ops[i] = r.core[i]
-		ops[i].Op = byID[ops[i].ID] // use the original operation, since the core may have turned it into a put
+		// use the original operation, since the counterexample may have turned it into a put
+		ops[i].Op = byID[ops[i].ID]
 		c.Ops = append(c.Ops, ops[i].ID)
 		if ops[i].completed() {
 			c.At = max(c.At, ops[i].Return)
@@ -110,7 +111,7 @@ func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 		}
 		return -1
 	})
-	if n >= len(ends) { // the illegal callback ran out of time
+	if n >= len(ends) { // no prefix was proven illegal, because the callback ran out of time
 		return ops, ends[len(ends)-1]
 	}
 	return prefixAt(ops, ends[n]), ends[n]
@@ -163,7 +164,8 @@ func minimize(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() 
 // This only relaxes the history. In a linearization of the whole history, no remaining operation depends on a state
 // that contains the removed value, so deleting the removed operations gives a linearization of the rest. Other writes
 // of the same value can stay, since no remaining operation observes them. Writes that cannot be identified by their
-// value are never removed. A blind cas may depend on any write, so all of them are removed if any write is.
+// value are never removed. A rejected cas that returned no value may depend on any write, so every such cas is removed
+// if any write is.
 func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 	removed := map[string]bool{}
 	drop := make([]bool, len(ops))

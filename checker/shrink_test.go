@@ -92,7 +92,7 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 	}
 }
 
-// Two operations wrote the value that a stale read found. The one that the conflict does not name must be dropped,
+// Two operations wrote the value that a stale read found. The writer that the conflict does not name must be dropped,
 // whether it is the first or the second.
 func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
 	ops := splitByKey(newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
@@ -159,7 +159,7 @@ func TestShortestIllegalPrefix(t *testing.T) {
 	}
 }
 
-// Even with no time for explanations, Check must return a verdict, with the operations of the block engine's core.
+// Even with no time for explanations, Check must return a verdict, with the operations of an unshrunk counterexample.
 func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
 	h, list := newScript(), ""
 	for i := range int64(400) {
@@ -228,7 +228,7 @@ func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
 		}
 		listed, diagnosed := strings.Count(got.Text, "; ")+
 			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
-		// on a busy host the diagnosis can time out, and the text lists the operations instead
+		// On a busy host the diagnosis can time out, and the text then lists the operations instead.
 		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
 		if (tt.list && (!diagnosed || listed != len(got.Ops))) ||
 			(!tt.list && !(diagnosed && listed == 1) && !(more && listed == 9)) {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A Survey checks a streamed history in bounded memory. It keeps the operations in a [history.Store], and checks a
-// batch of keys at a time. A key that is larger than a batch is checked with a sliding window (window.go).
+// A Survey checks a streamed key-value history in bounded memory. It keeps the operations in a [history.Store], and
+// checks a batch of keys at a time. A key that is larger than a batch is checked with a sliding window (window.go).
 //
 // A history that breaks the rules of [Validate], or lists a client's operations out of order, is loaded whole.
 type Survey struct {
@@ -23,11 +23,13 @@ type Survey struct {
 	batchSize      int // the number of operations that are checked at a time
 	maxWholeKeyOps int // the maximum length of an illegal key that is loaded whole to explain its conflict
 
-	durability    durabilityCheck
-	distantWrites map[string][]history.Op // by key: see [violationExcerpt.distantWrites]
+	durability durabilityCheck
+	// distantWrites holds, for each long key with a conflict, the writes that were read inside the sliding window but
+	// lie outside it.
+	distantWrites map[string][]history.Op
 }
 
-// NewSurvey returns an empty survey. The caller closes it.
+// NewSurvey returns a streaming checker without operations. The caller must close it.
 func NewSurvey() *Survey {
 	return &Survey{
 		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newValidator(nil), batchSize: 1 << 14,
@@ -47,7 +49,7 @@ func (s *Survey) Add(o *history.Op) {
 // All returns the operations in the order in which they were added. It loads the whole history into memory.
 func (s *Survey) All() []history.Op { return s.store.All() }
 
-// Close releases the survey's temporary file.
+// Close releases the temporary file that holds the operations.
 func (s *Survey) Close() { s.store.Close() }
 
 // Check decides whether the history is linearizable, like the function [Check]. No operation may be added afterwards.
@@ -170,7 +172,7 @@ func (s *Survey) forEachBatch(ctx context.Context, onBatch func([]history.Op), o
 	}
 }
 
-// appendOps appends the operations of part p to ops.
+// appendOps appends the operations in p, a part of the stored history, to ops.
 func appendOps(ops []history.Op, p *history.Part) []history.Op {
 	ops = slices.Grow(ops, p.Len())
 	for o := range p.Ops() {
@@ -179,7 +181,7 @@ func appendOps(ops []history.Op, p *history.Part) []history.Op {
 	return ops
 }
 
-// chunks yields the operations of a part, n at a time. Each chunk overwrites the previous one.
+// iterateChunks yields the operations in p, n at a time. Each chunk overwrites the previous chunk.
 func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 	return func(yield func([]history.Op) bool) {
 		ops := make([]history.Op, 0, n)

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-// runSurvey checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
+// checkStreamed checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
 func runSurvey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
 	t.Helper()
 	s := NewSurvey()
@@ -81,7 +81,8 @@ func TestSurveyGivesTheSameResultsAsCheck(t *testing.T) {
 	}
 }
 
-// swapHeavyHistory returns a correct history whose writes are nearly all swaps, so that chains outlast the window.
+// swapHeavyHistory returns a correct history whose writes are nearly all cas operations. Its chains of derived values
+// are therefore longer than the sliding window.
 func swapHeavyHistory(rng *rand.Rand, n int) (ops []history.Op) {
 	var state *string
 	free := make([]int64, 6)
@@ -104,8 +105,8 @@ func swapHeavyHistory(rng *rand.Rand, n int) (ops []history.Op) {
 	return ops
 }
 
-// perturb makes one change that may or may not break a history: it changes a read's value, or adds a put that is never
-// read.
+// perturbHistory makes one change that may or may not break a history: it changes a read's value, or adds a put that is
+// never read.
 func perturb(rng *rand.Rand, ops []history.Op) []history.Op {
 	i := rng.IntN(len(ops))
 	o, near := &ops[i], &ops[max(0, i-rng.IntN(1<<rng.IntN(8)))]
@@ -121,8 +122,8 @@ func perturb(rng *rand.Rand, ops []history.Op) []history.Op {
 	return ops
 }
 
-// Even a tiny window must give the same verdict as checking the whole key, and its conflict must consist of unchanged
-// operations.
+// Even a tiny sliding window must give the same verdict as checking the whole key, and its conflict must consist of
+// unchanged operations.
 func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 	t.Parallel()
 	illegal, slid := 0, 0

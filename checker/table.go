@@ -6,13 +6,13 @@ import "hash/maphash"
 // map, and a lookup costs one CPU cache miss.
 type versionTable struct {
 	seed   maphash.Seed
-	slots  []uint64  // the upper 32 bits of the hash, then the version; 0 marks a free slot
+	slots  []uint64  // each slot holds the upper 32 bits of the hash, then the version; 0 marks a free slot
 	values []*string // the written values, by version
 
 	prefetchSink uint64 // stores the prefetched data, so that the compiler keeps the loads
 }
 
-// lookupBatch is the number of values that are looked up together. The cost of a lookup is memory latency, and the
+// lookupBatchSize is the number of values that are looked up together. The cost of a lookup is memory latency, and the
 // loads of a batch can overlap.
 const lookupBatch = 128
 

@@ -5,7 +5,7 @@ import "slices"
 // A valueIndex indexes the values written to a key. It parses an observed value into parts, one for each write: a base
 // (put, cas or tombstone) followed by appended elements.
 type valueIndex struct {
-	writers       map[string][]int // by value: the indexes of the operations that wrote it, as a base or as an element
+	writers       map[string][]int // for each value, the indexes of the operations that wrote or appended it
 	bases         map[string]bool
 	elems         map[string]bool
 	elemLens      []int // the distinct lengths of the appended elements
@@ -13,14 +13,15 @@ type valueIndex struct {
 	hasBareDelete bool  // set if some delete leaves the key absent
 	hasEmptyValue bool  // set if some written value is "", which makes every parse ambiguous
 	cache         map[string]parsedValue
-	engine        *blockEngine // if set, its table replaces writers, bases, elems and cache
+	engine        *blockEngine // if not nil, the engine's hash table is used instead of the maps above
 }
 
 // A parsedValue is an observed value, split into the written values that it consists of.
 type parsedValue struct {
-	parseCount int      // the number of possible parses: 0, 1, or 2 for several
-	parts      []string // in order if there is one parse; otherwise the parts of all parses, in any order
-	hasBase    bool     // set if parts[0] is a base; meaningful only if there is one parse
+	parseCount int // the number of possible parses: 0, 1, or 2 if there are several
+	// the written values, in order if there is one parse; otherwise those of all parses, in any order
+	parts   []string
+	hasBase bool // set if parts[0] was not appended; meaningful only if there is one parse
 }
 
 func newValueIndex(ops []op) *valueIndex {
@@ -66,7 +67,8 @@ func newEngineValueIndex(e *blockEngine) *valueIndex {
 	return w
 }
 
-// wasWritten reports whether v was written as a base value or, if base is false, as an appended element.
+// wasWritten reports whether v was written as a whole value (if base is true) or as an appended element (if base is
+// false).
 func (w *valueIndex) wasWritten(v string, base bool) bool {
 	switch e := w.engine; {
 	case e != nil:
@@ -163,15 +165,15 @@ func (w *valueIndex) parseText(v string) parsedValue {
 			}
 		}
 	}
-	// Backward pass: count the ways to reach the end from each offset. An edge is listed after all edges that lead to
-	// its start, so one pass is enough.
+	// Backward pass: count the ways to reach the end from each offset. Each range in edges is listed after all ranges
+	// that lead to its start, so one pass is enough.
 	ways := make([]uint8, len(v)+1)
 	ways[len(v)] = 1
 	for _, e := range slices.Backward(edges) {
 		ways[e.from] = min(2, ways[e.from]+ways[e.to])
 	}
 	p := parsedValue{parseCount: int(ways[0])}
-	for _, e := range edges { // keep the edges that lead to the end; for a single parse, they are in order
+	for _, e := range edges { // keep the ranges that lead to the end; for a single parse, they are in order
 		if ways[e.to] > 0 {
 			p.parts = append(p.parts, v[e.from:e.to])
 			p.hasBase = p.hasBase || e.base

@@ -7,20 +7,20 @@ import (
 	"brownout/internal/history"
 )
 
-// A block is one version of a key, as the conflict rules see it: the state from one write to the next. In any
-// linearization it is a single time interval that starts with its write. minReturnOp is the block's operation with the
-// earliest return, and maxCallOp the one with the latest call. The version was current at least from that return to
-// that call.
+// A keyVersion is one version of a key, as a [conflictFinder] sees it: the state from one write to the next. In any
+// linearization it is a single time interval that starts with its write. minReturnOp is the version's operation with
+// the earliest return, and maxCallOp is the operation with the latest call. The version was current at least from that
+// return to that call.
 //
-// (Blocks are the zones of Gibbons and Korach 1997 and of Golab, Li and Shah 2011, except that a version is identified
-// by its write instead of its value.)
+// (These versions are the zones of Gibbons and Korach 1997 and of Golab, Li and Shah 2011, except that a version is
+// identified by its write instead of its value.)
 type block struct {
-	writer                 *op // nil for the initial version
+	writer                 *op // the write that created the version; nil for the initial version
 	minReturnOp, maxCallOp *op // nil for an initial version that no read observed
 	minReturn, maxCall     int64
 	ops                    []*op       // the write and all reads of the version
 	successors             []*op       // the writes that are known to follow this version directly
-	proof                  map[*op]*op // by successor: the read that proves the succession; a cas needs none
+	proof                  map[*op]*op // for each successor, the read that proves that it follows; a cas needs no proof
 }
 
 func (b *block) add(o *op) {
@@ -35,7 +35,7 @@ func (b *block) add(o *op) {
 	b.ops = append(b.ops, o)
 }
 
-// firstCalledAfter returns the block's first operation that was called after t, ignoring except. It returns nil if
+// firstCalledAfter returns the version's first operation that was called after t, ignoring except. It returns nil if
 // there is none.
 func (b *block) firstCalledAfter(t int64, except *op) *op {
 	var first *op
@@ -47,13 +47,13 @@ func (b *block) firstCalledAfter(t int64, except *op) *op {
 	return first
 }
 
-// buildBlocks creates a block for each version, and records the version's readers and direct successors.
+// buildVersions creates a keyVersion for each write, and records each version's readers and direct successors.
 func (f *conflictFinder) buildBlocks() {
 	add := func(b *block) {
 		f.blocks[b.writer] = b
 		f.blockOrder = append(f.blockOrder, b)
 	}
-	if !f.values.hasBareDelete { // otherwise the absent state is not a unique version
+	if !f.values.hasBareDelete { // after such a delete, the absent state would not be a unique version
 		add(&block{minReturn: math.MinInt64, maxCall: math.MinInt64})
 	}
 	for i := range f.ops {
@@ -79,7 +79,7 @@ func (f *conflictFinder) buildBlocks() {
 			}
 		}
 	}
-	for _, b := range f.blockOrder { // add the writers last, so that readers win ties as witnesses
+	for _, b := range f.blockOrder { // add the writers last, so that a read is cited if its times tie with the write's
 		if b.writer != nil {
 			b.add(b.writer)
 		}

@@ -25,20 +25,23 @@ import (
 // converted to a put and keeps the chain's earliest return. Writes with an unknown outcome stay until they are
 // observed, since they may take effect at any time. They are the only part of the window that grows.
 
-// A window holds the operations of a key that may still matter.
+// A slidingWindow holds those operations of a long key that may still affect its verdict.
 type window struct {
-	size       int // the minimum number of operations that are added between two runs of the block engine
+	size       int // the minimum number of operations that are added between two checks of the window
 	backToBack backToBackClients
 
-	ops            []history.Op
-	chainMinReturn map[int64]int64 // by the ID of a swap that was converted to a put: its chain's earliest return
-	lastAnchor     int64           // the last anchor's call time; every removed version existed by then
-	horizon        int64
-	writes         writeCounter
+	ops []history.Op
+	// chainMinReturn maps the ID of a cas that was converted to a put to the earliest return in its chain of versions,
+	// whose start has left the window.
+	chainMinReturn map[int64]int64
+	// the call time of the write before which versions were last removed; they all existed by then
+	lastAnchor int64
+	horizon    int64
+	writes     writeCounter
 }
 
 // slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
-// beyond the violation. Unknown means that the block engine cannot decide the key, or that ctx has ended.
+// beyond the violation. Unknown means that a [blockEngine] cannot decide the key, or that ctx has ended.
 func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
 	a := keyResult{verdict: OK, byBlocks: true, uniqueValues: true, segments: 1}
 	w.chainMinReturn = map[int64]int64{}
@@ -86,8 +89,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
 	return a
 }
 
-// decidableOps returns the window's operations that are not held back. held is a lower bound on the call times of all
-// other operations, whether held back or not yet loaded.
+// decidableOps returns the window's operations, except for reads that may have found a write that is not loaded yet.
+// held is a lower bound on the call times of those reads and of the operations that are not loaded yet.
 func (w *window) decidableOps() (k *keyHistory, held int64) {
 	k = &keyHistory{ops: make([]op, 0, len(w.ops))}
 	held = w.horizon
@@ -123,13 +126,13 @@ func (k *keyHistory) add(h *history.Op) {
 	k.hasAppends = k.hasAppends || h.Kind == history.Append
 }
 
-// relaxToPut converts a swap to a put of its new value. The Swapped flag marks the put as a converted swap.
+// relaxToPut converts a cas to a put of its new value. The Swapped flag marks the put as a converted cas.
 func relaxToPut(o *history.Op) {
 	o.Kind = history.Put
 	o.Swapped = true
 }
 
-// isRelaxedSwap reports whether o is a swap that relaxToPut converted to a put.
+// isRelaxedSwap reports whether o is a cas that relaxToPut converted to a put.
 func isRelaxedSwap(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
 
 // restoreSwap undoes relaxToPut. It returns other operations unchanged.
@@ -141,10 +144,11 @@ func restoreSwap(o history.Op) history.Op {
 	return o
 }
 
-// advance removes the versions before the anchor from a window that e found linearizable. It returns the number of
-// removed writes that had an unknown outcome.
+// advance removes the overwritten versions from a window that e found linearizable. These are the versions before the
+// anchor: the last-called acknowledged put, delete or cas that returned before the time held. advance returns the
+// number of removed writes that had an unknown outcome.
 func (w *window) advance(e *blockEngine, held int64) (unknown int) {
-	anchor := minTime // the anchor's call time
+	anchor := minTime // the call time of the latest write that overwrites the versions before it
 	for i := range e.ops {
 		if o := &e.ops[i]; o.completed() && o.writes() && o.Kind != history.Append && o.Return < held {
 			anchor = max(anchor, o.Call)
@@ -163,7 +167,7 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 			if isRelaxedSwap(o.Op) {
 				delete(w.chainMinReturn, o.ID)
 			}
-			o.Outcome = history.Fail // mark it for deletion; the window holds no failed operations otherwise
+			o.Outcome = history.Fail // mark the operation for deletion; the window holds no other failed operations
 		}
 	}
 	w.ops = slices.DeleteFunc(w.ops, func(o history.Op) bool { return o.Outcome == history.Fail })
@@ -171,8 +175,9 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 	return unknown
 }
 
-// removableVersions marks the versions that can leave the window if the anchor was called at t. fronts maps each swap
-// that then starts its chain to the chain's earliest return.
+// removableVersions marks the versions that can leave the window, given a write that was called at t and overwrites
+// them. Where only the start of a chain of versions leaves, chainStarts maps the cas that then starts the chain to the
+// chain's earliest return.
 func (e *blockEngine) removableVersions(t int64) (gone []bool, fronts map[int32]int64) {
 	gone = make([]bool, len(e.versions))
 	fronts = map[int32]int64{}
@@ -243,8 +248,8 @@ type violationExcerpt struct {
 	omitted       int          // the number of operations dropped or relaxed because of maxDistantValues
 }
 
-// excerpt returns the operations of a window that is not linearizable, plus the writes outside the window whose values
-// they found or expected.
+// buildExcerpt returns the operations of a window that is not linearizable, plus the writes outside the window whose
+// values they found or expected.
 func (w *window) excerpt(p *history.Part) violationExcerpt {
 	k, _ := w.decidableOps()
 	// unresolved returns the value that o found or expected if the indexed writes cannot produce it, and nil otherwise.
@@ -297,7 +302,7 @@ func (w *window) excerpt(p *history.Part) violationExcerpt {
 		e.keyHist.add(&distant)
 		e.distantWrites = append(e.distantWrites, distant)
 		left := !slices.ContainsFunc(w.ops, func(x history.Op) bool { return x.ID == o.ID })
-		// the write left the window, so it had been observed
+		// A write with an unknown outcome leaves the window only after it was observed, so it had taken effect.
 		if o.Outcome == history.Unknown && o.Call < w.lastAnchor && left {
 			e.keyHist.ops[len(e.keyHist.ops)-1].ret = w.lastAnchor - 1
 		}
