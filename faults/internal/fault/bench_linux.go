@@ -21,30 +21,35 @@ import (
 // configuration of a [Bench].
 type Bed struct {
 	Cluster *cluster.Cluster
-	Clock   clock.Clock     // the run's clock, for schedules and event times
-	Seed    uint64          // seed of random selectors
-	Emit    func(run.Event) // receives events, from one goroutine at a time
-	Network plan.Network    // fault-free state of the links, applied from the start
-	Exe     string          // path of this binary, for helper processes; default /proc/self/exe
+	Clock   clock.Clock     // the run's clock, which is used to schedule faults and to timestamp events
+	Seed    uint64          // seeds the random choice of nodes
+	Emit    func(run.Event) // receives the run's events; it is called from one goroutine at a time
+	Network plan.Network    // the fault-free state of the links, which is applied from the start
+	// the path of this binary, which is executed for helper processes; the default is /proc/self/exe
+	Exe string
 
-	// Baseline is the phase in which a node's CPU demand is measured for the parameter of_demand. If it is not set, the
-	// node's recent CPU usage is taken instead.
+	// Baseline is the phase of the run in which a node's CPU usage is measured, for CPU quotas that are a percentage of
+	// that usage (the parameter of_demand). If Baseline is not set, the node's recent CPU usage is taken instead.
 	Baseline plan.Phase
 	// Expand replaces the placeholders in an action's command. on is the node that runs the command, and subject is the
 	// node that the action applies to. Expand may be nil.
 	Expand func(command []string, on, subject *cluster.Node) []string
 }
 
-// A Bench is the environment of providers and meters: the cluster, and the state of each fault family.
+// A Bench is the environment in which faults are injected and measured. It holds the cluster, and the state of each
+// fault family. A family is a group of related kinds of fault, such as all disk faults.
 type Bench struct {
 	Bed
 	mechanisms []Mechanism[Bench]
 	fixes      []Fix
 
-	familyState sync.Map                   // state of each fault family, keyed by its type; see [Keep]
-	Started     atomic.Pointer[clock.Line] // time line of the run's plan; set by [Bench.Start]
-	Ups         atomic.Int64               // total time spent waiting for restarted nodes, in nanoseconds
-	// true if a nemesis runs the faults; meters then require an effect on the nodes, not only on probes
+	// holds the state of each fault family, keyed by the type of that state; see [Keep]
+	familyState sync.Map
+	Started     atomic.Pointer[clock.Line] // converts times in the run's plan to real times; set by [Bench.Start]
+	// the total time spent waiting for restarted nodes to become ready, in nanoseconds
+	Ups atomic.Int64
+	// Played is true if the faults are part of a real run, and false during calibration. In a real run, a fault counts
+	// as verified only if it affected the nodes themselves, not just the meter's probes.
 	Played bool
 	Idle   bool // true if the cluster has no load, so that meters may probe at any rate
 
@@ -70,7 +75,7 @@ func Keep[T any](b *Bench, create func(*Bench) *T) *T {
 	return once.(func() any)().(*T)
 }
 
-// OnStart registers f to be called after every start of a node, so that faults survive restarts.
+// OnStart registers f to be called after every start of a node, so that faults can be applied again after a restart.
 func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 	if b == nil {
 		return
@@ -80,11 +85,11 @@ func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 	b.startHooks = append(b.startHooks, f)
 }
 
-// Start sets the run's time line.
+// Start stores the time line of the run in b.Started.
 func (b *Bench) Start(l *clock.Line) { b.Started.Store(l) }
 
-// HasStarted calls the [Bench.OnStart] functions for a node. It ignores errors: the fault's meter detects a fault that
-// was not applied again.
+// HasStarted calls the functions registered with [Bench.OnStart] for a node that has just started. It ignores their
+// errors, because the fault's meter detects a fault that was not applied again.
 func (b *Bench) HasStarted(ctx context.Context, node string) {
 	b.mu.Lock()
 	hooks := slices.Clone(b.startHooks)
@@ -117,8 +122,8 @@ func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
 	return nil, fmt.Errorf("no meter for %s", kind)
 }
 
-// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d: the kind's calibration
-// time, plus twice the fault's own delay or period.
+// LooksFor returns how long a fault of the given kind and intensity d must be measured before it can be verified. That
+// is the time for which calibration injects this kind, plus twice the fault's own delay or period.
 func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
 	delayOrPeriod := d.Duration("period")
 	if !strings.HasPrefix(kind, "clock.") {
@@ -140,7 +145,7 @@ func (b *Bench) Node(name string) (*cluster.Node, error) {
 	return n, nil
 }
 
-// WaitReady waits until a started node is ready, and adds the time to Ups.
+// WaitReady waits until a started node is ready, and adds the time that it waited to b.Ups.
 func (b *Bench) WaitReady(ctx context.Context, n *cluster.Node) error {
 	begun := time.Now()
 	defer func() { b.Ups.Add(int64(time.Since(begun))) }()
@@ -160,8 +165,7 @@ func (b *Bench) Nodes(names []string) ([]*cluster.Node, error) {
 	return out, nil
 }
 
-// Endpoint returns the port on the switch and the network namespace of a node
-// or of the client.
+// Endpoint returns the switch port and the network namespace of the node or client with the given name.
 func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	index, ok := b.Cluster.Index(name)
 	if !ok {
@@ -177,7 +181,8 @@ func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	return index, n.NetNS(), nil
 }
 
-// PerNode converts a function that changes a node into a [Ledger.Apply] for a ledger that is keyed by node name.
+// PerNode converts set, which applies a list of fault requests to a node, into an [ApplyFunc] that takes the node's
+// name.
 func PerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
 	return func(ctx context.Context, name string, requested []V) error {
 		n, err := b.Node(name)

@@ -9,28 +9,34 @@ import (
 	"time"
 )
 
-// A Row reports whether this host supports a kind of fault, or how accurately it injected it. `brownout doctor` and
-// `brownout calibrate` print rows.
+// A Row is one line in the table that `brownout doctor` or `brownout calibrate` prints. It reports whether this host
+// supports a kind of fault, or how accurately the fault was injected.
 type Row struct {
-	Kind        string  `json:"kind"`
-	Provider    string  `json:"provider"`
-	Requested   string  `json:"requested"`
-	MeasuredP50 string  `json:"measured_p50"`
-	MeasuredP99 string  `json:"measured_p99"`
-	Sigma       string  `json:"sigma"` // standard deviation; for a proportion, its standard error
-	N           int     `json:"n"`
-	ErrorPct    float64 `json:"error_pct"`
-	SigmaPct    float64 `json:"sigma_pct"` // standard error of ErrorPct, if a proportion was measured
-	ErrorNS     int64   `json:"error_ns"`  // absolute error, if a duration was measured
-	InjectNS    int64   `json:"inject_ns"` // time to inject, including InjectUpNS
-	HealNS      int64   `json:"heal_ns"`   // time to heal, including HealUpNS
-	InjectUpNS  int64   `json:"inject_up_ns"`
-	HealUpNS    int64   `json:"heal_up_ns"`
-	StolenPct   float64 `json:"stolen_pct"` // hypervisor steal, in percent of the CPU demand
-	Verdict     string  `json:"verdict"`    // RowOK, RowOff or RowUnavailable
-	Why         string  `json:"why"`
-	Cure        string  `json:"cure"`
-	Others      Names   `json:"other_providers"` // other providers that work on this host
+	Kind        string `json:"kind"`
+	Provider    string `json:"provider"`
+	Requested   string `json:"requested"`
+	MeasuredP50 string `json:"measured_p50"`
+	MeasuredP99 string `json:"measured_p99"`
+	// the standard deviation of the measurement, or its standard error if it is a proportion
+	Sigma string `json:"sigma"`
+	// N is the number of samples.
+	N int `json:"n"`
+	// ErrorPct is the difference between the measured and the requested value, in percent of the requested value.
+	ErrorPct float64 `json:"error_pct"`
+	SigmaPct float64 `json:"sigma_pct"` // the standard error of ErrorPct, if a proportion was measured
+	ErrorNS  int64   `json:"error_ns"`  // the measured minus the requested value, if a duration was measured
+	InjectNS int64   `json:"inject_ns"` // the time that the injection took, including InjectUpNS
+	HealNS   int64   `json:"heal_ns"`   // the time that the heal took, including HealUpNS
+	// InjectUpNS and HealUpNS are the parts of InjectNS and HealNS that were spent waiting for restarted nodes.
+	InjectUpNS int64 `json:"inject_up_ns"`
+	HealUpNS   int64 `json:"heal_up_ns"`
+	// the CPU time that the hypervisor stole during the measurement, in percent of the CPU demand
+	StolenPct float64 `json:"stolen_pct"`
+	Verdict   string  `json:"verdict"` // RowOK, RowOff or RowUnavailable
+	// Why explains a verdict other than RowOK, and Cure is the suggested remedy.
+	Why    string `json:"why"`
+	Cure   string `json:"cure"`
+	Others Names  `json:"other_providers"` // the other providers of this kind of fault that work on this host
 }
 
 // Names is a list of names that is encoded in JSON as [] instead of null when it is nil.
@@ -55,7 +61,8 @@ const (
 	GoalChange    = 50 * time.Millisecond
 )
 
-// CalmPct is the hypervisor steal, in percent of the CPU demand, above which calibration repeats a row.
+// CalmPct is the most CPU time, in percent of the CPU demand, that the hypervisor may steal during a calibration
+// measurement. Above it, the measurement is repeated.
 const CalmPct = 10.0
 
 // accuracyGoal returns the relative error, in percent, and the absolute error that the row's kind of fault may have.
@@ -76,7 +83,8 @@ func (r Row) meetsGoal() bool {
 	return math.Abs(r.ErrorPct) <= pct || (r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= absolute)
 }
 
-// Unshown returns why a row has too few samples to decide whether it meets the accuracy goal, or "".
+// Unshown returns a description of the sampling error if the row has too few samples to decide whether it meets the
+// accuracy goal. Otherwise it returns "".
 func (r Row) Unshown() string {
 	pct, _ := r.accuracyGoal()
 	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 ||
@@ -90,7 +98,7 @@ func (r Row) Unshown() string {
 		r.samplingMargin(), r.N)
 }
 
-// Missed describes the goals that a row misses, or returns "".
+// Missed describes the accuracy and speed goals that the row misses. It returns "" if there are none.
 func (r Row) Missed() string {
 	var out []string
 	checkDuration := func(what string, ns int64) {
@@ -111,17 +119,17 @@ func (r Row) Missed() string {
 	return strings.Join(out, ", ")
 }
 
-// Verdicts of a Row.
+// These are the values of Row.Verdict.
 const (
 	RowOK          = "ok"
-	RowOff         = "off"         // measured outside the meter's tolerance
-	RowUnavailable = "unavailable" // no provider works here
+	RowOff         = "off"         // the measured value was outside the meter's tolerance
+	RowUnavailable = "unavailable" // no provider of this kind of fault works on this host
 )
 
 // Off returns the error of got relative to want, in percent.
 func Off(got, want float64) float64 { return 100 * (got - want) / want }
 
-// Time fills in a row for a fault whose intensity is a duration. d holds the requested values and v the measured ones.
+// Time fills in the row for a fault whose intensity is a duration, from the requested and the measured values.
 func (r *Row) Time(d, v Dose) {
 	want := cmp.Or(d.Duration("add"), d.Duration("length"))
 	r.Requested = Short(want)
@@ -136,7 +144,8 @@ func (r *Row) Compare(requested, measured float64, format func(float64) string) 
 	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), Off(measured, requested)
 }
 
-// Prints returns a [Trial.Print] that compares the requested parameter named param with the measured value named value.
+// Prints returns a function that fills in a [Row] by comparing the requested parameter named param with the measured
+// value named value.
 func Prints(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
 	return func(r *Row, d, v Dose) { r.Compare(d.Float(param), v.Float(value), format) }
 }
@@ -156,13 +165,15 @@ func Unit(name string, size float64) func(float64) string {
 // Nanos formats nanoseconds as [Short] does.
 func Nanos(ns float64) string { return Short(time.Duration(ns)) }
 
-// [Trial.Print] functions that several fault families share.
+// These functions fill in the calibration rows of faults whose intensity is a downtime or a percentage. Several fault
+// families share them.
 var (
 	PrintDowntime = Prints("restart_ns", "down_ns", Nanos)
 	PrintPercent  = Prints("percent", "percent", Unit("%", 1))
 )
 
-// Times returns one dose for each value in millis, with the duration parameter name set to that many milliseconds.
+// Times returns one set of fault parameters for each value in millis. In each set, the duration parameter called name
+// has that many milliseconds. A fault with a "length" is also set to repeat every 600 ms.
 func Times(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}
@@ -174,7 +185,7 @@ func Times(name string, millis ...int64) (out []Dose) {
 	return out
 }
 
-// Percents returns a dose for each percentage.
+// Percents returns one set of fault parameters for each percentage, with only the parameter "percent" set.
 func Percents(ps ...float64) (out []Dose) {
 	for _, p := range ps {
 		out = append(out, Dose{"percent": p})

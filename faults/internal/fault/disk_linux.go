@@ -13,11 +13,12 @@ type Need struct {
 	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if either works
 	Block string // file system to create on a dedicated block device for each node; "" for none
 	Loop  bool   // whether each node needs a dedicated file system on a loop device
-	Trap  bool   // whether the fault's operation class needs a seccomp filter
+	Trap  bool   // whether the nodes need a seccomp filter that intercepts the fault's file operations
 }
 
-// DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
-// slowfs, or with dedicated file systems, faults that name no provider use seccomp where they can.
+// DisksFor returns the disk setup that the nodes need for these faults. hasSlowFS is whether this host supports slowfs,
+// brownout's FUSE file system. If it does not, or if the nodes need dedicated file systems, then faults that name no
+// provider use seccomp where they can.
 func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
 	preferSeccomp := !slowfs ||
 		slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
@@ -28,7 +29,9 @@ func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) clust
 		if need.Disk == cluster.DiskSlowFS || (need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny) {
 			d.Disk = need.Disk
 		}
-		if d.Block == "" { // the first fault decides; faults that need another file system report that later
+		// the first fault that needs a block device chooses its file system; a later fault that needs another one
+		// reports an error when it is probed
+		if d.Block == "" {
 			d.Block = need.Block
 		}
 		d.Loop = d.Loop || need.Loop

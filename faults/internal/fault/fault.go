@@ -1,5 +1,6 @@
-// Package fault defines what all fault families share: the provider, injection and meter interfaces, the ledger that
-// combines concurrent faults, the bench, and helpers for measurements. It imports no family.
+// Package fault defines what all families of faults (network, disk, CPU and so on) share: the interfaces for injecting
+// and measuring a fault, the type that combines concurrent faults, and helpers for measurements. It imports none of the
+// families.
 package fault
 
 import (
@@ -25,8 +26,8 @@ type Site struct {
 
 // A Reading is one measurement of a fault.
 type Reading struct {
-	// Values are keyed by name and unit, as doses are: p50_ns, n, percent, bits_per_s, ... The run stores them
-	// unchanged.
+	// Values holds the measured values. Each key consists of a name and a unit, such as p50_ns, n, percent or
+	// bits_per_s. The values are stored unchanged in the results of the run.
 	Values map[string]any
 }
 
@@ -40,9 +41,9 @@ type Provider interface {
 	Inject(ctx context.Context, site Site, d Dose) (Injection, error)
 }
 
-// A Bounded provider can reject an unsupported intensity in advance, before the nodes are selected.
+// A Bounded is a provider that can reject an unsupported intensity in advance, before the nodes are selected.
 type Bounded interface {
-	// Bound returns why this host cannot inject d, or nil.
+	// Bound returns an error if this host cannot inject a fault with the parameters d.
 	Bound(d Dose) error
 }
 
@@ -51,23 +52,25 @@ type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
-// An Injection is an active fault. One that ends by itself, such as a single pause, also implements [Finite].
+// An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements [Finite].
 type Injection interface {
-	// Set changes the intensity of the active fault. Ramps and flapping call it repeatedly.
+	// Set changes the intensity of the active fault. It is called repeatedly for a fault whose intensity varies over
+	// time.
 	Set(ctx context.Context, d Dose) error
 
-	// Heal ends the fault. Healing twice is no error. It must not depend on
-	// Inject's ctx, which may have ended.
+	// Heal ends the fault. Healing twice is not an error. Heal must not depend on the context that was passed to
+	// Inject, which may have ended.
 	Heal(ctx context.Context) error
 }
 
-// A Finite injection ends by itself. The channel that Done returns is closed at that time.
+// A Finite is an injection that ends by itself. The channel that Done returns is closed at that time.
 type Finite interface{ Done() <-chan struct{} }
 
-// An Ended injection may be over long before it is healed, such as a single pause in a fault with a longer "for".
+// An Ended is an injection whose effect may be over long before it is healed, such as a single pause in a fault with a
+// longer "for".
 type Ended interface {
-	// EndedAt returns when the effect was gone, or zero if it lasted until the heal. It is
-	// called after a Heal that succeeded.
+	// EndedAt returns when the fault's effect ended, or the zero time if the effect lasted until the heal. It is called
+	// after a Heal that succeeded.
 	EndedAt() time.Time
 }
 
@@ -77,9 +80,9 @@ type Meter interface {
 	// Baseline takes a reading before the injection. Later readings are compared with it.
 	Baseline(ctx context.Context) (Reading, error)
 
-	// Measure observes until ctx ends or it has enough samples, and reports whether the change from the baseline
-	// matches the dose within the meter's tolerance. Repeated calls during one fault accumulate their samples. The end
-	// of ctx is not an error.
+	// Measure samples until ctx ends or it has enough samples. It reports whether the change from the baseline matches
+	// the requested intensity d, within the meter's tolerance. Repeated calls during one fault accumulate their
+	// samples. The end of ctx is not an error.
 	Measure(ctx context.Context, d Dose) (Reading, Answer, error)
 
 	// Healed observes briefly and reports whether the fault is gone.
@@ -89,11 +92,12 @@ type Meter interface {
 	Close() error
 }
 
-// A Firing meter has its Fires method called just before the injection. It can then refresh its baseline, which another
-// fault may have made stale.
+// A Firing is a meter that is notified just before its fault is injected, by a call of Fires. The meter can then
+// refresh its baseline, which another fault may have made stale.
 type Firing interface{ Fires() }
 
-// An Answer is a meter's verdict with its evidence.
+// An Answer is a meter's verdict. Yes is true if the meter confirmed the fault, or its heal, and Why describes the
+// evidence.
 type Answer struct {
 	Yes bool
 	Why string
@@ -147,7 +151,7 @@ func AppendLinks(links []Link, a, b []string) []Link {
 	return links
 }
 
-// A Raisable meter can verify that an active limit was raised.
+// A Raisable is a meter that can verify that the limit of an active fault was raised.
 type Raisable interface {
 	// Raised reports whether throughput exceeds the original limit after the limit was raised to d. It observes until
 	// ctx ends or it has enough samples.

@@ -9,15 +9,15 @@ import (
 	"brownout/internal/run"
 )
 
-// Findings collect the reasons why a meter cannot verify a fault. They separate evidence against the fault, which means
-// no, from a lack of evidence, which means unknown.
+// Findings collect the reasons why a meter cannot verify a fault. Evidence against the fault makes the verdict "no". A
+// mere lack of evidence makes it inconclusive.
 type Findings struct {
 	counterEvidence, inconclusive finding
 	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFew].
 	minDuration time.Duration
 }
 
-// A finding holds the messages recorded so far, and the cause of the first message that had one.
+// A findingList holds the messages recorded so far, and the cause of the first message that had one.
 type finding struct {
 	messages []string
 	cause    run.Cause
@@ -30,7 +30,7 @@ func (f *finding) add(c run.Cause, format string, args []any) {
 	}
 }
 
-// Wrong records a measurement that differs from the requested one.
+// Wrong records that a measured value differs from the requested one.
 func (f *Findings) Wrong(format string, args ...any) { f.counterEvidence.add("", format, args) }
 
 // NoEffect records that the fault had no effect, for a known cause.
@@ -43,7 +43,7 @@ func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
 	f.inconclusive.add(c, format, args)
 }
 
-// TooFew records that the probe has too few samples. needs is how long the fault must last to yield enough.
+// TooFew records that the probe has too few samples. minDuration is how long the fault must last to yield enough.
 func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
 	f.inconclusive.add(run.TooShort, format, args)
 	f.minDuration = max(f.minDuration, needs)
@@ -102,8 +102,8 @@ func CannotTell(c run.Cause, values map[string]any, format string, args ...any) 
 	return f.Answer(values, "the measurement is inconclusive")
 }
 
-// TooShort returns the inconclusive results of a meter whose fault was too short. needs is how long the fault must last
-// to be verified.
+// TooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how long
+// the fault must last to be verified.
 func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.TooFew(needs, format, args...)
@@ -116,8 +116,8 @@ func LongEnough(elapsed time.Duration, have, want float64) time.Duration {
 	return time.Duration(1.5 * float64(max(elapsed, time.Second/2)) * max(want/max(have, 1), 1))
 }
 
-// Extend adds from..to to the spans. If the last span ended at most gap before, it grows instead, so that an operation
-// that outlasts one call of [Meter.Measure] still counts.
+// Extend adds the range from..to to the spans. If the last span ended at most gap before from, that span is extended
+// instead, so that an operation that outlasts one call of [Meter.Measure] still lies within one span.
 func (s *Spans) Extend(from, to time.Time, gap time.Duration) {
 	if last := len(*s) - 1; last >= 0 && from.Sub((*s)[last].To) <= gap {
 		(*s)[last].To = to

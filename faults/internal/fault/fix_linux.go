@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Fix implements one of [plan.FixKinds].
+// A Fix implements one of [plan.FixKinds]: a change to the nodes' settings, or an operator action such as a restart.
 type Fix struct {
 	Kind string
 

@@ -8,14 +8,15 @@ import (
 
 type hurryKey struct{}
 
-// A Hurry holds the settings of a hurried run, which is a run that does not measure latency. Its meters verify the same
-// facts as usual, but take only the minimum of samples before and after a fault.
+// A Hurry holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its meters
+// verify the same facts as usual, but take as few samples as possible before and after a fault.
 type Hurry struct {
-	HealWithin   time.Duration         // timeout of a heal; 0 for the default
+	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
 }
 
-// WithHurry returns a context that marks its faults as part of a hurried run with the settings h.
+// WithHurry returns a context that carries h. Meters that get this context take as few samples as possible; see
+// [Hurry].
 func WithHurry(ctx context.Context, h Hurry) context.Context {
 	return context.WithValue(ctx, hurryKey{}, h)
 }
@@ -26,16 +27,17 @@ func HurryOf(ctx context.Context) (h Hurry, ok bool) {
 	return h, ok
 }
 
-// HealTimeout returns the timeout of a heal.
+// HealTimeout returns the timeout for healing a fault: the one that [WithHurry] stored in ctx, or else the default.
 func HealTimeout(ctx context.Context) time.Duration {
 	h, _ := HurryOf(ctx)
 	return cmp.Or(h.HealWithin, HealWithin)
 }
 
-// Hurried reports whether ctx belongs to a hurried run; see [Hurry].
+// Hurried reports whether ctx comes from [WithHurry], which asks meters to take as few samples as possible.
 func Hurried(ctx context.Context) bool { return ctx.Value(hurryKey{}) != nil }
 
-// Observe waits for d like [Sleep]. In a hurried run, it returns early as soon as enough reports true.
+// Observe waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
+// [WithHurry], it stops waiting as soon as enough reports true.
 func Observe(ctx context.Context, d time.Duration, enough func() bool) bool {
 	if !Hurried(ctx) {
 		return Sleep(ctx, d)

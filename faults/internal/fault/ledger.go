@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// A Ledger combines concurrent faults on the same place. A place is the ledger's key, such as a node or a link. The
-// ledger stores each fault's request and applies the combination of all requests. So healing one fault leaves the
-// others active, and no state is ever read back from the kernel.
+// A Ledger combines concurrent faults on the same place. A place is identified by a key of type K, such as a node or a
+// link. The ledger stores each fault's request, a value of type V, and applies the combination of all requests. Healing
+// one fault therefore leaves the others active, and no state is ever read back from the kernel.
 //
-// mu guards the fields below it and is held during Apply. So the changes of a place reach the kernel in the order of
-// the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
+// mu guards the fields below it and is held during Apply. The changes of a place therefore reach the kernel in the
+// order of the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
 type Ledger[K comparable, V any] struct {
-	// Apply applies the combination of all requests for a place, oldest first. No requests means no fault.
+	// Apply applies the combination of all requests for a place, which it gets oldest first. If there are no requests,
+	// it must remove the fault.
 	Apply ApplyFunc[K, V]
 
 	mu      sync.Mutex
@@ -23,15 +24,15 @@ type Ledger[K comparable, V any] struct {
 	lastID  int
 }
 
-// ApplyFunc is the type of [Ledger.Apply].
+// An ApplyFunc applies the combination of all active fault requests to one node or link; see [Ledger.Apply].
 type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 
-// ApplyWithin is the timeout for applying one change, which normally takes a millisecond.
+// ApplyWithin is the timeout for applying one change of a fault, which normally takes a millisecond.
 const ApplyWithin = 5 * time.Second
 
 const lockPollInterval = 2 * time.Millisecond
 
-// An entry is the request v of the fault with this id.
+// A ledgerEntry is the request of the fault with this id.
 type entry[V any] struct {
 	id int
 	v  V
@@ -104,7 +105,8 @@ func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	return firstErr
 }
 
-// Again reapplies the requests for a place, for example after a restart.
+// Again applies the active requests for the node or link k again, for example after a node has restarted. It does
+// nothing if there are none.
 func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	for !l.mu.TryLock() { // poll, so that ctx can end the wait while a slow Apply holds the lock
 		if !Sleep(ctx, lockPollInterval) {
@@ -118,7 +120,7 @@ func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	return l.applyAndRecord(ctx, k)
 }
 
-// Renew applies the current state of places, including those without requests.
+// Renew calls Apply with the current requests for each of the places, even for a place that has no requests.
 func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,21 +132,22 @@ func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	return nil
 }
 
-// Asked reports whether a place has an active fault.
+// Asked reports whether the node or link k has an active fault.
 func (l *Ledger[K, V]) Asked(k K) bool { return l.Asks(k) > 0 }
 
-// Asks returns the number of active faults on a place.
+// Asks returns the number of active faults on the node or link k.
 func (l *Ledger[K, V]) Asks(k K) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.entries[k])
 }
 
-// Still reports whether a healed place still has other faults: at least one, but no more than the count before, which
-// was taken before the healed fault was injected. Such a place is not expected to be healthy.
+// Still reports whether the node or link k has other faults left after one fault was healed. That is the case if it has
+// at least one, but no more than countBefore, the number that it had before the healed fault was injected. A meter must
+// not expect such a node or link to be healthy.
 func (l *Ledger[K, V]) Still(k K, before int) bool { n := l.Asks(k); return n > 0 && n <= before }
 
-// Alone reports whether a place has at most one active fault.
+// Alone reports whether the node or link k has at most one active fault.
 func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
 
 // applyAndRecord calls Apply with the current requests for k, and adds the change to k's timeline. The caller holds
@@ -168,7 +171,7 @@ func (l *Ledger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 	return nil
 }
 
-// Timeline returns the history of requests for a place.
+// Timeline returns a copy of the history of fault requests for the node or link k.
 func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -178,7 +181,8 @@ func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	return l.Past[k].copy()
 }
 
-// A ledgerInjection is the [Injection] of one fault in a ledger. Every mechanism whose faults can be combined uses it.
+// A ledgerInjection is the [Injection] of one fault in a [Ledger]. Every mechanism whose faults can be combined uses
+// it.
 type ledgerInjection[K comparable, V any] struct {
 	l      *Ledger[K, V]
 	id     int
@@ -186,7 +190,8 @@ type ledgerInjection[K comparable, V any] struct {
 	value  func(Dose) (V, error)
 }
 
-// Inject applies value(d) to places and returns the request as an Injection.
+// Inject converts d to a request with toRequest, and applies that request to the places. The returned Injection changes
+// and heals it.
 func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value func(Dose) (V, error)) (Injection, error) {
 	p := l.Post(places, value)
 	if err := p.Set(ctx, d); err != nil {
@@ -195,7 +200,7 @@ func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value fun
 	return p, nil
 }
 
-// Post returns an Injection that requests nothing until its Set is called.
+// Post returns an Injection for the places that is inactive until its Set method is called.
 func (l *Ledger[K, V]) Post(places []K, value func(Dose) (V, error)) *ledgerInjection[K, V] {
 	return &ledgerInjection[K, V]{l: l, id: l.ID(), places: places, value: value}
 }
@@ -212,7 +217,8 @@ func (p *ledgerInjection[K, V]) Heal(ctx context.Context) error {
 	return p.l.remove(ctx, p.id, p.places)
 }
 
-// Pulse applies d, calls begun, waits for the parameter "length" of d, and heals the fault.
+// Pulse injects the fault once: it applies d, calls onStart, waits for the duration in the parameter "length" of d, and
+// heals the fault.
 func (p *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, begun func()) error {
 	if err := p.Set(ctx, d); err != nil {
 		return err

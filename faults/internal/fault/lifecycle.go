@@ -6,14 +6,17 @@ import (
 	"time"
 )
 
-// Timeouts and intervals that the nemesis, providers and meters share.
+// These timeouts and intervals are shared by the code that schedules, injects and measures faults.
 const (
-	BaseWithin    = 5 * time.Second       // timeout of a meter's baseline
-	HealWithin    = 30 * time.Second      // timeout of a heal
-	VerifyWithin  = 15 * time.Second      // timeout for verifying a heal; a former Redis leader needs 10 s to rejoin
-	RelapseWithin = 5 * time.Second       // longest wait for a periodic fault to recur
-	WatchEvery    = 50 * time.Millisecond // interval between calls of [UndoDetector.Undone]
-	WatchGap      = 3 * WatchEvery        // a longer gap between those calls means that the fault was inactive
+	BaseWithin = 5 * time.Second  // the timeout for measuring a meter's baseline
+	HealWithin = 30 * time.Second // the default timeout for healing a fault
+	// the timeout for verifying a heal; a former Redis leader needs 10 s to rejoin
+	VerifyWithin = 15 * time.Second
+	// the longest time that a meter waits to see whether a healed periodic fault recurs
+	RelapseWithin = 5 * time.Second
+	// the interval between two checks that a fault is still active; see [UndoDetector]
+	WatchEvery = 50 * time.Millisecond
+	WatchGap   = 3 * WatchEvery // a longer gap between two of those checks means that the fault was inactive
 )
 
 // A FinalError means that a meter cannot take further readings.
@@ -39,19 +42,20 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// An UndoDetector checks at any time, from kernel state, whether a fault is still active. A meter implements it if its
-// probe is too intrusive to repeat, so that a fault that is reverted after the measurement does not count as verified.
-// An injection implements it if it depends on helper processes, which may exit or be starved.
+// An UndoDetector checks at any time, from kernel state, whether a fault is still active or has been reverted. A meter
+// implements it if its probe is too intrusive to repeat, so that a fault that is reverted after the measurement does
+// not count as verified. An injection implements it if it depends on helper processes, which may exit or be starved.
 type UndoDetector interface {
 	// Undone returns why the fault is no longer active at intensity d. It returns "" if the fault is active or its
 	// state is unknown. One goroutine calls it, concurrently with Measure and the injection's methods.
 	Undone(ctx context.Context, d Dose) string
 }
 
-// A Recurring meter measures a periodic fault, for which one check after the heal may fall between occurrences.
+// A Recurring is the meter of a periodic fault. A single check after the heal is not enough for such a fault, because
+// the check may fall between two occurrences.
 type Recurring interface {
-	// Relapse observes for one period, or until ctx ends. It returns a description if the healed fault recurred, and ""
-	// otherwise.
+	// Relapse watches for one period of the fault, or until ctx ends. It returns a description if the healed fault
+	// recurred, and "" otherwise.
 	Relapse(ctx context.Context) string
 }
 

@@ -9,12 +9,12 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Mechanism implements one of [plan.Kinds]: its providers, its meter and its calibration. B is the type of its
-// family's bench.
+// A Mechanism implements one of [plan.Kinds]. It holds the providers that inject that kind of fault, the constructor of
+// the meter that verifies it, and its calibration settings. B is the type that holds the state of the fault's family.
 type Mechanism[B any] struct {
 	Kind    string
 	Meter   func(*B, Site, Dose) (Meter, error)
-	Sources []Source[B] // providers, in order of preference
+	Sources []Source[B] // the providers that can inject the fault, in order of preference
 	Trial   Trial[B]
 
 	// Data is true if the nodes' reads and writes must go through slowfs, whatever the fault's parameter "op" is; see
@@ -22,30 +22,31 @@ type Mechanism[B any] struct {
 	Data bool
 }
 
-// A Source is a named constructor of a provider. New is also called without a cluster, when only [Provider.Probe] is
-// needed.
+// A Source describes one provider: its name, its constructor and the disk setup that it needs. New is also called
+// without a cluster, when only [Provider.Probe] is needed.
 type Source[B any] struct {
 	Name  string
 	New   func(*B) Provider
 	Needs Need
 }
 
-// By returns a source with a name and a constructor.
+// By returns the description of a provider with the given name and constructor.
 func By[B any](name string, create func(*B) Provider) Source[B] {
 	return Source[B]{Name: name, New: create}
 }
 
-// InjectFunc is [Provider.Inject] with a fault family's bench as the first argument, so that a method expression such
-// as (*Bench).injectReset has this type.
+// An InjectFunc is like [Provider.Inject], with the state of a fault family as the first argument, so that a method
+// expression such as (*Bench).injectReset has this type.
 type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error)
 
-// Via returns a source for a stateless provider that consists of the given functions. A nil probe accepts every host. A
-// nil bound accepts every intensity; see [Bounded].
+// Via returns the description of a stateless provider that consists of the given functions. If probe is nil, the
+// provider supports every host. If checkDose is nil, it accepts every intensity; see [Bounded].
 func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], bound Check) Source[B] {
 	return By(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, bound} })
 }
 
-// ViaCgroup returns the sources cgroup2 and cgroup1, which differ only in the version that they probe.
+// ViaCgroup returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the cgroup
+// version that they pass to probe.
 func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B], bound Check) []Source[B] {
 	return []Source[B]{
 		Via("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, bound),
@@ -53,10 +54,10 @@ func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B],
 	}
 }
 
-// A Check returns why this host cannot inject a dose, or nil.
+// A Check returns an error if this host cannot inject a fault with the given parameters.
 type Check func(Dose) error
 
-// Valid returns a [Check] that rejects every dose for which parse returns an error.
+// Valid returns a [Check] that rejects all fault parameters for which parse returns an error.
 func Valid[T any](parse func(Dose) (T, error)) Check {
 	return func(d Dose) error { _, err := parse(d); return err }
 }
@@ -87,25 +88,26 @@ func (f *funcProvider[B]) Bound(d Dose) error {
 	return f.bound(d)
 }
 
-// On returns s with its disk requirements set.
+// On returns a copy of s that requires the disk setup n.
 func (s Source[B]) On(n Need) Source[B] {
 	s.Needs = n
 	return s
 }
 
-// A Trial describes how a kind of fault is calibrated.
+// A Trial holds the settings with which `brownout calibrate` measures a kind of fault.
 type Trial[B any] struct {
+	// Doses are the intensities at which the fault is measured.
 	Doses []Dose
-	Hold  time.Duration // how long each dose stays injected
+	Hold  time.Duration // how long the fault stays injected at each intensity
 
-	// Other maps a provider's name to the trial to use instead, if that provider does not support Doses.
+	// Other maps a provider's name to the settings to use instead, if that provider does not support Doses.
 	Other map[string]Trial[B]
 
 	// Share is set for probabilistic faults, which are sampled until the standard error is small enough. It returns the
-	// fault's probability, a factor on its standard error, and the number of samples per second.
+	// fault's probability, a factor by which its standard error is multiplied, and the number of samples per second.
 	Share func(Dose) (share, stretch, perSecond float64)
 
-	// Links returns the links on which a dose is injected. If Links is nil, the dose is injected on a node.
+	// Links returns the links on which the fault is injected. If Links is nil, the fault is injected on a node.
 	Links func(nodes []string, d Dose) []Link
 
 	// Leader is true if the fault must be injected on the leader.
@@ -118,8 +120,8 @@ type Trial[B any] struct {
 	Print func(r *Row, asked, measured Dose)
 }
 
-// Everywhere converts a fault family's mechanisms to mechanisms on the common [Bench]. familyBench returns the family's
-// own bench for a common one.
+// Everywhere converts the mechanisms of one fault family into mechanisms that take the common [Bench], so that all
+// families fit into one table. familyBench returns the family's own state for a common Bench.
 func Everywhere[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range mechanisms {
 		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.toCommonBench(familyBench), Data: m.Data}
@@ -155,7 +157,7 @@ func (t Trial[B]) toCommonBench(familyBench func(*Bench) *B) Trial[Bench] {
 	return general
 }
 
-// CandidatesOf creates the providers of a mechanism on a bench.
+// CandidatesOf creates the providers of the mechanism m, in order of preference. b is nil if they are only probed.
 func CandidatesOf(m Mechanism[Bench], b *Bench) (out []Candidate) {
 	for _, s := range m.Sources {
 		out = append(out, Candidate{s.Name, s.New(b)})

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// Spans is a list of time ranges, such as those in which a meter observed.
+// Spans is a list of time ranges, such as those during which a meter took samples.
 type Spans []span
 
 type span struct{ From, To time.Time }
@@ -60,13 +60,13 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// Within reports whether got differs from want by at most the larger of two tolerances: the fraction relative of want,
-// and the duration absolute.
+// Within reports whether got is close to want. The tolerance is either relative times want or the duration absolute,
+// whichever is larger.
 func Within(got, want time.Duration, relative float64, absolute time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, relative, absolute)
 }
 
-// Tolerance returns the larger of the fraction relative of want and the duration absolute.
+// Tolerance returns either relative times want or the duration absolute, whichever is larger.
 func Tolerance(want time.Duration, relative float64, absolute time.Duration) time.Duration {
 	return max(time.Duration(relative*float64(want)), absolute)
 }
@@ -91,7 +91,7 @@ func Deviation(ds []time.Duration) time.Duration {
 	return time.Duration(math.Sqrt(sum / float64(len(ds)-1)))
 }
 
-// Short formats a duration with three or four digits.
+// Short formats a duration with three or four significant digits.
 func Short(d time.Duration) string {
 	switch abs := d.Abs(); {
 	case abs >= 10*time.Second:
@@ -107,7 +107,7 @@ func Short(d time.Duration) string {
 	}
 }
 
-// Rate formats bits per second.
+// Rate formats a rate in bits per second, with a suitable unit.
 func Rate(bits float64) string {
 	for _, u := range []struct {
 		at   float64
@@ -121,8 +121,8 @@ func Rate(bits float64) string {
 }
 
 // Stalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
-// longest first. It returns at most maxCount of them, the number of stalls that were scheduled. Any further ones are
-// host noise.
+// longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so any
+// further stalls are host noise.
 func Stalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
 	for _, w := range waits {
 		if w-typical >= length/2 {
@@ -144,10 +144,11 @@ func Round1(x float64) float64 { return math.Round(10*x) / 10 }
 // Sigma returns the standard error of a proportion p in n samples.
 func Sigma(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
 
-// A WatchPeriod tracks an unbroken series of calls of [UndoDetector.Undone], during which the fault was active.
+// A WatchPeriod tracks for how long a fault has been active without interruption. It infers that from the calls of
+// [UndoDetector.Undone], which are made regularly while the fault is active.
 type WatchPeriod struct{ from, latest time.Time }
 
-// Since records a call at now and returns when the series began.
+// Since records a call of Undone at the time now, and returns when the current unbroken series of calls began.
 func (a *WatchPeriod) Since(now time.Time) time.Time {
 	if now.Sub(a.latest) > WatchGap { // a gap between the calls means that the fault was inactive
 		a.from = now
@@ -156,23 +157,23 @@ func (a *WatchPeriod) Since(now time.Time) time.Time {
 	return a.from
 }
 
-// PauseSlack is how late a periodic pause may be, since its injector has to be scheduled first.
+// PauseSlack is how late a periodic pause may start, since the goroutine that injects it has to be scheduled first.
 const PauseSlack = time.Second
 
 // A Distribution is the quantile function of a delay.
 type Distribution func(q float64) time.Duration
 
-// HeavyTailed draws a duration from a truncated Pareto distribution with this median.
+// HeavyTailed returns a random duration from a truncated Pareto distribution with this median.
 func HeavyTailed(rng *rand.Rand, median time.Duration) time.Duration {
 	u := 1 - rng.Float64() // in (0, 1], so that the power below is finite
 	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoCut))
 }
 
-// Parameters of [HeavyTailed]. With shape 1.5, the mean is finite and the variance is infinite, which is a common model
-// of GC pauses.
+// These are the parameters of the distribution of [HeavyTailed]. With shape 1.5, the mean is finite and the variance is
+// infinite, which is a common model of GC pauses.
 const (
 	ParetoShape = 1.5
-	ParetoCut   = 20 // maximum, as a multiple of the median
+	ParetoCut   = 20 // the maximum duration, as a multiple of the median
 )
 
 // Count returns how many of the times lie in the spans.
@@ -185,7 +186,7 @@ func (w Spans) Count(times []time.Time) (n int) {
 	return n
 }
 
-// Signed is [Short] with a sign, for a difference from the baseline.
+// Signed is like [Short], but always prints a sign. It formats a difference from the baseline.
 func Signed(d time.Duration) string { return strings.Replace("+"+Short(d), "+-", "-", 1) }
 
 // Plural formats a count of a regular noun: "1 link", "2 links", "2 processes".

@@ -1,10 +1,12 @@
 package fault
 
-// A Resource is a limit or a delay that is part of the baseline. The meter of the corresponding fault verifies it.
+// A Resource is a limit or a delay that applies during the whole run, even without a fault. It is verified by the meter
+// of the corresponding fault.
 type Resource struct {
-	Name string // name of the resource in the results; see run.Resource
+	Name string // the name of the resource in the results of the run; see run.Resource
 	Site Site
 	Dose Dose
-	// creates a meter whose Measure returns once it has enough samples; Healed is never called
+	// Meter creates a meter whose Measure returns once it has enough samples. The meter's Healed method is never
+	// called.
 	Meter func() (Meter, error)
 }

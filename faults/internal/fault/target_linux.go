@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-// LacksPath returns the [Fix.Lacks] of fixes and faults that need a path on the target's admin socket.
+// LacksPath returns a function for [Fix.Lacks] that checks whether a target serves the given path on its admin socket.
 func LacksPath(path string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if !cluster.Serves(t, path) {
@@ -16,8 +16,9 @@ func LacksPath(path string) func(cluster.Target) string {
 	}
 }
 
-// Lacking returns the capability that every node's target lacks, or "" if some node has it. Selectors are not resolved
-// yet, so the provider or the meter reports a selected node that lacks it.
+// Lacking returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one node has
+// it. It is called before a fault's nodes are selected. If a selected node lacks the capability, the provider or the
+// meter reports that later.
 func (b *Bench) Lacking(lacks func(cluster.Target) string) string {
 	if slices.ContainsFunc(b.Cluster.Boxes(), func(n *cluster.Node) bool { return lacks(n.Target()) == "" }) {
 		return ""

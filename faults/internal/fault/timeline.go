@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// A Timeline is the history of fault requests for one place. Meters use it to learn which faults were active while they
-// observed.
+// A Timeline is the history of fault requests for one node or link. Meters use it to learn which faults were active
+// while they took their samples.
 type Timeline[V any] struct {
-	Changes    []Change[V] // oldest first; they do not overlap
+	Changes    []Change[V] // the changes, oldest first; they do not overlap
 	knownSince time.Time   // changes before this time were discarded; zero if none were
 }
 
-// A Change is one update of the requests for a place.
+// A Change is one update of the fault requests for a node or link.
 type Change[V any] struct {
-	Begun, Done time.Time // start and end of the update
-	Asked       []V
+	Begun, Done time.Time // when the update started and ended
+	// Asked holds the requests that are active after the update, oldest first.
+	Asked []V
 }
 
-// maxChanges is the number of changes that a timeline keeps. That covers a few minutes of a profile that changes the
-// intensity 40 times per second.
+// maxChanges is the number of changes that a timeline keeps. That covers a few minutes of a fault whose intensity
+// changes 40 times per second.
 const maxChanges = 1 << 13
 
 func (t *Timeline[V]) add(c Change[V]) {
@@ -30,17 +31,17 @@ func (t *Timeline[V]) add(c Change[V]) {
 	t.Changes = append(t.Changes, c)
 }
 
-// copy returns a snapshot of t that later changes do not affect.
+// clone returns a snapshot of t that later changes do not affect.
 func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
 
-// A Stretch is a time range in which the requests for a place were constant.
+// A Stretch is a time range in which the fault requests for a node or link did not change.
 type Stretch[V any] struct {
 	From, To time.Time
-	Asked    []V // active requests, oldest first; empty if the place had no fault
+	Asked    []V // the active requests, oldest first; empty if there was no fault
 }
 
-// Between returns the stretches in a time range, oldest first. They leave out the time of each update, during which the
-// state is unknown.
+// Between splits the time from..to into ranges in which the requests did not change, oldest first. The ranges leave out
+// the time of each update, during which the state is unknown.
 func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 	at := Stretch[V]{From: Latest(from, t.knownSince)}
 	add := func(end time.Time) {
@@ -60,7 +61,8 @@ func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 	return out
 }
 
-// At returns the requests at an instant; during an update, the previous ones.
+// At returns the requests that were active at the given time. During an update, it returns the requests from before the
+// update.
 func (t Timeline[V]) At(when time.Time) []V {
 	for _, c := range slices.Backward(t.Changes) {
 		if !c.Done.After(when) {
@@ -70,7 +72,8 @@ func (t Timeline[V]) At(when time.Time) []V {
 	return nil
 }
 
-// Together intersects the stretches of two mechanisms on one place and combines their requests.
+// Together merges the histories a and b of two fault mechanisms on the same node or link. It intersects their time
+// ranges, and combines the requests in each intersection.
 func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	for len(a) > 0 && len(b) > 0 {
 		s := Stretch[V]{Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To), slices.Concat(a[0].Asked, b[0].Asked)}
@@ -86,7 +89,8 @@ func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	return out
 }
 
-// Longest returns the longest stretch; in a tie, the first.
+// Longest returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all is
+// empty.
 func Longest[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestTimeline checks which requests were active at which times, with up to two mechanisms on one place.
+// This test checks which requests were active at which times, with up to two fault mechanisms on the same node or link.
 func TestTimeline(t *testing.T) {
 	zero := time.Now()
 	at := func(ms int) time.Time { return zero.Add(time.Duration(ms) * time.Millisecond) }
@@ -44,7 +44,7 @@ func TestTimeline(t *testing.T) {
 	}
 }
 
-// TestTimelineDiscardsOldestChanges also checks that the discarded time is not reported as free of faults.
+// The time that the discarded changes covered must not be reported as free of faults.
 func TestTimelineDiscardsOldestChanges(t *testing.T) {
 	zero := time.Now()
 	var line Timeline[int]

@@ -2,12 +2,13 @@ package fault
 
 import "context"
 
-// An Armed is a trigger that is installed on one node and waits for an event there.
+// An Armed is a trigger that is installed on one node. It waits there for the event at which a fault is injected.
 type Armed interface {
 	// Release disarms the trigger. If the trigger has blocked the node at the event, the node continues.
 	Release(ctx context.Context)
 
-	// Similar describes the events that were closest to the requested one, best first. Call it after Release.
+	// Similar describes the observed events that came closest to the requested event, best match first. Call it after
+	// Release.
 	Similar(ctx context.Context) []string
 }
 
@@ -27,13 +28,13 @@ func WithTrigger(ctx context.Context) context.Context {
 func Triggered(ctx context.Context) bool { return ctx.Value(triggeredKey{}) != nil }
 
 // WithRelease returns the context for an injection that runs while a trigger blocks a node. [InPlace] calls release to
-// unblock the node. release must not block.
+// unblock the node. The function release must not block.
 func WithRelease(ctx context.Context, release func()) context.Context {
 	return context.WithValue(ctx, releaseKey{}, release)
 }
 
-// InPlace unblocks the node that a trigger has blocked, if any. A provider calls it once its fault is active, if the
-// rest of its Inject would wait for the blocked thread.
+// InPlace unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault is
+// active, if the rest of its Inject method would otherwise wait for the blocked thread.
 func InPlace(ctx context.Context) {
 	if release, ok := ctx.Value(releaseKey{}).(func()); ok {
 		release()

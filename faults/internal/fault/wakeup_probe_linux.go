@@ -26,14 +26,15 @@ const (
 	maxWakeupSamples = 1 << 12
 )
 
-// StartWakeupProbe starts a probe. Set realtime if the thread that injects the delay has real-time priority, so that
-// the probe gets it too.
+// StartWakeupProbe starts to measure the host's wake-up latency. Set realtime if the thread that injects the delay has
+// real-time priority, so that the probe gets that priority too.
 func StartWakeupProbe(realtime bool) *wakeupProbe {
 	s := &wakeupProbe{stop: make(chan struct{})}
 	s.wg.Go(func() {
 		runtime.LockOSThread() // never unlocked, so that the thread and its priority end with the goroutine
 		if realtime {
-			// If this is not permitted, the probe at worst overestimates the latency of real-time threads.
+			// If this is not permitted, the worst outcome is that the probe overestimates the latency of real-time
+			// threads.
 			_ = unix.SchedSetAttr(0, &unix.SchedAttr{
 				Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1,
 				Flags: unix.SCHED_FLAG_RESET_ON_FORK,
@@ -83,8 +84,8 @@ func WakeupJitter(latencies []time.Duration) Distribution {
 	}
 }
 
-// DoubleWakeupJitter is like [WakeupJitter] for a path with two wake-ups: one to receive a packet and one to release
-// it.
+// DoubleWakeupJitter is like [WakeupJitter] for a delay that involves two wake-ups, such as one to receive a packet and
+// one to release it.
 func DoubleWakeupJitter(latencies []time.Duration) Distribution {
 	once := WakeupJitter(latencies)
 	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
