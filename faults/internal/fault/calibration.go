@@ -130,13 +130,13 @@ const (
 func Off(got, want float64) float64 { return 100 * (got - want) / want }
 
 // Time fills in the row for a fault whose intensity is a duration, from the requested and the measured values.
-func (r *Row) Time(d, v Dose) {
-	want := cmp.Or(d.Duration("add"), d.Duration("length"))
+func (r *Row) Time(requested, measured Dose) {
+	want := cmp.Or(requested.Duration("add"), requested.Duration("length"))
 	r.Requested = Short(want)
-	r.MeasuredP50 = Short(v.Duration("p50"))
-	r.MeasuredP99 = Short(cmp.Or(v.Duration("p99"), v.Duration("max")))
-	r.ErrorPct = Off(v.Float("p50_ns"), float64(want))
-	r.ErrorNS = int64(v.Duration("p50") - want)
+	r.MeasuredP50 = Short(measured.Duration("p50"))
+	r.MeasuredP99 = Short(cmp.Or(measured.Duration("p99"), measured.Duration("max")))
+	r.ErrorPct = Off(measured.Float("p50_ns"), float64(want))
+	r.ErrorNS = int64(measured.Duration("p50") - want)
 }
 
 // Compare fills in a row that compares one measured number with the requested one.

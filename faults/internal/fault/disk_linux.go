@@ -19,8 +19,8 @@ type Need struct {
 // DisksFor returns the disk setup that the nodes need for these faults. hasSlowFS is whether this host supports slowfs,
 // brownout's FUSE file system. If it does not, or if the nodes need dedicated file systems, then faults that name no
 // provider use seccomp where they can.
-func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
-	preferSeccomp := !slowfs ||
+func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, hasSlowFS bool) cluster.Disk {
+	preferSeccomp := !hasSlowFS ||
 		slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {

@@ -12,18 +12,18 @@ import (
 // Findings collect the reasons why a meter cannot verify a fault. Evidence against the fault makes the verdict "no". A
 // mere lack of evidence makes it inconclusive.
 type Findings struct {
-	counterEvidence, inconclusive finding
+	counterEvidence, inconclusive findingList
 	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFew].
 	minDuration time.Duration
 }
 
 // A findingList holds the messages recorded so far, and the cause of the first message that had one.
-type finding struct {
+type findingList struct {
 	messages []string
 	cause    run.Cause
 }
 
-func (f *finding) add(c run.Cause, format string, args []any) {
+func (f *findingList) add(c run.Cause, format string, args []any) {
 	f.messages = append(f.messages, fmt.Sprintf(format, args...))
 	if f.cause == "" {
 		f.cause = c
@@ -44,9 +44,9 @@ func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
 }
 
 // TooFew records that the probe has too few samples. minDuration is how long the fault must last to yield enough.
-func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
+func (f *Findings) TooFew(minDuration time.Duration, format string, args ...any) {
 	f.inconclusive.add(run.TooShort, format, args)
-	f.minDuration = max(f.minDuration, needs)
+	f.minDuration = max(f.minDuration, minDuration)
 }
 
 // None reports whether nothing was recorded.
@@ -92,7 +92,7 @@ func No(values map[string]any, format string, args ...any) (Reading, Answer, err
 // Judge returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
 // list is empty; see [Findings.Answer].
 func Judge(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
-	return (&Findings{counterEvidence: finding{messages: deviations}}).Answer(values, summary)
+	return (&Findings{counterEvidence: findingList{messages: deviations}}).Answer(values, summary)
 }
 
 // CannotTell returns the results of a meter that has evidence neither for a fault nor against it.
@@ -104,9 +104,9 @@ func CannotTell(c run.Cause, values map[string]any, format string, args ...any) 
 
 // TooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how long
 // the fault must last to be verified.
-func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer, error) {
+func TooShort(minDuration time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
-	f.TooFew(needs, format, args...)
+	f.TooFew(minDuration, format, args...)
 	return f.Answer(nil, "too short to measure")
 }
 

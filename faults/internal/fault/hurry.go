@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-type hurryKey struct{}
+type hurryContextKey struct{}
 
 // A Hurry holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its meters
 // verify the same facts as usual, but take as few samples as possible before and after a fault.
@@ -18,12 +18,12 @@ type Hurry struct {
 // WithHurry returns a context that carries h. Meters that get this context take as few samples as possible; see
 // [Hurry].
 func WithHurry(ctx context.Context, h Hurry) context.Context {
-	return context.WithValue(ctx, hurryKey{}, h)
+	return context.WithValue(ctx, hurryContextKey{}, h)
 }
 
 // HurryOf returns the settings that [WithHurry] stored in ctx. ok is false if the run is not hurried.
 func HurryOf(ctx context.Context) (h Hurry, ok bool) {
-	h, ok = ctx.Value(hurryKey{}).(Hurry)
+	h, ok = ctx.Value(hurryContextKey{}).(Hurry)
 	return h, ok
 }
 
@@ -34,7 +34,7 @@ func HealTimeout(ctx context.Context) time.Duration {
 }
 
 // Hurried reports whether ctx comes from [WithHurry], which asks meters to take as few samples as possible.
-func Hurried(ctx context.Context) bool { return ctx.Value(hurryKey{}) != nil }
+func Hurried(ctx context.Context) bool { return ctx.Value(hurryContextKey{}) != nil }
 
 // Observe waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
 // [WithHurry], it stops waiting as soon as enough reports true.

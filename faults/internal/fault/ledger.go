@@ -19,7 +19,7 @@ type Ledger[K comparable, V any] struct {
 	Apply ApplyFunc[K, V]
 
 	mu      sync.Mutex
-	entries map[K][]entry[V]
+	entries map[K][]ledgerEntry[V]
 	Past    map[K]*Timeline[V]
 	lastID  int
 }
@@ -33,9 +33,9 @@ const ApplyWithin = 5 * time.Second
 const lockPollInterval = 2 * time.Millisecond
 
 // A ledgerEntry is the request of the fault with this id.
-type entry[V any] struct {
-	id int
-	v  V
+type ledgerEntry[V any] struct {
+	id      int
+	request V
 }
 
 // ID returns a new id for a fault's requests.
@@ -57,16 +57,16 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.entries == nil {
-		l.entries = map[K][]entry[V]{}
+		l.entries = map[K][]ledgerEntry[V]{}
 	}
-	before := map[K][]entry[V]{}
+	before := map[K][]ledgerEntry[V]{}
 	for _, k := range places {
 		before[k] = l.entries[k]
 		updated := slices.Clone(before[k])
-		if i := slices.IndexFunc(updated, func(e entry[V]) bool { return e.id == id }); i >= 0 {
-			updated[i].v = v
+		if i := slices.IndexFunc(updated, func(e ledgerEntry[V]) bool { return e.id == id }); i >= 0 {
+			updated[i].request = v
 		} else {
-			updated = append(updated, entry[V]{id, v})
+			updated = append(updated, ledgerEntry[V]{id, v})
 		}
 		l.entries[k] = updated
 		if err := l.applyAndRecord(ctx, k); err != nil {
@@ -90,7 +90,7 @@ func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	var firstErr error
 	for _, k := range places {
 		previous := l.entries[k]
-		i := slices.IndexFunc(previous, func(e entry[V]) bool { return e.id == id })
+		i := slices.IndexFunc(previous, func(e ledgerEntry[V]) bool { return e.id == id })
 		if i < 0 {
 			continue
 		}
@@ -145,7 +145,10 @@ func (l *Ledger[K, V]) Asks(k K) int {
 // Still reports whether the node or link k has other faults left after one fault was healed. That is the case if it has
 // at least one, but no more than countBefore, the number that it had before the healed fault was injected. A meter must
 // not expect such a node or link to be healthy.
-func (l *Ledger[K, V]) Still(k K, before int) bool { n := l.Asks(k); return n > 0 && n <= before }
+func (l *Ledger[K, V]) Still(k K, countBefore int) bool {
+	n := l.Asks(k)
+	return n > 0 && n <= countBefore
+}
 
 // Alone reports whether the node or link k has at most one active fault.
 func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
@@ -155,7 +158,7 @@ func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
 func (l *Ledger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 	vs := make([]V, len(l.entries[k]))
 	for i, e := range l.entries[k] {
-		vs[i] = e.v
+		vs[i] = e.request
 	}
 	begun := time.Now()
 	if err := l.Apply(ctx, k, vs); err != nil {
@@ -178,22 +181,22 @@ func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	if l.Past[k] == nil {
 		return Timeline[V]{}
 	}
-	return l.Past[k].copy()
+	return l.Past[k].clone()
 }
 
 // A ledgerInjection is the [Injection] of one fault in a [Ledger]. Every mechanism whose faults can be combined uses
 // it.
 type ledgerInjection[K comparable, V any] struct {
-	l      *Ledger[K, V]
-	id     int
-	places []K
-	value  func(Dose) (V, error)
+	ledger    *Ledger[K, V]
+	id        int
+	places    []K
+	toRequest func(Dose) (V, error)
 }
 
 // Inject converts d to a request with toRequest, and applies that request to the places. The returned Injection changes
 // and heals it.
-func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value func(Dose) (V, error)) (Injection, error) {
-	p := l.Post(places, value)
+func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, toRequest func(Dose) (V, error)) (Injection, error) {
+	p := l.Post(places, toRequest)
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -201,29 +204,29 @@ func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value fun
 }
 
 // Post returns an Injection for the places that is inactive until its Set method is called.
-func (l *Ledger[K, V]) Post(places []K, value func(Dose) (V, error)) *ledgerInjection[K, V] {
-	return &ledgerInjection[K, V]{l: l, id: l.ID(), places: places, value: value}
+func (l *Ledger[K, V]) Post(places []K, toRequest func(Dose) (V, error)) *ledgerInjection[K, V] {
+	return &ledgerInjection[K, V]{ledger: l, id: l.ID(), places: places, toRequest: toRequest}
 }
 
 func (p *ledgerInjection[K, V]) Set(ctx context.Context, d Dose) error {
-	v, err := p.value(d)
+	v, err := p.toRequest(d)
 	if err != nil {
 		return err
 	}
-	return p.l.set(ctx, p.id, p.places, v)
+	return p.ledger.set(ctx, p.id, p.places, v)
 }
 
 func (p *ledgerInjection[K, V]) Heal(ctx context.Context) error {
-	return p.l.remove(ctx, p.id, p.places)
+	return p.ledger.remove(ctx, p.id, p.places)
 }
 
 // Pulse injects the fault once: it applies d, calls onStart, waits for the duration in the parameter "length" of d, and
 // heals the fault.
-func (p *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, begun func()) error {
+func (p *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, onStart func()) error {
 	if err := p.Set(ctx, d); err != nil {
 		return err
 	}
-	begun()
+	onStart()
 	Sleep(ctx, d.Duration("length"))
 	return p.Heal(context.WithoutCancel(ctx))
 }

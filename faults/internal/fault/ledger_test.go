@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestLedgerCombinesOverlappingFaults(t *testing.T) {
+func TestOverlappingFaultsAddUpAndHealSeparately(t *testing.T) {
 	ctx := t.Context()
 	applied := map[string]int{}
 	fail := ""

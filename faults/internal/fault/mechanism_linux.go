@@ -41,16 +41,16 @@ type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error
 
 // Via returns the description of a stateless provider that consists of the given functions. If probe is nil, the
 // provider supports every host. If checkDose is nil, it accepts every intensity; see [Bounded].
-func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], bound Check) Source[B] {
-	return By(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, bound} })
+func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkDose Check) Source[B] {
+	return By(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, checkDose} })
 }
 
 // ViaCgroup returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the cgroup
 // version that they pass to probe.
-func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B], bound Check) []Source[B] {
+func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B], checkDose Check) []Source[B] {
 	return []Source[B]{
-		Via("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, bound),
-		Via("cgroup1", func(b *B, _ context.Context) error { return probe(b, 1) }, inject, bound),
+		Via("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, checkDose),
+		Via("cgroup1", func(b *B, _ context.Context) error { return probe(b, 1) }, inject, checkDose),
 	}
 }
 
@@ -64,28 +64,28 @@ func Valid[T any](parse func(Dose) (T, error)) Check {
 
 // A funcProvider is a [Provider] that is implemented by functions; see [Via].
 type funcProvider[B any] struct {
-	b      *B
-	probe  func(*B, context.Context) error
-	inject InjectFunc[B]
-	bound  Check
+	bench     *B
+	probe     func(*B, context.Context) error
+	inject    InjectFunc[B]
+	checkDose Check
 }
 
 func (f *funcProvider[B]) Probe(ctx context.Context) error {
 	if f.probe == nil {
 		return nil
 	}
-	return f.probe(f.b, ctx)
+	return f.probe(f.bench, ctx)
 }
 
 func (f *funcProvider[B]) Inject(ctx context.Context, site Site, d Dose) (Injection, error) {
-	return f.inject(f.b, ctx, site, d)
+	return f.inject(f.bench, ctx, site, d)
 }
 
 func (f *funcProvider[B]) Bound(d Dose) error {
-	if f.bound == nil {
+	if f.checkDose == nil {
 		return nil
 	}
-	return f.bound(d)
+	return f.checkDose(d)
 }
 
 // On returns a copy of s that requires the disk setup n.
@@ -124,37 +124,37 @@ type Trial[B any] struct {
 // families fit into one table. familyBench returns the family's own state for a common Bench.
 func Everywhere[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range mechanisms {
-		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.toCommonBench(familyBench), Data: m.Data}
-		general.Meter = func(b *Bench, s Site, d Dose) (Meter, error) {
+		common := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.toCommonBench(familyBench), Data: m.Data}
+		common.Meter = func(b *Bench, s Site, d Dose) (Meter, error) {
 			if kind, _ := plan.KindNamed(m.Kind); kind.Where == plan.OnNodes && len(s.Nodes) == 0 {
 				return nil, errors.New("no nodes")
 			}
 			return m.Meter(familyBench(b), s, d)
 		}
 		for _, s := range m.Sources {
-			general.Sources = append(general.Sources,
+			common.Sources = append(common.Sources,
 				By(s.Name, func(b *Bench) Provider { return s.New(familyBench(b)) }).On(s.Needs))
 		}
-		out = append(out, general)
+		out = append(out, common)
 	}
 	return out
 }
 
 func (t Trial[B]) toCommonBench(familyBench func(*Bench) *B) Trial[Bench] {
-	general := Trial[Bench]{
+	common := Trial[Bench]{
 		Doses: t.Doses, Hold: t.Hold, Share: t.Share, Links: t.Links, Leader: t.Leader,
 		Print: t.Print,
 	}
 	for name, other := range t.Other {
-		if general.Other == nil {
-			general.Other = map[string]Trial[Bench]{}
+		if common.Other == nil {
+			common.Other = map[string]Trial[Bench]{}
 		}
-		general.Other[name] = other.toCommonBench(familyBench)
+		common.Other[name] = other.toCommonBench(familyBench)
 	}
 	if t.Busy != nil {
-		general.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return t.Busy(ctx, familyBench(b), n) }
+		common.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return t.Busy(ctx, familyBench(b), n) }
 	}
-	return general
+	return common
 }
 
 // CandidatesOf creates the providers of the mechanism m, in order of preference. b is nil if they are only probed.

@@ -146,15 +146,15 @@ func Sigma(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(ma
 
 // A WatchPeriod tracks for how long a fault has been active without interruption. It infers that from the calls of
 // [UndoDetector.Undone], which are made regularly while the fault is active.
-type WatchPeriod struct{ from, latest time.Time }
+type WatchPeriod struct{ firstCall, lastCall time.Time }
 
 // Since records a call of Undone at the time now, and returns when the current unbroken series of calls began.
 func (a *WatchPeriod) Since(now time.Time) time.Time {
-	if now.Sub(a.latest) > WatchGap { // a gap between the calls means that the fault was inactive
-		a.from = now
+	if now.Sub(a.lastCall) > WatchGap { // a gap between the calls means that the fault was inactive
+		a.firstCall = now
 	}
-	a.latest = now
-	return a.from
+	a.lastCall = now
+	return a.firstCall
 }
 
 // PauseSlack is how late a periodic pause may start, since the goroutine that injects it has to be scheduled first.

@@ -19,20 +19,20 @@ type Change[V any] struct {
 	Asked []V
 }
 
-// maxChanges is the number of changes that a timeline keeps. That covers a few minutes of a fault whose intensity
+// maxTimelineChanges is the number of changes that a timeline keeps. That covers a few minutes of a fault whose intensity
 // changes 40 times per second.
-const maxChanges = 1 << 13
+const maxTimelineChanges = 1 << 13
 
 func (t *Timeline[V]) add(c Change[V]) {
-	if len(t.Changes) == maxChanges {
-		t.Changes = slices.Clone(t.Changes[maxChanges/2:])
+	if len(t.Changes) == maxTimelineChanges {
+		t.Changes = slices.Clone(t.Changes[maxTimelineChanges/2:])
 		t.knownSince = t.Changes[0].Done
 	}
 	t.Changes = append(t.Changes, c)
 }
 
 // clone returns a snapshot of t that later changes do not affect.
-func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
+func (t *Timeline[V]) clone() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
 
 // A Stretch is a time range in which the fault requests for a node or link did not change.
 type Stretch[V any] struct {
@@ -43,11 +43,11 @@ type Stretch[V any] struct {
 // Between splits the time from..to into ranges in which the requests did not change, oldest first. The ranges leave out
 // the time of each update, during which the state is unknown.
 func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
-	at := Stretch[V]{From: Latest(from, t.knownSince)}
+	current := Stretch[V]{From: Latest(from, t.knownSince)}
 	add := func(end time.Time) {
-		at.To = Earliest(end, to)
-		if at.To.After(at.From) {
-			out = append(out, at)
+		current.To = Earliest(end, to)
+		if current.To.After(current.From) {
+			out = append(out, current)
 		}
 	}
 	for _, c := range t.Changes {
@@ -55,7 +55,7 @@ func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 			break
 		}
 		add(c.Begun)
-		at = Stretch[V]{From: Latest(c.Done, from), Asked: c.Asked}
+		current = Stretch[V]{From: Latest(c.Done, from), Asked: c.Asked}
 	}
 	add(to)
 	return out

@@ -8,7 +8,7 @@ import (
 )
 
 // This test checks which requests were active at which times, with up to two fault mechanisms on the same node or link.
-func TestTimeline(t *testing.T) {
+func TestTimelineReportsTheFaultsActiveInEachTimeRange(t *testing.T) {
 	zero := time.Now()
 	at := func(ms int) time.Time { return zero.Add(time.Duration(ms) * time.Millisecond) }
 	line := func(changes ...Change[string]) (t Timeline[string]) {
@@ -45,15 +45,15 @@ func TestTimeline(t *testing.T) {
 }
 
 // The time that the discarded changes covered must not be reported as free of faults.
-func TestTimelineDiscardsOldestChanges(t *testing.T) {
+func TestFullTimelineDiscardsOldestChanges(t *testing.T) {
 	zero := time.Now()
 	var line Timeline[int]
-	for i := range maxChanges + 1 {
+	for i := range maxTimelineChanges + 1 {
 		at := zero.Add(time.Duration(i) * time.Second)
 		line.add(Change[int]{at, at, []int{i}})
 	}
-	all := line.Between(zero, zero.Add((maxChanges+1)*time.Second))
-	if len(all) != maxChanges/2+1 || all[0].Asked[0] != maxChanges/2 {
+	all := line.Between(zero, zero.Add((maxTimelineChanges+1)*time.Second))
+	if len(all) != maxTimelineChanges/2+1 || all[0].Asked[0] != maxTimelineChanges/2 {
 		t.Errorf("%d stretches, the first with %v", len(all), all[0].Asked)
 	}
 }

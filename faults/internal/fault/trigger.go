@@ -13,30 +13,30 @@ type Armed interface {
 }
 
 type (
-	triggeredKey struct{}
-	releaseKey   struct{}
+	triggeredContextKey struct{}
+	releaseContextKey   struct{}
 )
 
 // WithTrigger returns the context for [Meter.Baseline] of a fault that has a trigger, that is, a fault that waits for
 // an event.
 func WithTrigger(ctx context.Context) context.Context {
-	return context.WithValue(ctx, triggeredKey{}, true)
+	return context.WithValue(ctx, triggeredContextKey{}, true)
 }
 
 // Triggered reports whether ctx is from [WithTrigger]. Nodes may then be down, since the event can be part of their
 // startup.
-func Triggered(ctx context.Context) bool { return ctx.Value(triggeredKey{}) != nil }
+func Triggered(ctx context.Context) bool { return ctx.Value(triggeredContextKey{}) != nil }
 
 // WithRelease returns the context for an injection that runs while a trigger blocks a node. [InPlace] calls release to
 // unblock the node. The function release must not block.
 func WithRelease(ctx context.Context, release func()) context.Context {
-	return context.WithValue(ctx, releaseKey{}, release)
+	return context.WithValue(ctx, releaseContextKey{}, release)
 }
 
 // InPlace unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault is
 // active, if the rest of its Inject method would otherwise wait for the blocked thread.
 func InPlace(ctx context.Context) {
-	if release, ok := ctx.Value(releaseKey{}).(func()); ok {
+	if release, ok := ctx.Value(releaseContextKey{}).(func()); ok {
 		release()
 	}
 }

@@ -47,16 +47,16 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 				return
 			default:
 			}
-			nap := minProbeSleep + time.Duration(rng.Int64N(int64(maxProbeSleep-minProbeSleep)))
-			ts := unix.NsecToTimespec(int64(nap))
+			sleepTime := minProbeSleep + time.Duration(rng.Int64N(int64(maxProbeSleep-minProbeSleep)))
+			ts := unix.NsecToTimespec(int64(sleepTime))
 			began := time.Now()
 			if unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) != nil {
 				continue
 			}
-			late := time.Since(began) - nap
+			latency := time.Since(began) - sleepTime
 			s.mu.Lock()
 			if len(s.latencies) < maxWakeupSamples {
-				s.latencies = append(s.latencies, late)
+				s.latencies = append(s.latencies, latency)
 			}
 			s.mu.Unlock()
 		}
