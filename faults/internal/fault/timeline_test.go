@@ -24,14 +24,14 @@ func TestTimelineReportsTheFaultsActiveInEachTimeRange(t *testing.T) {
 		from, to int
 		want     string
 	}{
-		{"never touched", line(), line(), 0, 100, "0-100:"},
-		{"one fault within", line(set(20, "cut"), set(50)), line(), 0, 100, "0-20: 21-50:cut 51-100:"},
-		{"it was there before, and is gone now", line(set(20, "cut"), set(50)), line(), 30, 100, "30-50:cut 51-100:"},
-		{"one that flaps", line(set(10, "x"), set(20), set(30, "x"), set(40)), line(), 15, 35, "15-20:x 21-30: 31-35:x"},
-		{"two that overlap", line(set(10, "x"), set(20, "x", "y"), set(30, "y"), set(40)), line(), 0, 50, "0-10: 11-20:x 21-30:x,y 31-40:y 41-50:"},
-		{"by two mechanisms", line(set(10, "x"), set(30)), line(set(20, "y"), set(40)), 0, 50, "0-10: 11-20:x 21-30:x,y 31-40:y 41-50:"},
-		{"in the midst of a change", line(set(10, "x")), line(), 10, 11, ""},
-		{"nothing of no time", line(set(10, "x")), line(), 20, 20, ""},
+		{"no faults", line(), line(), 0, 100, "0-100:"},
+		{"one fault inside the range", line(set(20, "cut"), set(50)), line(), 0, 100, "0-20: 21-50:cut 51-100:"},
+		{"fault starts before the range and ends inside it", line(set(20, "cut"), set(50)), line(), 30, 100, "30-50:cut 51-100:"},
+		{"fault turns on and off repeatedly", line(set(10, "x"), set(20), set(30, "x"), set(40)), line(), 15, 35, "15-20:x 21-30: 31-35:x"},
+		{"two overlapping faults", line(set(10, "x"), set(20, "x", "y"), set(30, "y"), set(40)), line(), 0, 50, "0-10: 11-20:x 21-30:x,y 31-40:y 41-50:"},
+		{"overlapping faults from two mechanisms", line(set(10, "x"), set(30)), line(set(20, "y"), set(40)), 0, 50, "0-10: 11-20:x 21-30:x,y 31-40:y 41-50:"},
+		{"range lies inside an update", line(set(10, "x")), line(), 10, 11, ""},
+		{"empty range", line(set(10, "x")), line(), 20, 20, ""},
 	} {
 		var got []string
 		for _, s := range Together(tt.a.Between(at(tt.from), at(tt.to)), tt.b.Between(at(tt.from), at(tt.to))) {
