@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// This file uses the API of package faults as another program would. It has no test to run: it only has to keep
+// This file uses the API of package faults as another program would. It contains no test function. It only has to keep
 // compiling, whichever internal package defines the types behind these names.
 
 type externalProvider struct{}

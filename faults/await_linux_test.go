@@ -14,7 +14,7 @@ import (
 // waitTimeout bounds a wait that would otherwise hang.
 const waitTimeout = time.Minute
 
-// A reading is the result of Meter.Measure for a dose.
+// A reading holds the results of one call of Meter.Measure, and the requested intensity that was passed to it.
 type reading struct {
 	faults.Reading
 	faults.Answer
@@ -22,19 +22,19 @@ type reading struct {
 	err  error
 }
 
-// decided reports whether the meter had enough samples for an answer.
+// isConclusive reports whether the meter had enough samples for an answer.
 func (r reading) decided() bool { return r.err == nil }
 
 func (r reading) verified() bool { return r.err == nil && r.Yes }
 
-// tookEffect reports whether the fault was verified, or was measured as longer than requested. It is the condition for
-// a fault that occurs only once, which more samples cannot verify.
+// tookEffect reports whether the fault was verified, or was measured as longer than requested. Tests accept the latter
+// for a fault that occurs only once, because more samples cannot correct such a measurement.
 func (r reading) tookEffect() bool {
 	return r.err == nil && (r.Yes || runtest.Overshot(r.dose, r.Values))
 }
 
-// awaitReading lets a meter accumulate samples in growing windows until its reading meets a condition. The test fails
-// if that never happens.
+// awaitReading calls m.Measure repeatedly, each time for twice as long, until accept returns true for the reading. The
+// first call lasts for window. The test fails if no reading is accepted within waitTimeout.
 func awaitReading(
 	t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool,
 ) reading {

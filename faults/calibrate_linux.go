@@ -43,7 +43,8 @@ func mechanismsNamed(names []string) (rows []fault.Mechanism[fault.Bench], err e
 }
 
 // Calibrate injects each kind of fault at several intensities on a small temporary cluster, and reports the requested
-// and measured values. Families are "net", "disk", ... or single kinds; none means all. exe is this binary.
+// and measured values. families selects the faults. Each element is a family, such as "net" or "disk", or a single kind
+// of fault. An empty list selects all faults. exe is the path of this binary.
 func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Row, err error) {
 	kinds, err := mechanismsNamed(families)
 	if err != nil {
@@ -82,7 +83,7 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 	return rows, nil
 }
 
-// maxCalibrationAttempts is how often one intensity is measured at most; see [fault.CalmPct].
+// maxCalibrationAttempts is the maximum number of times that one intensity is measured; see [fault.CalmPct].
 const maxCalibrationAttempts = 2
 
 // calibrateWithLeastSteal calibrates one intensity, and repeats that if the hypervisor's CPU steal exceeded
@@ -114,7 +115,7 @@ func calibrateWithLeastSteal(
 	return best, nil
 }
 
-// trialOf returns the calibration settings for a mechanism with the given provider.
+// calibrationSettingsOf returns the calibration settings for a mechanism with the given provider.
 func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.Bench] {
 	if other, ok := k.Trial.Other[provider]; ok {
 		return other
@@ -122,13 +123,13 @@ func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.
 	return k.Trial
 }
 
-// maxSamplingTime bounds the time of one row. If a probability is too small to measure accurately in that time, the row
-// reports its uncertainty.
+// maxSamplingTime bounds how long one intensity is measured. If a probability is too small to measure accurately in
+// that time, the calibration result reports its uncertainty.
 const maxSamplingTime = 25 * time.Second
 
 // samplingTime returns how long a probabilistic fault must be measured until the sampling error is within the accuracy
-// goal, up to maxSamplingTime. share returns the fault's probability, a factor on its standard error, and the samples
-// per second. The result is 0 for a fault that is not probabilistic.
+// goal, up to maxSamplingTime. sampling returns the fault's probability, a factor by which its standard error is
+// multiplied, and the samples per second. The result is 0 for a fault that is not probabilistic.
 func samplingTime(share func(fault.Dose) (p, errorFactor, perSecond float64), d fault.Dose) time.Duration {
 	if share == nil {
 		return 0
@@ -153,7 +154,7 @@ func sampleSizeFor(p float64) float64 {
 // errNotHealed marks a fault that could not be healed, after which no other fault can be measured.
 var errNotHealed = errors.New("the fault was not healed")
 
-// formatDose formats a dose's parameters, for a row whose measurement failed.
+// formatDose formats the parameters of a fault, for the result of a calibration whose measurement failed.
 func formatDose(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
@@ -167,19 +168,20 @@ func formatDose(d fault.Dose) string {
 	return strings.Join(out, ", ")
 }
 
-// quickKinds are the kinds of fault that represent their mechanisms in [Quick], with the most commonly used first.
+// quickCalibrationKinds are the kinds of fault that [Quick] measures, with the most commonly used first. Each
+// represents one injection mechanism.
 var quickKinds = []string{
 	"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition",
 	"disk.error", "cpu.steal", "clock.skew", "net.loss",
 }
 
-// Time limits of [Quick].
+// These are the time limits of [Quick].
 const (
 	quickHold          = 800 * time.Millisecond  // how long each fault is measured
-	quickStartDeadline = 7500 * time.Millisecond // time after which no further fault is started
+	quickStartDeadline = 7500 * time.Millisecond // the time after which no further fault is started
 )
 
-// Quick is a ten-second [Calibrate]: it injects a few kinds of faults at one intensity each.
+// Quick is a shorter [Calibrate] that takes about ten seconds. It injects a few kinds of faults at one intensity each.
 func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	began := time.Now()
 	b, down, err := startTempCluster(ctx, exe)
@@ -214,7 +216,8 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	return rows, nil
 }
 
-// startTempCluster starts a temporary three-node kvserver cluster without any load. down stops and removes it.
+// startTempCluster starts a temporary three-node kvserver cluster without any load. The function shutdown stops and
+// removes the cluster.
 func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down func() error, err error) {
 	dir, err := os.MkdirTemp("", "bo-calibrate-")
 	if err != nil {
@@ -245,8 +248,8 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down fun
 	}, nil
 }
 
-// calibrate injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects the
-// last node, unless the mechanism's calibration settings select the leader or links.
+// calibrateOnce injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects
+// the last node, unless the mechanism's calibration settings select the leader or links.
 func calibrate(
 	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
 ) (r fault.Row, err error) {
@@ -308,7 +311,7 @@ func calibrate(
 	return r, err
 }
 
-// leader returns the current leader.
+// findLeader returns the node that is currently the leader.
 func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	for _, st := range b.Statuses(ctx) {
 		if st.Role == "leader" && st.Ready {
@@ -318,7 +321,7 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	return nil, errors.New("no node is the leader")
 }
 
-// calibrationRow converts a meter's reading and answer to a row.
+// newCalibrationRow converts a meter's reading and answer to a row of the calibration table.
 func calibrationRow(
 	kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer,
 ) fault.Row {

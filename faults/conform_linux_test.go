@@ -143,7 +143,8 @@ func startCommandLoad(t *testing.T, c *cluster.Cluster, node string, clients int
 
 const ms = int64(time.Millisecond)
 
-// The conformance tests of faults that mostly wait run in parallel, each on a cluster of its own.
+// The tests below run the provider conformance test on faults that use little CPU time. They run in parallel, each on a
+// cluster of its own.
 
 func TestNetworkProvidersConform(t *testing.T) { t.Parallel(); providersConform(t, "net.") }
 
@@ -157,11 +158,11 @@ func TestProcessProvidersConform(t *testing.T) {
 	providersConform(t, "process.", "disk.")
 }
 
-// exclusive, because its meter measures CPU time
+// This test must not run concurrently with others, because its meter measures CPU time.
 func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") }
 
-// providersConform runs the conformance test on the providers of all kinds of fault that begin with one of the
-// prefixes.
+// providersConform runs the conformance test on the providers of all kinds of fault whose names begin with one of the
+// given prefixes.
 func providersConform(t *testing.T, families ...string) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -247,7 +248,7 @@ func providersConform(t *testing.T, families ...string) {
 				t.Skip("the target is built with the race detector")
 			}
 			site, nowhere := nodes, faults.Site{Nodes: []string{"n9"}}
-			if s.kind == "codec.switch" { // only the leader encodes, so inject on all nodes
+			if s.kind == "codec.switch" { // only the leader encodes commands, so inject the fault on all nodes
 				site = faults.Site{Nodes: []string{"n1", "n2", "n3"}}
 			}
 			if strings.HasPrefix(s.kind, "net.") {
@@ -262,7 +263,7 @@ func providersConform(t *testing.T, families ...string) {
 	}
 }
 
-// TestExclusiveCPUFaultsConform is a separate test so that vmtest can run it on kernels with another cgroup setup.
+// This is a separate test so that vmtest can run it in virtual machines whose kernels have another cgroup setup.
 func TestExclusiveCPUFaultsConform(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -291,8 +292,7 @@ func TestExclusiveCPUFaultsConform(t *testing.T) {
 	})
 }
 
-// TestNemesisInjectsVerifiesAndHealsOnARealCluster runs network, disk, GC and process faults. They overlap where they
-// do not disturb each other.
+// This test runs network, disk, GC and process faults. They overlap where they do not disturb each other.
 func TestNemesisInjectsVerifiesAndHealsOnARealCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

@@ -22,8 +22,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// conformCPU runs the conformance test on the providers of cpu.steal, cpu.contend and cpu.pin, and on the freezer-based
-// cpu.quota.
+// checkCPUProviders runs the conformance test on the providers of cpu.steal, cpu.contend and cpu.pin, and on the
+// freezer-based provider of cpu.quota.
 func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	site, nowhere := faults.Site{Nodes: []string{node.Name()}}, faults.Site{Nodes: []string{"n9"}}
 	before, err := faults.AllowedCPUs(node)
@@ -252,8 +252,8 @@ func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	}
 }
 
-// For each node, a meter must count only the CPU time taken on that node's own CPU, whichever fault runs burners
-// elsewhere.
+// For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
+// busy loops on another CPU.
 func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	if faults.Usable() < 2 {
 		t.Skip("one CPU")
@@ -319,8 +319,8 @@ func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
 	}
 }
 
-// CPU burners must not starve kernel threads that the whole host depends on, such as those that write file system
-// journals.
+// The busy loops of cpu.contend must not starve kernel threads that the whole host depends on, such as those that write
+// file system journals.
 func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -357,7 +357,7 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 		t.Error(err)
 	}
 	t.Logf("%d fsyncs in %v, %d beside burners on all CPUs", before, window, during)
-	if during < before/500 { // an fsync takes seconds if the journal thread waits for the burners
+	if during < before/500 { // an fsync takes seconds if the journal thread has to wait behind the busy loops
 		t.Errorf("%d fsyncs beside the burners, %d before", during, before)
 	}
 }

@@ -21,8 +21,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// diskDoses lists doses for the kinds of disk fault. whyNotVerified is a part of the reason that the meter gives if the
-// fault is not injected; "|" separates alternatives.
+// diskFaultCases lists parameters for the kinds of disk fault. whyNotVerified is a part of the reason that the meter
+// gives if the fault is not injected; "|" separates alternatives.
 var diskDoses = []struct {
 	kind           string
 	dose           faults.Dose
@@ -82,7 +82,7 @@ func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed fa
 	})
 }
 
-// TestSeccompDiskProvidersConform tests the disk faults that intercept the target's system calls, on a plain disk.
+// This test covers the disk faults that intercept the target's system calls, on a disk without slowfs.
 func TestSeccompDiskProvidersConform(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 3, nil, func(cfg *cluster.Config) {
@@ -133,7 +133,7 @@ func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	}
 }
 
-// TestExt4PowerLossConforms tests a power loss that is injected by shutting down the node's own ext4 file system.
+// This test covers a power loss that is injected by shutting down the node's own ext4 file system.
 func TestExt4PowerLossConforms(t *testing.T) {
 	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
@@ -161,7 +161,7 @@ func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	go func() { _, _ = setKey(ctx, c, n, "k", "v") }() // returns when the node is dead
+	go func() { _, _ = setKey(ctx, c, n, "k", "v") }() // the call returns when the node is killed
 	awaitBlockedDiskOp(ctx, t, n)
 	dead, err := bench.Source("process.kill", "signal").Inject(ctx, site, faults.Dose{})
 	if err != nil {
@@ -232,7 +232,7 @@ func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
 		log, provider string
 		lie           bool
 		wantLoss      bool
-		names         string // the dose's "names" parameter; with "synced" the node also takes frequent snapshots
+		names         string // the fault's parameter "names"; with "synced" the node also takes frequent snapshots
 	}{
 		{"wal", "fuse", false, false, ""},
 		{"wal", "fuse", false, false, "synced"},
@@ -367,7 +367,7 @@ func countLostWrites(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked ma
 	return lost
 }
 
-// Providers must validate doses themselves, because not every dose comes through the scenario parser.
+// Providers must validate a fault's parameters themselves, because not every fault comes through the scenario parser.
 func TestDiskProvidersRejectOutOfRangeIntensities(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -51,7 +51,8 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 
 func isVerified(r reading) bool { return r.Yes }
 
-// awaitNotCalled waits until a meter reports, with the reason why, that the node made no query that the fault affects.
+// awaitNoEffect waits until a meter reports that the node made no DNS query that the fault affects. The meter's reason
+// must contain why.
 func awaitNotCalled(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	t.Helper()
 	r := awaitReading(t, m, d, dnsWindow, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })

@@ -130,7 +130,8 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	return nil
 }
 
-// No other code has to know about a new fault for the nemesis to place, inject, measure, heal and verify it.
+// The code above is all that a new fault needs. The nemesis then selects its nodes, and injects, measures, heals and
+// verifies it.
 func TestNewFaultNeedsOnlyAKindAndAMechanism(t *testing.T) {
 	savedKinds := plan.Kinds
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)

@@ -48,13 +48,14 @@ func (b Bench) Emulated(l fault.Link) wire.Impairment {
 	return b.Cluster.Switch().Emulated(from, to)
 }
 
-// ShareMeters holds the constructors of the meters for faults that affect a share of the packets, with any provider.
+// ShareMeters maps each kind of fault that affects a fraction of the packets to the constructor of its meter. The
+// meters work with any provider.
 var ShareMeters = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
 	"net.loss": net.MeterLoss, "net.duplicate": net.MeterDuplicate, "net.reorder": net.MeterReorder,
 	"net.corrupt": net.MeterCorrupt,
 }
 
-// MeterBy creates a meter with one of the constructors in ShareMeters.
+// MeterBy creates a meter with one of the constructors in [ShareMeters].
 func (b Bench) MeterBy(
 	m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose,
 ) (fault.Meter, error) {
@@ -67,7 +68,7 @@ var (
 	Usable      = cpu.Usable
 )
 
-// Watch records the nodes' CPU usage until ctx ends.
+// Watch records the nodes' CPU usage until ctx ends, for CPU quotas that are a percentage of that usage.
 func (b Bench) Watch(ctx context.Context) { cpu.At(b.Bench).WatchDemand(ctx) }
 
 // KeepHungry reads a large file in a node's cgroup until the test ends, which creates demand for page cache.

@@ -1,8 +1,9 @@
 // Package faults injects faults into the nodes and links of a cluster, and verifies that they took effect.
 //
-// Each kind of fault is a row in its family's table: the providers that can inject it, in order of preference, and a
-// meter that measures it independently. The families are packages below internal. A [Nemesis] schedules faults without
-// knowing any family; this package connects the two.
+// Related kinds of fault, such as all disk faults, form a family, and each family is a package below internal. Each
+// kind of fault is a row in its family's table. The row lists the providers that can inject the fault, in order of
+// preference, and a meter that measures it independently. A [Nemesis] schedules faults without knowing any family. This
+// package connects the nemesis with the families.
 package faults
 
 import (
@@ -25,7 +26,7 @@ type (
 	Injection = fault.Injection
 	// A Meter measures a fault independently of the provider that injected it.
 	Meter = fault.Meter
-	// An Answer is a meter's verdict with its evidence.
+	// An Answer is a meter's verdict on whether a fault took effect or has healed, with its evidence.
 	Answer = fault.Answer
 	// Unsupported is the error for a fault that this host cannot inject, with the reason and a remedy.
 	Unsupported = fault.Unsupported
@@ -50,21 +51,24 @@ type (
 	// A State is the current status of a fault.
 	State = nemesis.State
 
-	// A Row reports whether this host supports a kind of fault, or how accurately it injected it.
+	// A Row is one result of [Survey] or [Calibrate]. It reports whether this host supports a kind of fault, or how
+	// accurately the fault was injected.
 	Row = fault.Row
 	// Names is a list of names that is never encoded as null in JSON.
 	Names = fault.Names
 )
 
-// Verdicts of a [Row]. RowOff means that the fault was not verified at the requested intensity.
+// These are the verdicts of a [Row]. RowOff means that the fault was not verified at the requested intensity.
 const (
 	RowOK          = fault.RowOK
 	RowOff         = fault.RowOff
 	RowUnavailable = fault.RowUnavailable
 )
 
-// Accuracy goals of calibration, and the CPU steal above which it repeats a row; see [fault.GoalPct] and
-// [fault.CalmPct].
+// The Goal constants are the accuracy goals of calibration. A measured intensity must be within GoalPct percent of the
+// requested one or, for a duration, within GoalTime. Pauses use GoalPausePct and GoalPauseTime instead. Injecting or
+// healing a fault must take at most GoalChange. A measurement is repeated if the hypervisor stole more than CalmPct
+// percent of the CPU demand.
 const (
 	GoalPct       = fault.GoalPct
 	GoalTime      = fault.GoalTime
@@ -74,7 +78,7 @@ const (
 	CalmPct       = fault.CalmPct
 )
 
-// Planes select which traffic a partition affects: between nodes, between clients and nodes, or both.
+// The Plane constants select which traffic a partition affects: between nodes, between clients and nodes, or both.
 const (
 	PlanePeer   = nemesis.PlanePeer
 	PlaneClient = nemesis.PlaneClient

@@ -24,9 +24,9 @@ type (
 	// sink.
 	Bed = fault.Bed
 
-	// A Place is an endpoint of a measured path.
+	// A Place is an endpoint of a network path that [ProbePath] measures.
 	Place = net.Place
-	// Places are endpoints by name.
+	// Places maps names to the endpoints that [ProbePath] can measure between.
 	Places = net.Places
 	// A Path holds the latency, loss and goodput measured from one endpoint to another.
 	Path = net.Path
@@ -35,8 +35,8 @@ type (
 )
 
 // NewNemesis returns a nemesis for a running cluster and applies the baseline network profile. It verifies the nodes'
-// resource limits and the configured link delays, and emits the verdicts. Faults from [Nemesis.Add] end with ctx; the
-// caller must still call [Nemesis.Close].
+// resource limits and the configured link delays, and emits the verdicts. Faults that are started with [Nemesis.Add]
+// end when ctx ends, but the caller must still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	bed.Emit = serialized(bed.Emit)
 	b := fault.NewBench(bed, table).WithFixes(fix.All)
@@ -63,11 +63,11 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 	return net.ProbePath(ctx, at, a, b, opt)
 }
 
-// BlockFor returns the block devices that the nodes must start with, for faults whose provider acts on a device; see
-// [cluster.Config].
+// BlockFor returns the file system that the nodes need on dedicated block devices for these faults, or "" if no fault's
+// provider acts on such a device; see [cluster.Config].
 func BlockFor(fs []plan.Fault) string { return fault.DisksFor(table, fs, true).Block }
 
-// Needs returns the disks that the nodes must start with to support these faults; see [cluster.Config].
+// Needs returns the disk setup that the nodes must start with to support these faults; see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
 	return disksFor(fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
 }
@@ -81,7 +81,7 @@ func disksFor(fs []plan.Fault, slowfs bool) cluster.Disk {
 	return d
 }
 
-// NeedsOnPlain is [Needs] for nodes whose data is directly on the host's file system.
+// NeedsOnPlain is like [Needs] for nodes whose data is directly on the host's file system.
 func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
 	d := disksFor(fs, false)
 	if d.Disk == cluster.DiskAny {
@@ -97,14 +97,14 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) { return 
 // The functions below are the entry points of helper processes, for which brownout re-executes itself with a hidden
 // subcommand.
 
-// SpinMain is "brownout _spin", a busy loop that probes available CPU time.
+// SpinMain is the main function of "brownout _spin", a busy loop that probes the available CPU time.
 func SpinMain(args []string) int { return cpu.SpinMain(args) }
 
-// TenantMain is "brownout _tenant", which generates CPU, memory, disk or network load.
+// TenantMain is the main function of "brownout _tenant", which generates CPU, memory, disk or network load.
 func TenantMain(args []string) int { return tenant.TenantMain(args) }
 
-// FileProbeMain is "brownout _fileprobe", which times operations on a disk.
+// FileProbeMain is the main function of "brownout _fileprobe", which times operations on a disk.
 func FileProbeMain(args []string) int { return disk.FileProbeMain(args) }
 
-// FloodMain is "brownout _flood", which sends the traffic of net.flood.
+// FloodMain is the main function of "brownout _flood", which sends the traffic of the fault net.flood.
 func FloodMain(args []string) int { return net.FloodMain(args) }

@@ -27,8 +27,8 @@ type filteredFault struct {
 	whyNotVerified string
 }
 
-// inject injects the fault. As in a run, it notifies the meter, if there is one, just before: the meter of a bandwidth
-// trace starts its clock then.
+// inject injects the fault. If meter is not nil, it is notified just before the injection, as in a real run. The meter
+// of a bandwidth trace starts its clock at that moment.
 func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
 	t.Helper()
 	p := bench.Source(f.kind, f.provider)
@@ -70,8 +70,8 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 	}
 }
 
-// onOwnLinks returns start, which runs a subtest concurrently on a link that no other subtest is using, and wait, which
-// waits for all these subtests.
+// subtestsOnSeparateLinks returns two functions. start runs a subtest concurrently, on a link that no other subtest is
+// using. wait waits for all these subtests.
 func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
 	free := make(chan faults.Link, len(c.Nodes())*len(c.Nodes()))
 	for i, to := range c.Nodes() {
@@ -180,7 +180,8 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 	n := c.Nodes()[0]
 	client, _ := c.Index(cluster.ClientName)
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: n.Name()}}}
-	addrs := []netip.Addr{n.IP4(), n.IP4()} // twice, to check that the sender forgets the path MTU after the heal
+	// the address is tested twice, to check that the sender forgets the path MTU after the heal
+	addrs := []netip.Addr{n.IP4(), n.IP4()}
 	if cluster.HasIP6() {
 		addrs = append(addrs, n.IP6())
 	}

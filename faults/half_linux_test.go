@@ -10,8 +10,8 @@ import (
 	"brownout/faults"
 )
 
-// Each mechanism injects half of the requested intensity, and then all of it without healing. No meter may verify the
-// half, or report a heal while the fault is active.
+// Each fault is injected twice. With half of the requested intensity, its meter must not verify it. With the full
+// intensity, its meter must not report a heal while the fault is still active.
 func TestHalfADoseIsNotTheWhole(t *testing.T) {
 	t.Parallel()
 	for _, families := range [][]string{{"disk", "clock"}, {"process", "gc", "lock", "codec"}} {
@@ -79,7 +79,7 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 					bench.KeepHungry(t.Context(), t.Cleanup, n1)
 				}
 				site := faults.Site{Nodes: []string{"n1"}}
-				if tt.kind == "codec.switch" { // only the leader encodes, so inject on all nodes
+				if tt.kind == "codec.switch" { // only the leader encodes commands, so inject the fault on all nodes
 					site.Nodes = []string{"n1", "n2", "n3"}
 				}
 				p := supportedProvider(t, bench, tt.kind, tt.providers)

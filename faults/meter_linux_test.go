@@ -21,7 +21,7 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	for _, tt := range []struct {
 		kind string
 		dose faults.Dose
-		want string // part of the meter's reason
+		want string // a substring of the reason that the meter must give
 	}{
 		{"net.delay", faults.Dose{"add_ns": 5 * ms}, "tolerance"},
 		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},

@@ -31,7 +31,7 @@ func TestKillingOneProcessSparesTheOthers(t *testing.T) {
 	for _, tt := range []struct {
 		name, kind, script string
 		lives              int
-		survives           bool // the other process outlives the heal
+		survives           bool // whether the process that is not killed must still run after the heal
 	}{
 		{"first process", "process.kill", other + "exec sleep 600", 2, true},
 		{"ignores SIGTERM", "process.term", other + "trap '' TERM; exec sleep 600", 2, true},

@@ -21,12 +21,16 @@ import (
 )
 
 const (
-	resourceAttempts        = 3               // each attempt takes a new baseline, because host noise can spoil one
-	resourceTimeout         = 3 * time.Minute // bounds one attempt; a link may have a delay of a minute
-	maxResourceMeasurements = 8               // measurements per attempt, repeated while the probe has too few samples
-	resourceRecheckInterval = time.Second     // time between two checks that a resource limit is still active
-	maxResourceMisses       = 3               // consecutive failed checks that revoke a verdict; a restart can fail one check
-	resourceConcurrency     = 3               // number of disks or sets of links that are probed concurrently
+	// the maximum number of attempts to verify a limit; each takes a new baseline, because host noise can spoil one
+	resourceAttempts = 3
+	resourceTimeout  = 3 * time.Minute // the timeout of one attempt; a link may have a delay of a minute
+	// the maximum number of measurements in one attempt; they are repeated while the probe has too few samples
+	maxResourceMeasurements = 8
+	resourceRecheckInterval = time.Second // time between two checks that a resource limit is still active
+	// the number of consecutive failed checks after which a limit no longer counts as verified; a restart can fail one
+	// check
+	maxResourceMisses   = 3
+	resourceConcurrency = 3 // number of disks or sets of links that are probed concurrently
 )
 
 // A resourceCheck holds the state of verifying one resource limit or link delay.
@@ -172,7 +176,7 @@ func emitResourceNote(b *fault.Bench, format string, args ...any) {
 	b.Emit(run.Event{Type: run.Note, Text: "resources  " + fmt.Sprintf(format, args...)})
 }
 
-// serialized wraps emit in a mutex, so that several goroutines can call it.
+// serializeCalls wraps emit in a mutex, so that several goroutines can call it.
 func serialized(emit func(run.Event)) func(run.Event) {
 	var mu sync.Mutex
 	return func(e run.Event) {

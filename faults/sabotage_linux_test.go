@@ -36,7 +36,7 @@ func TestCPUMemoryAndProcessMetersRejectFaultsThatWereNotInjected(t *testing.T) 
 	for _, tt := range []struct {
 		kind string
 		dose faults.Dose
-		want string // part of the meter's reason
+		want string // a substring of the reason that the meter must give
 	}{
 		{"cpu.pin", faults.Dose{"cpus": "0"}, "n1 may run on CPUs"},
 		{"memory.limit", faults.Dose{"limit_bytes": int64(64 << 20)}, "tolerance"},

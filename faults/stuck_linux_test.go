@@ -82,7 +82,7 @@ func TestPauseLongerThanTheMeasurementWindowIsVerified(t *testing.T) {
 	}
 }
 
-// readyMeter returns a meter that has measured its baseline. The meter is closed when the test ends.
+// newMeterWithBaseline returns a meter that has measured its baseline. The meter is closed when the test ends.
 func readyMeter(
 	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose,
 ) faults.Meter {

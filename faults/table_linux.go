@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// table holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to its family;
-// doctor, calibrate and the nemesis iterate over this table.
+// mechanismTable holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to the
+// table of its family. The commands doctor and calibrate, and the nemesis, iterate over mechanismTable.
 var table = sortByKind(slices.Concat(
 	net.Faults, disk.Faults, cpu.Faults, memory.Faults, process.Faults, clock.Faults, server.Faults, neighbour.Faults,
 	dns.Faults,
@@ -57,8 +57,9 @@ func Survey(ctx context.Context) []fault.Row {
 	return rows
 }
 
-// Supported reports whether this host can inject a kind of fault, with the named provider or, for "", with any. Unlike
-// [Survey], it probes no provider after the first that works, and leaves [cluster.Probe] to the caller.
+// Supported reports whether this host can inject a kind of fault with the named provider, or with any provider if the
+// name is empty. Unlike [Survey], it stops at the first provider that works, and leaves it to the caller to call
+// [cluster.Probe].
 func Supported(ctx context.Context, kind, provider string) bool {
 	i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
 	if i < 0 {

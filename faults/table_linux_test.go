@@ -37,7 +37,8 @@ func TestTheTableHasARowForEveryKind(t *testing.T) {
 	}
 }
 
-// This includes the providers that support only other intensities than their mechanism's default ones.
+// This test also covers the providers that have calibration settings of their own, because they do not support the
+// default intensities.
 func TestEveryProviderHasCalibrationSettings(t *testing.T) {
 	for _, m := range table {
 		for _, s := range m.Sources {

@@ -108,8 +108,8 @@ func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 	}
 }
 
-// runTriggeredFaults runs faults on n1, and returns their last event of each type. The keys have the form "f1
-// fault.measured".
+// runTriggeredFaults runs faults on n1, and returns each fault's last event of each type. Each key is a fault's ID and
+// an event type, separated by a space.
 func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
 	t.Helper()
 	var mu sync.Mutex
@@ -124,7 +124,7 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 	if err != nil {
 		t.Fatal(err)
 	}
-	setupTime := runClock.Now() // must not count toward the timeout of a trigger
+	setupTime := runClock.Now() // this time must not count toward the timeout of a trigger
 	for i := range fs {
 		fs[i].ID, fs[i].On = fmt.Sprint("f", i+1), "n1"
 		fs[i].Start += setupTime
