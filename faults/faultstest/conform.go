@@ -14,22 +14,24 @@ import (
 	"brownout/internal/run"
 )
 
-// A Subject is a provider under test, with a site where it works.
+// A Subject is a fault provider under test, with a site where it works.
 type Subject struct {
 	Provider faults.Provider
 	Meter    func(faults.Site, faults.Dose) (faults.Meter, error)
 	Site     faults.Site
 	Dose     faults.Dose
-	Changed  faults.Dose   // replaces Dose while the fault is active; nil if it cannot change
-	Nowhere  faults.Site   // a nonexistent site, at which injection must fail
-	Hold     time.Duration // time that the meter needs for a reading
-	Residue  func() string // describes leftovers after the heal; "" for none
+	// the intensity that replaces Dose while the fault is active; nil if the intensity cannot change
+	Changed faults.Dose
+	Nowhere faults.Site   // a nonexistent site, at which injection must fail
+	Hold    time.Duration // the time that the meter needs for one reading
+	Residue func() string // describes any state that the fault has left behind, or returns "" if there is none
 }
 
 // healTimeout bounds a heal, and separately the meter's confirmation of it.
 const healTimeout = 20 * time.Second
 
-// Conform tests a provider. It takes a few times Hold.
+// Conform checks that a provider injects its fault, changes its intensity, heals it, and leaves nothing behind. The
+// test takes a few times as long as s.Hold.
 func Conform(t *testing.T, s Subject) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*(8*s.Hold+verifyTimeout+healTimeout))
 	defer cancel()
@@ -97,11 +99,11 @@ func newMeterWithBaseline(ctx context.Context, t *testing.T, s Subject, d faults
 	return m
 }
 
-// verifyTimeout is the time that a meter gets to verify a fault, in addition to a few times Hold.
+// verifyTimeout is the time that a meter gets to verify a fault, in addition to eight times [Subject.Hold].
 const verifyTimeout = 45 * time.Second
 
-// awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a run does. A crash
-// has only one sample, so a restart that the host delayed counts as verified.
+// awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a real run does. A
+// crash yields only one sample, so it also counts as verified if its only flaw is a restart that the host delayed.
 func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyTimeout)
