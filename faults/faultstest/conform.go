@@ -43,10 +43,10 @@ func Conform(t *testing.T, s Subject) {
 	}
 	checkNoResidue(t, s, "a failed Inject")
 
-	first := newMeterWithBaseline(ctx, t, s, s.Dose)
-	second := faults.Meter(nil)
+	meter := newMeterWithBaseline(ctx, t, s, s.Dose)
+	changedMeter := faults.Meter(nil)
 	if s.Changed != nil { // create this meter before the injection, so that its baseline is fault-free
-		second = newMeterWithBaseline(ctx, t, s, s.Changed)
+		changedMeter = newMeterWithBaseline(ctx, t, s, s.Changed)
 	}
 	begun := time.Now()
 	inj, err := s.Provider.Inject(ctx, s.Site, s.Dose)
@@ -57,19 +57,19 @@ func Conform(t *testing.T, s Subject) {
 	healed := false
 	defer func() {
 		if !healed {
-			heal(t, inj)
+			healAndCheck(t, inj)
 		}
 	}()
-	awaitVerified(ctx, t, s, first, s.Dose, "injected")
+	awaitVerified(ctx, t, s, meter, s.Dose, "injected")
 	if s.Changed != nil {
 		if err := inj.Set(ctx, s.Changed); err != nil {
 			t.Errorf("Set = %v", err)
 		}
-		awaitVerified(ctx, t, s, second, s.Changed, "changed")
+		awaitVerified(ctx, t, s, changedMeter, s.Changed, "changed")
 	}
-	heal(t, inj)
-	awaitHealed(ctx, t, first)
-	heal(t, inj)
+	healAndCheck(t, inj)
+	awaitHealed(ctx, t, meter)
+	healAndCheck(t, inj)
 	healed = true
 	checkNoResidue(t, s, "a heal")
 
@@ -77,9 +77,9 @@ func Conform(t *testing.T, s Subject) {
 	canceledCtx, stop := context.WithCancel(ctx)
 	stop()
 	if inj, err := s.Provider.Inject(canceledCtx, s.Site, s.Dose); err == nil {
-		heal(t, inj)
+		healAndCheck(t, inj)
 	}
-	awaitHealed(ctx, t, first)
+	awaitHealed(ctx, t, meter)
 	checkNoResidue(t, s, "an interrupted Inject")
 }
 
@@ -104,14 +104,14 @@ const verifyTimeout = 45 * time.Second
 
 // awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a real run does. A
 // crash yields only one sample, so it also counts as verified if its only flaw is a restart that the host delayed.
-func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
+func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, stage string) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyTimeout)
 	defer stop()
 	for window := max(s.Hold/2, time.Millisecond); ; window *= 2 {
 		windowCtx, cancel := context.WithTimeout(ctx, window)
 		r, answer, err := m.Measure(windowCtx, d)
-		t.Logf("%-9s %v\n  %s", what, r.Values, answer.Why)
+		t.Logf("%-9s %v\n  %s", stage, r.Values, answer.Why)
 		if err == nil && (answer.Yes || r.Values[run.OnlyLate] == true) {
 			cancel()
 			return
@@ -119,13 +119,13 @@ func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter,
 		<-windowCtx.Done()
 		cancel()
 		if ctx.Err() != nil {
-			t.Errorf("%s %v: not verified: %s (%v)", what, d, answer.Why, err)
+			t.Errorf("%s %v: not verified: %s (%v)", stage, d, answer.Why, err)
 			return
 		}
 	}
 }
 
-func heal(t *testing.T, inj faults.Injection) {
+func healAndCheck(t *testing.T, inj faults.Injection) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), healTimeout)
 	defer cancel()
