@@ -23,9 +23,9 @@ type reading struct {
 }
 
 // isConclusive reports whether the meter had enough samples for an answer.
-func (r reading) decided() bool { return r.err == nil }
+func (r reading) isConclusive() bool { return r.err == nil }
 
-func (r reading) verified() bool { return r.err == nil && r.Yes }
+func (r reading) isVerified() bool { return r.err == nil && r.Yes }
 
 // tookEffect reports whether the fault was verified, or was measured as longer than requested. Tests accept the latter
 // for a fault that occurs only once, because more samples cannot correct such a measurement.

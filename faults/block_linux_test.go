@@ -11,14 +11,14 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}
+var needsDeviceMapper = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}
 
 // slowReadyTimeout is the time that a node gets to become ready, long enough for an emulated machine on a busy host.
 const slowReadyTimeout = 90 * time.Second
 
-func TestBlockProvidersConform(t *testing.T) {
+func TestBlockProvidersInjectAndHealDeviceMapperFaults(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, hasBlock)
+	needs.Host(t, needs.Root, needsDeviceMapper)
 	const node = "n1"
 	for _, s := range []struct {
 		kind, provider, block string
@@ -69,8 +69,8 @@ func TestBlockProvidersConform(t *testing.T) {
 }
 
 // The device-mapper providers must report that they are unsupported if the nodes have no block devices of their own.
-func TestBlockProvidersNeedDevices(t *testing.T) {
-	needs.Host(t, needs.Root, hasBlock)
+func TestBlockProvidersAreUnsupportedWithoutBlockDevices(t *testing.T) {
+	needs.Host(t, needs.Root, needsDeviceMapper)
 	bench := faults.NewBench(faults.Bed{Cluster: startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })})
 	for kind, provider := range map[string]string{"disk.delay": "dm-delay", "disk.error": "dm-flakey"} {
 		if err := bench.Source(kind, provider).Probe(t.Context()); !errors.Is(err, errors.ErrUnsupported) {

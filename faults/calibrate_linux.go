@@ -23,7 +23,7 @@ import (
 // mechanismsNamed returns the mechanisms of the named families or kinds of fault, or all mechanisms if names is empty.
 func mechanismsNamed(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
 	var known []string
-	for _, r := range table {
+	for _, r := range mechanismTable {
 		family, _, _ := strings.Cut(r.Kind, ".")
 		if !slices.Contains(known, family) {
 			known = append(known, family)
@@ -34,7 +34,7 @@ func mechanismsNamed(names []string) (rows []fault.Mechanism[fault.Bench], err e
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) &&
-			!slices.ContainsFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == name }) {
+			!slices.ContainsFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == name }) {
 			return nil, fmt.Errorf("calibrate %s: unknown family or fault; the families are %s", name,
 				strings.Join(known, ", "))
 		}
@@ -50,14 +50,14 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 	if err != nil {
 		return nil, err
 	}
-	b, down, err := startTempCluster(ctx, exe)
+	b, shutdown, err := startTempCluster(ctx, exe)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, down()) }()
+	defer func() { err = errors.Join(err, shutdown()) }()
 	var rows []fault.Row
 	for _, k := range kinds {
-		cand, _, err := nemesis.Choose(ctx, k.Kind, "", b.Candidates(k.Kind))
+		provider, _, err := nemesis.Choose(ctx, k.Kind, "", b.Candidates(k.Kind))
 		if u, ok := errors.AsType[*fault.Unsupported](err); ok {
 			rows = append(rows, fault.Row{Kind: k.Kind, Verdict: fault.RowUnavailable, Why: u.Why, Cure: u.Cure})
 			continue
@@ -65,15 +65,15 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 		if err != nil {
 			return rows, err
 		}
-		trial := trialOf(k, cand.Name)
-		for _, d := range trial.Doses {
-			r, err := calibrateWithLeastSteal(ctx, b, k, cand, d, max(trial.Hold, samplingTime(trial.Share, d)))
+		settings := calibrationSettingsOf(k, provider.Name)
+		for _, d := range settings.Doses {
+			r, err := calibrateWithLeastSteal(ctx, b, k, provider, d, max(settings.Hold, samplingTime(settings.Share, d)))
 			switch {
 			case ctx.Err() != nil || errors.Is(err, errNotHealed):
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)
 			case err != nil: // record the error in the row, and go on to the other intensities
 				r = fault.Row{
-					Kind: k.Kind, Provider: cand.Name, Requested: formatDose(d), Verdict: fault.RowOff,
+					Kind: k.Kind, Provider: provider.Name, Requested: formatDose(d), Verdict: fault.RowOff,
 					Why: err.Error(),
 				}
 			}
@@ -89,11 +89,11 @@ const maxCalibrationAttempts = 2
 // calibrateWithLeastSteal calibrates one intensity, and repeats that if the hypervisor's CPU steal exceeded
 // [fault.CalmPct]. It returns the row of the attempt with the least steal.
 func calibrateWithLeastSteal(
-	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration,
+	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
 ) (best fault.Row, err error) {
 	for attempt := range maxCalibrationAttempts {
 		before, err1 := proc.ReadHost()
-		r, err := calibrate(ctx, b, k, cand, d, hold)
+		r, err := calibrateOnce(ctx, b, k, provider, d, hold)
 		switch {
 		case attempt > 0 && err != nil && ctx.Err() == nil && !errors.Is(err, errNotHealed):
 			return best, nil
@@ -116,7 +116,7 @@ func calibrateWithLeastSteal(
 }
 
 // calibrationSettingsOf returns the calibration settings for a mechanism with the given provider.
-func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.Bench] {
+func calibrationSettingsOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.Bench] {
 	if other, ok := k.Trial.Other[provider]; ok {
 		return other
 	}
@@ -130,11 +130,11 @@ const maxSamplingTime = 25 * time.Second
 // samplingTime returns how long a probabilistic fault must be measured until the sampling error is within the accuracy
 // goal, up to maxSamplingTime. sampling returns the fault's probability, a factor by which its standard error is
 // multiplied, and the samples per second. The result is 0 for a fault that is not probabilistic.
-func samplingTime(share func(fault.Dose) (p, errorFactor, perSecond float64), d fault.Dose) time.Duration {
-	if share == nil {
+func samplingTime(sampling func(fault.Dose) (p, errorFactor, perSecond float64), d fault.Dose) time.Duration {
+	if sampling == nil {
 		return 0
 	}
-	p, errorFactor, rate := share(d)
+	p, errorFactor, rate := sampling(d)
 	if rate == 0 {
 		return 0
 	}
@@ -170,46 +170,46 @@ func formatDose(d fault.Dose) string {
 
 // quickCalibrationKinds are the kinds of fault that [Quick] measures, with the most commonly used first. Each
 // represents one injection mechanism.
-var quickKinds = []string{
+var quickCalibrationKinds = []string{
 	"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition",
 	"disk.error", "cpu.steal", "clock.skew", "net.loss",
 }
 
 // These are the time limits of [Quick].
 const (
-	quickHold          = 800 * time.Millisecond  // how long each fault is measured
+	quickMeasureTime   = 800 * time.Millisecond  // how long each fault is measured
 	quickStartDeadline = 7500 * time.Millisecond // the time after which no further fault is started
 )
 
 // Quick is a shorter [Calibrate] that takes about ten seconds. It injects a few kinds of faults at one intensity each.
 func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	began := time.Now()
-	b, down, err := startTempCluster(ctx, exe)
+	b, shutdown, err := startTempCluster(ctx, exe)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, down()) }()
+	defer func() { err = errors.Join(err, shutdown()) }()
 	var rows []fault.Row
-	for _, kind := range quickKinds {
+	for _, kind := range quickCalibrationKinds {
 		if time.Since(began) > quickStartDeadline {
 			break
 		}
-		i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
-		cand, _, err := nemesis.Choose(ctx, kind, "", b.Candidates(kind))
+		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
+		provider, _, err := nemesis.Choose(ctx, kind, "", b.Candidates(kind))
 		if err != nil {
 			continue // [Survey] reports why the kind is unavailable
 		}
-		doses := table[i].Trial.Doses
-		hold := quickHold
+		doses := mechanismTable[i].Trial.Doses
+		hold := quickMeasureTime
 		if kind == "cpu.quota" { // measuring a CPU quota takes several periods
 			hold *= 2
 		}
-		r, err := calibrate(ctx, b, table[i], cand, doses[len(doses)/2], hold)
+		r, err := calibrateOnce(ctx, b, mechanismTable[i], provider, doses[len(doses)/2], hold)
 		if ctx.Err() != nil {
 			return rows, context.Cause(ctx)
 		}
 		if err != nil {
-			r = fault.Row{Kind: kind, Provider: cand.Name, Verdict: fault.RowOff, Why: err.Error()}
+			r = fault.Row{Kind: kind, Provider: provider.Name, Verdict: fault.RowOff, Why: err.Error()}
 		}
 		rows = append(rows, r)
 	}
@@ -218,7 +218,7 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 
 // startTempCluster starts a temporary three-node kvserver cluster without any load. The function shutdown stops and
 // removes the cluster.
-func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down func() error, err error) {
+func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown func() error, err error) {
 	dir, err := os.MkdirTemp("", "bo-calibrate-")
 	if err != nil {
 		return nil, nil, err
@@ -239,7 +239,7 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down fun
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("start cluster: %w", err), undoAll())
 	}
-	b = fault.NewBench(fault.Bed{Cluster: c, Exe: exe}, table)
+	b = fault.NewBench(fault.Bed{Cluster: c, Exe: exe}, mechanismTable)
 	b.Idle = true
 	return b, func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
@@ -250,27 +250,27 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down fun
 
 // calibrateOnce injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects
 // the last node, unless the mechanism's calibration settings select the leader or links.
-func calibrate(
+func calibrateOnce(
 	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
 ) (r fault.Row, err error) {
 	nodes := b.Cluster.Nodes()
 	victim := nodes[len(nodes)-1]
-	trial := trialOf(k, provider.Name)
-	if trial.Leader {
-		if victim, err = leader(ctx, b); err != nil {
+	settings := calibrationSettingsOf(k, provider.Name)
+	if settings.Leader {
+		if victim, err = findLeader(ctx, b); err != nil {
 			return r, err
 		}
 	}
 	site := fault.Site{Nodes: []string{victim.Name()}}
-	if trial.Links != nil {
+	if settings.Links != nil {
 		var names []string
 		for _, n := range nodes {
 			names = append(names, n.Name())
 		}
-		site = fault.Site{Links: trial.Links(names, d)}
+		site = fault.Site{Links: settings.Links(names, d)}
 	}
-	if trial.Busy != nil {
-		defer trial.Busy(ctx, b, victim)()
+	if settings.Busy != nil {
+		defer settings.Busy(ctx, b, victim)()
 	}
 	m, err := k.Meter(b, site, d)
 	if err != nil {
@@ -281,10 +281,10 @@ func calibrate(
 		return r, err
 	}
 	begun := time.Now()
-	up := b.Ups.Load()
+	startupWait := b.Ups.Load()
 	inj, err := provider.Inject(ctx, site, d)
-	injected := time.Since(begun)
-	injectUp := b.Ups.Load() - up
+	injectTime := time.Since(begun)
+	injectStartupWait := b.Ups.Load() - startupWait
 	if err != nil {
 		return r, err
 	}
@@ -294,25 +294,25 @@ func calibrate(
 	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 	defer cancel()
 	begun = time.Now()
-	up = b.Ups.Load()
+	startupWait = b.Ups.Load()
 	if e := inj.Heal(healCtx); e != nil {
 		return r, errors.Join(err, fmt.Errorf("%w: heal: %w", errNotHealed, e))
 	}
-	healed := time.Since(begun)
-	healUp := b.Ups.Load() - up
+	healTime := time.Since(begun)
+	healStartupWait := b.Ups.Load() - startupWait
 	if err == nil {
 		err = ctx.Err()
 	}
-	r = calibrationRow(k.Kind, provider.Name, trial.Print, d, reading, answer)
-	r.InjectNS = int64(injected)
-	r.HealNS = int64(healed)
-	r.InjectUpNS = min(injectUp, r.InjectNS)
-	r.HealUpNS = min(healUp, r.HealNS)
+	r = newCalibrationRow(k.Kind, provider.Name, settings.Print, d, reading, answer)
+	r.InjectNS = int64(injectTime)
+	r.HealNS = int64(healTime)
+	r.InjectUpNS = min(injectStartupWait, r.InjectNS)
+	r.HealUpNS = min(healStartupWait, r.HealNS)
 	return r, err
 }
 
 // findLeader returns the node that is currently the leader.
-func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
+func findLeader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	for _, st := range b.Statuses(ctx) {
 		if st.Role == "leader" && st.Ready {
 			return b.Node(st.Node)
@@ -322,7 +322,7 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 }
 
 // newCalibrationRow converts a meter's reading and answer to a row of the calibration table.
-func calibrationRow(
+func newCalibrationRow(
 	kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer,
 ) fault.Row {
 	r := fault.Row{Kind: kind, Provider: provider, Verdict: fault.RowOff, Why: answer.Why}

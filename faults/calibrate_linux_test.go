@@ -10,10 +10,10 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-func TestCalibrationRow(t *testing.T) {
+func TestCalibrationRowComparesMeasuredWithRequestedValue(t *testing.T) {
 	print := func(kind string) func(*fault.Row, fault.Dose, fault.Dose) {
-		i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
-		return table[i].Trial.Print
+		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
+		return mechanismTable[i].Trial.Print
 	}
 	for _, tt := range []struct {
 		kind   string
@@ -35,7 +35,7 @@ func TestCalibrationRow(t *testing.T) {
 		},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, calibrationRow(tt.kind, "p", print(tt.kind), tt.dose,
+			if diff := cmp.Diff(tt.want, newCalibrationRow(tt.kind, "p", print(tt.kind), tt.dose,
 				fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
 				t.Error(diff)
 			}

@@ -48,9 +48,9 @@ func TestMain(m *testing.M) {
 		case "_flood":
 			os.Exit(faults.FloodMain(args))
 		case "_ok":
-			os.Exit(okMain())
+			os.Exit(okTargetMain())
 		case "_steps":
-			os.Exit(stepsMain(args[0]))
+			os.Exit(stepTargetMain(args[0]))
 		case "kvserver":
 			if err := kvserver.Main(context.Background(), args, os.Stdout, os.Stderr); err != nil {
 				fmt.Fprintln(os.Stderr, err)
@@ -146,37 +146,42 @@ const ms = int64(time.Millisecond)
 // The tests below run the provider conformance test on faults that use little CPU time. They run in parallel, each on a
 // cluster of its own.
 
-func TestNetworkProvidersConform(t *testing.T) { t.Parallel(); providersConform(t, "net.") }
+func TestNetworkFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
+	t.Parallel()
+	providersConform(t, "net.")
+}
 
-func TestTargetProvidersConform(t *testing.T) {
+func TestGCLockCodecAndClockFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	providersConform(t, "gc.", "lock.", "codec.", "clock.")
 }
 
-func TestProcessProvidersConform(t *testing.T) {
+func TestProcessAndDiskDelayFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	providersConform(t, "process.", "disk.")
 }
 
 // This test must not run concurrently with others, because its meter measures CPU time.
-func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") }
+func TestExclusiveNoisyNeighbourIsInjectedVerifiedAndHealed(t *testing.T) {
+	providersConform(t, "neighbour.")
+}
 
 // providersConform runs the conformance test on the providers of all kinds of fault whose names begin with one of the
 // given prefixes.
-func providersConform(t *testing.T, families ...string) {
+func providersConform(t *testing.T, prefixes ...string) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	follower := "n3"
 	link := faults.Link{From: "n1", To: follower}
 	links, nodes := faults.Site{Links: []faults.Link{link}}, faults.Site{Nodes: []string{follower}}
-	impaired := func() string {
+	impairment := func() string {
 		if imp := bench.Applied(link); imp != (wire.Impairment{}) {
 			return fmt.Sprintf("%+v", imp)
 		}
 		return ""
 	}
 	node, _ := c.Node(follower)
-	cut := func() string {
+	cutFlows := func() string {
 		if n := c.Switch().Flows(); n > 0 {
 			return fmt.Sprintf("%d flows are cut", n)
 		}
@@ -190,19 +195,19 @@ func providersConform(t *testing.T, families ...string) {
 		residue        func() string
 	}{
 		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms}, nil, time.Second, noResidue},
-		{"net.halfopen", "ebpf", faults.Dose{"new": "pass"}, nil, time.Second, cut},
-		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "one_way": true}, nil, time.Second, cut},
+		{"net.halfopen", "ebpf", faults.Dose{"new": "pass"}, nil, time.Second, cutFlows},
+		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "one_way": true}, nil, time.Second, cutFlows},
 		{"net.flood", "flows", faults.Dose{"limit_bits_per_s": int64(20e6), "flows": int64(4), "udp": 20.0}, faults.Dose{"limit_bits_per_s": int64(40e6), "flows": int64(2), "udp": 50.0}, time.Second, noResidue},
-		{"net.delay", "wire", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, impaired},
-		{"net.delay", "wire", faults.Dose{"trace": "5ms, 15ms, 10ms"}, faults.Dose{"add_ns": 20 * ms, "jitter_ns": 5 * ms, "dist": "normal", "corr": 30.0, "order": "keep"}, time.Second, impaired},
-		{"net.loss", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 30.0, "burst": int64(3)}, 700 * time.Millisecond, impaired},
-		{"net.loss", "wire", faults.Dose{"every": int64(4)}, nil, 700 * time.Millisecond, impaired},
-		{"net.loss", "wire", faults.Dose{"first": int64(400)}, nil, time.Second, impaired},
-		{"net.duplicate", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 40.0}, 700 * time.Millisecond, impaired},
-		{"net.reorder", "wire", faults.Dose{"percent": 25.0, "add_ns": 5 * ms}, faults.Dose{"percent": 50.0, "add_ns": 5 * ms}, 700 * time.Millisecond, impaired},
-		{"net.corrupt", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 40.0}, 700 * time.Millisecond, impaired},
-		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(256 << 10)}, faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(64 << 10)}, 2 * time.Second, impaired},
-		{"net.partition", "ebpf", faults.Dose{"one_way": true}, nil, time.Second, impaired},
+		{"net.delay", "wire", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, impairment},
+		{"net.delay", "wire", faults.Dose{"trace": "5ms, 15ms, 10ms"}, faults.Dose{"add_ns": 20 * ms, "jitter_ns": 5 * ms, "dist": "normal", "corr": 30.0, "order": "keep"}, time.Second, impairment},
+		{"net.loss", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 30.0, "burst": int64(3)}, 700 * time.Millisecond, impairment},
+		{"net.loss", "wire", faults.Dose{"every": int64(4)}, nil, 700 * time.Millisecond, impairment},
+		{"net.loss", "wire", faults.Dose{"first": int64(400)}, nil, time.Second, impairment},
+		{"net.duplicate", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 40.0}, 700 * time.Millisecond, impairment},
+		{"net.reorder", "wire", faults.Dose{"percent": 25.0, "add_ns": 5 * ms}, faults.Dose{"percent": 50.0, "add_ns": 5 * ms}, 700 * time.Millisecond, impairment},
+		{"net.corrupt", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 40.0}, 700 * time.Millisecond, impairment},
+		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(256 << 10)}, faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(64 << 10)}, 2 * time.Second, impairment},
+		{"net.partition", "ebpf", faults.Dose{"one_way": true}, nil, time.Second, impairment},
 		{"disk.delay", "fuse", faults.Dose{"op": "fsync", "add_ns": 20 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}, time.Second, noResidue},
 		{"disk.delay", "fuse", faults.Dose{"op": "write", "add_ns": 5 * ms}, nil, time.Second, noResidue},
 		{"disk.delay", "fuse", faults.Dose{"op": "read", "add_ns": 5 * ms}, nil, time.Second, noResidue},
@@ -239,7 +244,7 @@ func providersConform(t *testing.T, families ...string) {
 		{"clock.skew", "agent", faults.Dose{"rate": 10.0}, faults.Dose{"rate": 10.0, "direction": "back"}, time.Second, noResidue},
 		{"process.crashloop", "signal", faults.Dose{"every_ns": 250 * ms}, nil, 1500 * time.Millisecond, noResidue},
 	} {
-		if !slices.ContainsFunc(families, func(f string) bool { return strings.HasPrefix(s.kind, f) }) {
+		if !slices.ContainsFunc(prefixes, func(f string) bool { return strings.HasPrefix(s.kind, f) }) {
 			continue
 		}
 		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.dose["op"], s.dose["data"], s.dose["dist"],
@@ -264,12 +269,12 @@ func providersConform(t *testing.T, families ...string) {
 }
 
 // This is a separate test so that vmtest can run it in virtual machines whose kernels have another cgroup setup.
-func TestExclusiveCPUFaultsConform(t *testing.T) {
+func TestExclusiveCPUFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	node := c.Nodes()[0]
 	nodes := faults.Site{Nodes: []string{node.Name()}}
-	t.Run("cpu", func(t *testing.T) { conformCPU(t, bench, node) })
+	t.Run("cpu", func(t *testing.T) { checkCPUProviders(t, bench, node) })
 	t.Run("cpu.quota", func(t *testing.T) {
 		startPingLoad(t, c, node.Name())
 		p := bench.Source("cpu.quota", "cgroup1")
@@ -293,7 +298,7 @@ func TestExclusiveCPUFaultsConform(t *testing.T) {
 }
 
 // This test runs network, disk, GC and process faults. They overlap where they do not disturb each other.
-func TestNemesisInjectsVerifiesAndHealsOnARealCluster(t *testing.T) {
+func TestScheduledFaultsAreInjectedVerifiedAndHealedOnARealCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -372,7 +377,7 @@ func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []st
 	return problems
 }
 
-func TestSurveyCoversEveryKind(t *testing.T) {
+func TestHostSurveyListsEveryKindOfFault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	began := time.Now()
 	rows := faults.Survey(t.Context())

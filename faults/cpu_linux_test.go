@@ -24,7 +24,7 @@ import (
 
 // checkCPUProviders runs the conformance test on the providers of cpu.steal, cpu.contend and cpu.pin, and on the
 // freezer-based provider of cpu.quota.
-func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
+func checkCPUProviders(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	site, nowhere := faults.Site{Nodes: []string{node.Name()}}, faults.Site{Nodes: []string{"n9"}}
 	before, err := faults.AllowedCPUs(node)
 	if err != nil {
@@ -79,7 +79,7 @@ func supportedProvider(t *testing.T, bench faults.Bench, kind, names string) fau
 	return nil
 }
 
-func TestExclusiveCPUQuotaCanBeAShareOfMeasuredUsage(t *testing.T) {
+func TestExclusiveCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
@@ -116,7 +116,7 @@ func TestExclusiveCPUQuotaCanBeAShareOfMeasuredUsage(t *testing.T) {
 	}
 }
 
-func TestInvalidIntensityErrorsNameTheValidRange(t *testing.T) {
+func TestErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -181,7 +181,7 @@ func cpuCgroupProvider(t *testing.T) string {
 // that share, while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
 func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
 	t.Helper()
-	r := awaitReading(t, m, dose, time.Second, reading.decided)
+	r := awaitReading(t, m, dose, time.Second, reading.isConclusive)
 	if got, _ := r.Values["percent"].(float64); got < percent/4 || got > percent+15 {
 		t.Errorf("%.1f %% taken, requested %v %%: %s", got, percent, r.Why)
 	}
@@ -189,7 +189,7 @@ func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent 
 
 // The meter of cpu.steal takes its baseline while a noisy neighbour is active. The neighbour's CPU time must be neither
 // added to the measured steal, nor subtracted from it after the neighbour has healed.
-func TestExclusiveCPUStealMeterIgnoresAHealedNoisyNeighbour(t *testing.T) {
+func TestExclusiveMeasuredCPUStealIgnoresAHealedNoisyNeighbour(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -200,7 +200,7 @@ func TestExclusiveCPUStealMeterIgnoresAHealedNoisyNeighbour(t *testing.T) {
 		t.Fatal(err)
 	}
 	dose := faults.Dose{"percent": 40.0, "burst_ns": 20 * ms}
-	m := readyMeter(ctx, t, bench, "cpu.steal", site, dose)
+	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, dose)
 	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +216,7 @@ func TestExclusiveCPUStealMeterIgnoresAHealedNoisyNeighbour(t *testing.T) {
 
 // The meter of cpu.pin must use the affinity of the node's own process. Another process in the node's cgroup must not
 // mislead it, even if that process has the lowest pid, as can happen after pids wrap around.
-func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
+func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	t.Parallel()
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs")
@@ -233,7 +233,7 @@ func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	}
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"cpus": "1"}
-	m := readyMeter(t.Context(), t, bench, "cpu.pin", site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, "cpu.pin", site, dose)
 	pin, err := bench.Source("cpu.pin", "affinity").Inject(t.Context(), site, dose)
 	if err != nil {
 		t.Fatal(err)
@@ -246,7 +246,7 @@ func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	if err := unix.SchedSetaffinity(other.Process.Pid, &all); err != nil {
 		t.Fatal(err)
 	}
-	awaitReading(t, m, dose, time.Second, reading.verified)
+	awaitReading(t, m, dose, time.Second, reading.isVerified)
 	if err := pin.Heal(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -254,7 +254,7 @@ func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 
 // For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
 // busy loops on another CPU.
-func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
+func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
 	if faults.Usable() < 2 {
 		t.Skip("one CPU")
 	}
@@ -265,7 +265,7 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	defer cancel()
 	injectAndCheck := func(kind string, site faults.Site, dose faults.Dose, want float64) {
 		t.Helper()
-		m := readyMeter(ctx, t, bench, kind, site, dose)
+		m := newMeterWithBaseline(ctx, t, bench, kind, site, dose)
 		fault, err := bench.Source(kind, provider).Inject(ctx, site, dose)
 		if err != nil {
 			t.Fatal(err)
@@ -293,7 +293,7 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 
 // The meter takes its baseline while another cpu.steal is active. After that fault has healed, the meter must measure
 // the requested share without subtracting the other fault's.
-func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
+func TestExclusiveMeasuredCPUStealIgnoresAnEarlierHealedStealFault(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -305,7 +305,7 @@ func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
 		t.Fatal(err)
 	}
 	dose := faults.Dose{"percent": 25.0, "burst_ns": 10 * ms}
-	m := readyMeter(ctx, t, bench, "cpu.steal", site, dose)
+	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, dose)
 	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
@@ -321,7 +321,7 @@ func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
 
 // The busy loops of cpu.contend must not starve kernel threads that the whole host depends on, such as those that write
 // file system journals.
-func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
+func TestExclusiveCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	all := make([]string, runtime.NumCPU())
@@ -364,7 +364,7 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 
 // On a very busy host, a fault can heal before its meter samples again. Measure must then return an error instead of a
 // verdict on the intensity.
-func TestNeighbourMeterReturnsAnErrorAfterTheFaultHasHealed(t *testing.T) {
+func TestMeasuringANoisyNeighbourAfterItHasHealedReturnsAnError(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -372,12 +372,12 @@ func TestNeighbourMeterReturnsAnErrorAfterTheFaultHasHealed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	dose := faults.Dose{"cpu": 20.0}
-	m := readyMeter(ctx, t, bench, "neighbour.noisy", site, dose)
+	m := newMeterWithBaseline(ctx, t, bench, "neighbour.noisy", site, dose)
 	neighbour, err := bench.Source("neighbour.noisy", cpuCgroupProvider(t)).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitReading(t, m, dose, 300*time.Millisecond, reading.decided)
+	awaitReading(t, m, dose, 300*time.Millisecond, reading.isConclusive)
 	canceledCtx, cancelNow := context.WithCancel(ctx)
 	cancelNow()
 	if err := neighbour.Heal(ctx); err != nil {

@@ -23,7 +23,7 @@ import (
 
 // diskFaultCases lists parameters for the kinds of disk fault. whyNotVerified is a part of the reason that the meter
 // gives if the fault is not injected; "|" separates alternatives.
-var diskDoses = []struct {
+var diskFaultCases = []struct {
 	kind           string
 	dose           faults.Dose
 	changed        faults.Dose
@@ -53,23 +53,23 @@ var diskDoses = []struct {
 	},
 }
 
-func TestDiskProvidersConform(t *testing.T) {
+func TestDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	const dosesPerCluster = 8 // the clusters run in parallel
-	for doses := range slices.Chunk(diskDoses, dosesPerCluster) {
+	for doses := range slices.Chunk(diskFaultCases, dosesPerCluster) {
 		t.Run("cluster", func(t *testing.T) {
 			t.Parallel()
 			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 			for _, d := range doses {
 				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
-					conformDisk(t, bench, d.kind, d.dose, d.changed)
+					checkDiskProvider(t, bench, d.kind, d.dose, d.changed)
 				})
 			}
 		})
 	}
 }
 
-func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed faults.Dose) {
+func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, dose, changed faults.Dose) {
 	provider := "fuse"
 	if kind == "disk.contend" {
 		provider = "tenant"
@@ -83,7 +83,7 @@ func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed fa
 }
 
 // This test covers the disk faults that intercept the target's system calls, on a disk without slowfs.
-func TestSeccompDiskProvidersConform(t *testing.T) {
+func TestSeccompDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 3, nil, func(cfg *cluster.Config) {
 		cfg.Disk, cfg.Trap = cluster.DiskPlain, []faultfs.Op{faultfs.All}
@@ -120,11 +120,11 @@ func TestSeccompDiskProvidersConform(t *testing.T) {
 }
 
 // No fault is injected, so every meter must report that its fault is not verified.
-func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
+func TestDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, d := range diskDoses {
+	for _, d := range diskFaultCases {
 		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 			t.Parallel()
 			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second,
@@ -134,7 +134,7 @@ func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 }
 
 // This test covers a power loss that is injected by shutting down the node's own ext4 file system.
-func TestExt4PowerLossConforms(t *testing.T) {
+func TestExt4PowerLossIsInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
@@ -245,7 +245,7 @@ func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%s by %s, fsync lies %v %s", tt.log, tt.provider, tt.lie, tt.names), func(t *testing.T) {
 			if tt.provider == "ext4" {
-				needs.Host(t, hasLoop)
+				needs.Host(t, needsLoopDevice)
 			}
 			config := map[string]string{"log": tt.log}
 			if tt.names != "" { // frequent snapshots make the node remove old entries from its log
@@ -368,7 +368,7 @@ func countLostWrites(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked ma
 }
 
 // Providers must validate a fault's parameters themselves, because not every fault comes through the scenario parser.
-func TestDiskProvidersRejectOutOfRangeIntensities(t *testing.T) {
+func TestDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
@@ -411,7 +411,7 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	dose := faults.Dose{"op": "fsync", "add_ns": 20 * ms}
-	m := readyMeter(ctx, t, bench, "disk.delay", site, dose)
+	m := newMeterWithBaseline(ctx, t, bench, "disk.delay", site, dose)
 	slow, err := bench.Source("disk.delay", "fuse").Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
@@ -436,7 +436,7 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 		if err := lost.Heal(ctx); err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, dose, time.Second, reading.verified)
+		awaitReading(t, m, dose, time.Second, reading.isVerified)
 	}
 	if err := slow.Heal(ctx); err != nil {
 		t.Error(err)

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-const dnsWindow = 200 * time.Millisecond
+const dnsMeasureTime = 200 * time.Millisecond
 
 var firstNodeSite = faults.Site{Nodes: []string{"n1"}}
 
@@ -49,19 +49,19 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 	}
 }
 
-func isVerified(r reading) bool { return r.Yes }
+func answeredYes(r reading) bool { return r.Yes }
 
 // awaitNoEffect waits until a meter reports that the node made no DNS query that the fault affects. The meter's reason
 // must contain why.
-func awaitNotCalled(t *testing.T, m faults.Meter, d faults.Dose, why string) {
+func awaitNoEffect(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	t.Helper()
-	r := awaitReading(t, m, d, dnsWindow, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })
+	r := awaitReading(t, m, d, dnsMeasureTime, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })
 	if r.Yes || run.CauseOf(r.Values) != run.NotCalled {
 		t.Errorf("verified %t with %v; want %s", r.Yes, r.Values, run.NotCalled)
 	}
 }
 
-func TestDNSProvidersConform(t *testing.T) {
+func TestDNSFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	for kind, doses := range map[string][2]faults.Dose{
@@ -72,7 +72,7 @@ func TestDNSProvidersConform(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite,
 				Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose:    doses[0], Changed: doses[1], Hold: 2 * dnsWindow, Residue: func() string { return "" },
+				Dose:    doses[0], Changed: doses[1], Hold: 2 * dnsMeasureTime, Residue: func() string { return "" },
 				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(kind, s, d) },
 			})
 		})
@@ -95,11 +95,11 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		{"an unknown name", "dns.error", faults.Dose{"error": "nxdomain", "name": "db"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := readyMeter(t.Context(), t, bench, tt.kind, firstNodeSite, tt.requested)
+			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, firstNodeSite, tt.requested)
 			if tt.injected != nil {
 				defer injectAt(t, bench, tt.kind, firstNodeSite, tt.injected)()
 			}
-			r := awaitReading(t, m, tt.requested, 2*dnsWindow, reading.decided)
+			r := awaitReading(t, m, tt.requested, 2*dnsMeasureTime, reading.isConclusive)
 			if r.Yes {
 				t.Errorf("verified: %s", r.Why)
 			}
@@ -110,13 +110,13 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		"dns.delay": {"name": "n1", "add_ns": 50 * ms}, "dns.error": {"name": "n1"},
 	} {
 		t.Run(kind+" until the node asks", func(t *testing.T) {
-			m := readyMeter(t.Context(), t, bench, kind, firstNodeSite, dose)
+			m := newMeterWithBaseline(t.Context(), t, bench, kind, firstNodeSite, dose)
 			defer injectAt(t, bench, kind, firstNodeSite, dose)()
-			awaitNotCalled(t, m, dose, "made no DNS query")
+			awaitNoEffect(t, m, dose, "made no DNS query")
 			queryAsNode(t, c.Nodes()[0], "client")
-			awaitNotCalled(t, m, dose, "did not look up n1, only client")
+			awaitNoEffect(t, m, dose, "did not look up n1, only client")
 			queryAsNode(t, c.Nodes()[0], "n1")
-			awaitReading(t, m, dose, dnsWindow, isVerified)
+			awaitReading(t, m, dose, dnsMeasureTime, answeredYes)
 			_, answer, _ := m.Healed(t.Context())
 			if answer.Yes {
 				t.Errorf("healed while it is active: %s", answer.Why)
@@ -145,9 +145,9 @@ func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	restart := func(node *cluster.Node, injected faults.Dose) reading {
 		site := faults.Site{Nodes: []string{node.Name()}}
 		requested := faults.Dose{"address": "new"}
-		m := readyMeter(t.Context(), t, bench, "process.kill", site, requested)
+		m := newMeterWithBaseline(t.Context(), t, bench, "process.kill", site, requested)
 		defer injectAt(t, bench, "process.kill", site, injected)()
-		return awaitReading(t, m, requested, dnsWindow, func(r reading) bool {
+		return awaitReading(t, m, requested, dnsMeasureTime, func(r reading) bool {
 			return r.Yes || strings.Contains(r.Why, "still has the address")
 		})
 	}
@@ -161,28 +161,28 @@ func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 		})
 	}
 
-	stale := readyMeter(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
+	stale := newMeterWithBaseline(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
 	heal := injectAt(t, bench, "dns.stale", firstNodeSite, nil)
 	if restart(n.Cache(), faults.Dose{}).Yes {
 		t.Error("a restart with the same address is verified")
 	}
-	awaitNotCalled(t, stale, nil, "no matching name got another address")
+	awaitNoEffect(t, stale, nil, "no matching name got another address")
 	if !restart(n.Cache(), faults.Dose{"address": "new"}).Yes {
 		t.Fatal("the new address is not verified")
 	}
-	awaitNotCalled(t, stale, nil, "made no DNS query")
+	awaitNoEffect(t, stale, nil, "made no DNS query")
 	queryAsNode(t, n, "cache")
-	awaitReading(t, stale, nil, dnsWindow, isVerified)
+	awaitReading(t, stale, nil, dnsMeasureTime, answeredYes)
 	resolves(n.Cache().FirstIP4())
 	heal()
 	awaitHealed(t, stale)
 	resolves(n.Cache().IP4())
 
-	stale = readyMeter(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
+	stale = newMeterWithBaseline(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
 	if !restart(n, faults.Dose{"address": "new"}).Yes {
 		t.Fatal("the second new address is not verified")
 	}
-	awaitReading(t, stale, nil, dnsWindow, func(r reading) bool {
+	awaitReading(t, stale, nil, dnsMeasureTime, func(r reading) bool {
 		return !r.Yes && strings.Contains(r.Why, "had the current address")
 	})
 	text, err := os.ReadFile(hosts)

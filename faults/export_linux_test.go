@@ -18,7 +18,7 @@ import (
 // A Bench gives tests access to the providers and meters of all faults on one cluster.
 type Bench struct{ *fault.Bench }
 
-func NewBench(b fault.Bed) Bench { return Bench{fault.NewBench(b, table)} }
+func NewBench(b fault.Bed) Bench { return Bench{fault.NewBench(b, mechanismTable)} }
 
 // Source returns the named provider for a kind of fault, or nil.
 func (b Bench) Source(kind, name string) fault.Provider {
@@ -85,4 +85,4 @@ func (b Bench) KeepGrowing(ctx context.Context, cleanup func(func()), n *cluster
 func DeviceOf(n *cluster.Node) (uint64, error) { return disk.DeviceOf(n) }
 
 // Table is the table of all faults, which a test can copy and extend.
-var Table = table
+var Table = mechanismTable

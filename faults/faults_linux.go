@@ -38,8 +38,8 @@ type (
 // resource limits and the configured link delays, and emits the verdicts. Faults that are started with [Nemesis.Add]
 // end when ctx ends, but the caller must still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
-	bed.Emit = serialized(bed.Emit)
-	b := fault.NewBench(bed, table).WithFixes(fix.All)
+	bed.Emit = serializeCalls(bed.Emit)
+	b := fault.NewBench(bed, mechanismTable).WithFixes(fix.All)
 	b.Played = true
 	if err := net.At(b).ApplyProfile(ctx); err != nil {
 		return nil, fmt.Errorf("apply the baseline network profile: %w", err)
@@ -48,32 +48,32 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := struct {
+	env := struct {
 		*fault.Bench
 		*trigger.Triggers
 		disk.Reach
 	}{b, trigger.New(bed.Cluster), disk.Reach{Bench: b}}
-	n := nemesis.New(ctx, at, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch)
+	n := nemesis.New(ctx, env, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch)
 	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.HasStarted})
 	return n, nil
 }
 
 // ProbePath measures the links between two endpoints, in both directions.
-func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]Path, error) {
-	return net.ProbePath(ctx, at, a, b, opt)
+func ProbePath(ctx context.Context, places Places, a, b string, opt PathOptions) ([]Path, error) {
+	return net.ProbePath(ctx, places, a, b, opt)
 }
 
 // BlockFor returns the file system that the nodes need on dedicated block devices for these faults, or "" if no fault's
 // provider acts on such a device; see [cluster.Config].
-func BlockFor(fs []plan.Fault) string { return fault.DisksFor(table, fs, true).Block }
+func BlockFor(fs []plan.Fault) string { return fault.DisksFor(mechanismTable, fs, true).Block }
 
 // Needs returns the disk setup that the nodes must start with to support these faults; see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
 	return disksFor(fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
 }
 
-func disksFor(fs []plan.Fault, slowfs bool) cluster.Disk {
-	d := fault.DisksFor(table, fs, slowfs)
+func disksFor(fs []plan.Fault, hasSlowFS bool) cluster.Disk {
+	d := fault.DisksFor(mechanismTable, fs, hasSlowFS)
 	d.Keep = disk.KeepFor(fs)
 	if slices.ContainsFunc(fs, func(f plan.Fault) bool { return f.When.OnFile() }) {
 		d = d.Watched()

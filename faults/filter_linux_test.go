@@ -56,13 +56,13 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 		}
 	}
 	for _, f := range all {
-		meters = append(meters, readyMeter(t.Context(), t, bench, f.kind, site, f.dose))
+		meters = append(meters, newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.dose))
 	}
 	for i, f := range all {
 		heals = append(heals, f.inject(t, bench, site, meters[i]))
 	}
 	for i, f := range all {
-		awaitReading(t, meters[i], f.dose, 700*time.Millisecond, reading.verified)
+		awaitReading(t, meters[i], f.dose, 700*time.Millisecond, reading.isVerified)
 	}
 	for i, heal := range heals {
 		heal()
@@ -72,7 +72,7 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 
 // subtestsOnSeparateLinks returns two functions. start runs a subtest concurrently, on a link that no other subtest is
 // using. wait waits for all these subtests.
-func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
+func subtestsOnSeparateLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
 	free := make(chan faults.Link, len(c.Nodes())*len(c.Nodes()))
 	for i, to := range c.Nodes() {
 		free <- faults.Link{From: cluster.ClientName, To: to.Name()}
@@ -91,11 +91,11 @@ func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*test
 }
 
 // The nodes listen on port 6379, so the probes of faults that filter on that port have to share it with them.
-func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
+func TestNetworkFaultsWithTrafficFiltersAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	start, wait := onOwnLinks(t, c)
+	start, wait := subtestsOnSeparateLinks(t, c)
 	defer wait()
 	start("together", func(t *testing.T, site faults.Site) {
 		verifyTogether(t, bench, site,
@@ -134,12 +134,12 @@ func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
 	verifyTogether(t, bench, site, f)
 }
 
-func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
+func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	bench.Played = true
-	start, wait := onOwnLinks(t, c)
+	start, wait := subtestsOnSeparateLinks(t, c)
 	defer wait()
 	for _, f := range []filteredFault{
 		{"net.loss", "wire", faults.Dose{"percent": 100.0, "protocol": "udp"}, "sent no UDP packets"},
@@ -147,8 +147,8 @@ func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	} {
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
 			// this meter's probes must not count as the target's traffic
-			readyMeter(t.Context(), t, bench, "net.partition", site, nil)
-			m := readyMeter(t.Context(), t, bench, f.kind, site, f.dose)
+			newMeterWithBaseline(t.Context(), t, bench, "net.partition", site, nil)
+			m := newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.dose)
 			defer f.inject(t, bench, site, nil)()
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
 				return r.Yes || run.CauseOf(r.Values) == run.NotCalled
@@ -160,7 +160,7 @@ func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	}
 	start("too much", func(t *testing.T, site faults.Site) {
 		dose := faults.Dose{"size_bytes": int64(1400)}
-		m := readyMeter(t.Context(), t, bench, "net.mtu", site, dose)
+		m := newMeterWithBaseline(t.Context(), t, bench, "net.mtu", site, dose)
 		from, _ := c.Index(site.Links[0].From)
 		to, _ := c.Index(site.Links[0].To)
 		oneByteOff := []wire.Impairment{{Partition: true, Match: wire.Filter{Above: 1399}}}
@@ -173,7 +173,7 @@ func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 
 // Unlike the probes, real TCP sends offloaded segments and reduces their size on an ICMP error. The test covers IPv4
 // and IPv6.
-func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
+func TestTCPAdaptsToASmallMTUWhenICMPErrorsAreSent(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

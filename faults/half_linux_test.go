@@ -17,17 +17,17 @@ func TestHalfADoseIsNotTheWhole(t *testing.T) {
 	for _, families := range [][]string{{"disk", "clock"}, {"process", "gc", "lock", "codec"}} {
 		t.Run(strings.Join(families, " "), func(t *testing.T) {
 			t.Parallel()
-			injectHalfIntensity(t, families...)
+			checkHalfIntensityIsNotVerified(t, families...)
 		})
 	}
 }
 
 // These meters measure CPU time, which other tests would distort.
-func TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified(t *testing.T) {
-	injectHalfIntensity(t, "cpu", "memory", "neighbour")
+func TestExclusiveCPUFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
+	checkHalfIntensityIsNotVerified(t, "cpu", "memory", "neighbour")
 }
 
-func injectHalfIntensity(t *testing.T, families ...string) {
+func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
@@ -115,9 +115,9 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 					}
 					return
 				}
-				enough := reading.decided
+				enough := reading.isConclusive
 				if tt.kind == "disk.rate" || tt.kind == "disk.iops" { // a busy host can halve the rate of one burst
-					enough = func(r reading) bool { return r.decided() && (!r.Yes || r.Values["n"].(int) >= 3) }
+					enough = func(r reading) bool { return r.isConclusive() && (!r.Yes || r.Values["n"].(int) >= 3) }
 				}
 				if r := awaitReading(t, m, tt.whole, hold, enough); r.Yes {
 					t.Errorf("verified: %s", r.Why)

@@ -44,7 +44,7 @@ func startForkingCluster(t *testing.T, onTerm ...string) *cluster.Cluster {
 }
 
 // On SIGTERM, the first node exits at once, the second exits late, and the third does not exit.
-func TestTermFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
+func TestTerminationFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
 	t.Parallel()
 	const grace, restart = 2 * time.Second, 300 * time.Millisecond
 	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
@@ -80,7 +80,7 @@ func TestTermFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
 	}
 }
 
-func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
+func TestCrashLoopOfAMultiProcessNodeCountsEachCrashOnce(t *testing.T) {
 	t.Parallel()
 	c := startForkingCluster(t, "exit")
 	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 4 * time.Second}
@@ -150,13 +150,13 @@ func TestConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
 	}
 }
 
-func TestMeterRejectsPowerLossIfTheNodeStillResponds(t *testing.T) {
+func TestNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
 	p := bench.Source("power.loss", "fuse")
 	needs.Supported(t, p.Probe(t.Context()))
-	m := readyMeter(t.Context(), t, bench, "power.loss", site, faults.Dose{})
+	m := newMeterWithBaseline(t.Context(), t, bench, "power.loss", site, faults.Dose{})
 	inj, err := p.Inject(t.Context(), site, faults.Dose{})
 	if err != nil {
 		t.Fatal(err)
@@ -175,7 +175,7 @@ func TestMeterRejectsPowerLossIfTheNodeStillResponds(t *testing.T) {
 	}
 }
 
-func TestLinkFaultIsMeasuredAcrossAPowerLoss(t *testing.T) {
+func TestNetworkDelayIsVerifiedWhileItsNodeLosesPower(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	c := startCluster(t, 2)

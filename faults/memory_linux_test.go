@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-func TestMemoryFaultsConform(t *testing.T) {
+func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -99,7 +99,7 @@ func measureOneShotFault(
 	t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose,
 ) (faults.Reading, faults.Answer) {
 	t.Helper()
-	m := readyMeter(t.Context(), t, bench, kind, site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, dose)
 	inj, err := p.Inject(t.Context(), site, dose)
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 
 // A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
 // GC pause.
-func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
+func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -95,7 +95,7 @@ func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := awaitReading(t, m, tt.dose, time.Second, reading.decided)
+			r := awaitReading(t, m, tt.dose, time.Second, reading.isConclusive)
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -108,7 +108,7 @@ func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
 }
 
 // The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
-func TestFaultsCanTargetTheCacheByName(t *testing.T) {
+func TestFaultsCanTargetTheCacheServerByName(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
 	if names := len(c.Nodes()); names != 1 || len(c.Boxes()) != 2 {
@@ -172,7 +172,7 @@ func TestInterruptedPauseResumesTheNode(t *testing.T) {
 	}
 }
 
-func TestQuickCalibratesNetworkAndDiskDelay(t *testing.T) {
+func TestQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
@@ -190,7 +190,7 @@ func TestQuickCalibratesNetworkAndDiskDelay(t *testing.T) {
 	}
 }
 
-func TestCalibrate(t *testing.T) {
+func TestCalibrateMeasuresClockOffsetAndRejectsUnknownFaults(t *testing.T) {
 	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {

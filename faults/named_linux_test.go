@@ -25,7 +25,7 @@ func awaitProgram(t *testing.T, n *cluster.Node, name string) (pid int) {
 	return pid
 }
 
-func TestKillingOneProcessSparesTheOthers(t *testing.T) {
+func TestKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	t.Parallel()
 	const other = "tail -f /dev/null & "
 	for _, tt := range []struct {
@@ -47,10 +47,10 @@ func TestKillingOneProcessSparesTheOthers(t *testing.T) {
 			spared := awaitProgram(t, n, "tail")
 			awaitProgram(t, n, "sleep")
 			dose := faults.Dose{"process": "sleep", "grace_ns": 20 * ms}
-			checkNotVerified(t, bench, tt.kind, onN1, dose, time.Millisecond, "still alive")
-			m := readyMeter(t.Context(), t, bench, tt.kind, onN1, dose)
+			checkNotVerified(t, bench, tt.kind, siteN1, dose, time.Millisecond, "still alive")
+			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, dose)
 			heal := injectOnN1(t, bench, tt.kind, "signal", dose)
-			awaitReading(t, m, dose, 100*time.Millisecond, reading.verified)
+			awaitReading(t, m, dose, 100*time.Millisecond, reading.isVerified)
 			if _, err := proc.State(spared); err != nil {
 				t.Errorf("the other process: %v", err)
 			}
@@ -64,20 +64,20 @@ func TestKillingOneProcessSparesTheOthers(t *testing.T) {
 	}
 }
 
-func TestPausingOneProcessSparesTheOthers(t *testing.T) {
+func TestPausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & wait")
 	paused := awaitProgram(t, n, "sleep")
 	for kind, provider := range map[string]string{"process.pause": "sigstop", "process.kill": "signal"} {
-		_, err := bench.Source(kind, provider).Inject(t.Context(), onN1,
+		_, err := bench.Source(kind, provider).Inject(t.Context(), siteN1,
 			faults.Dose{"process": "slep", "length_ns": ms})
 		if err == nil || !strings.Contains(err.Error(), `["sh" "sleep"]`) {
 			t.Errorf("%s of an unknown process: %v", kind, err)
 		}
 	}
 	dose := faults.Dose{"process": "sleep", "length_ns": 600 * ms}
-	m := readyMeter(t.Context(), t, bench, "process.pause", onN1, dose)
-	if r := awaitReading(t, m, dose, time.Millisecond, reading.decided); r.Yes {
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", siteN1, dose)
+	if r := awaitReading(t, m, dose, time.Millisecond, reading.isConclusive); r.Yes {
 		t.Errorf("verified without a pause: %s", r.Why)
 	}
 	heal := injectOnN1(t, bench, "process.pause", "sigstop", dose)

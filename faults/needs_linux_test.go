@@ -71,10 +71,10 @@ func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
 			cluster.Disk{Disk: slowfs, Passthrough: true, Block: cluster.BlockBare},
 		},
 	} {
-		if diff := cmp.Diff(tt.with, fault.DisksFor(table, tt.faults, true)); diff != "" {
+		if diff := cmp.Diff(tt.with, fault.DisksFor(mechanismTable, tt.faults, true)); diff != "" {
 			t.Errorf("%s: -want +got\n%s", tt.name, diff)
 		}
-		if diff := cmp.Diff(tt.without, fault.DisksFor(table, tt.faults, false)); diff != "" {
+		if diff := cmp.Diff(tt.without, fault.DisksFor(mechanismTable, tt.faults, false)); diff != "" {
 			t.Errorf("%s, without FUSE: -want +got\n%s", tt.name, diff)
 		}
 	}

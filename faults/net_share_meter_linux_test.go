@@ -11,7 +11,7 @@ import (
 
 // This test impairs a link directly on the switch, at another rate or in another way than requested. The meter must not
 // verify its fault.
-func TestPacketShareMetersRejectAWrongRateOrImpairment(t *testing.T) {
+func TestPacketLossAndCorruptionAreNotVerifiedWithAWrongRateOrEffect(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -39,7 +39,7 @@ func TestPacketShareMetersRejectAWrongRateOrImpairment(t *testing.T) {
 			if err := c.Switch().Impair(t.Context(), 0, 1, tt.imp); err != nil {
 				t.Fatal(err)
 			}
-			r := awaitReading(t, m, dose, 800*time.Millisecond, reading.decided)
+			r := awaitReading(t, m, dose, 800*time.Millisecond, reading.isConclusive)
 			if e := c.Switch().Impair(t.Context(), 0, 1, wire.Impairment{}); e != nil {
 				t.Fatal(e)
 			}

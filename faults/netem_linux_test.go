@@ -16,14 +16,14 @@ import (
 	"brownout/internal/wire"
 )
 
-var hasNetem = needs.Need{Name: "netem", Probe: func() error {
+var needsNetem = needs.Need{Name: "netem", Probe: func() error {
 	_, err := cluster.ProbeNetem(context.Background())
 	return err
 }}
 
-func TestNetemProvidersConform(t *testing.T) {
+func TestNetemFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, hasNetem)
+	needs.Host(t, needs.Root, needsNetem)
 	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	link := faults.Link{From: "n1", To: "n2"}
@@ -69,7 +69,7 @@ func TestNetemProvidersConform(t *testing.T) {
 // On one pair of endpoints, a partition takes precedence over netem, and healing the partition leaves netem in place.
 // netem and the userspace link emulator exclude each other.
 func TestNetemCoexistsWithPartitionButNotWithLinkEmulator(t *testing.T) {
-	needs.Host(t, needs.Root, hasNetem)
+	needs.Host(t, needs.Root, needsNetem)
 	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
 	s := c.Switch()
 	ctx := t.Context()

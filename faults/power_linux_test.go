@@ -15,7 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestOnlyPowerFaultsEnableTheSlowFSJournal(t *testing.T) {
+func TestOnlyPowerLossFaultsEnableTrackingOfUnsyncedWrites(t *testing.T) {
 	for _, tt := range []struct {
 		faults []plan.Fault
 		want   *faultfs.Keep

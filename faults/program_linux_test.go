@@ -34,7 +34,7 @@ func adminGet(t *testing.T, n *cluster.Node, path string, out any) {
 
 // Killing a node must not heal the faults that were injected through its admin socket: they must also apply to the
 // restarted process.
-func TestAgentFaultsSurviveAProcessRestart(t *testing.T) {
+func TestFaultsInjectedByAdminSocketSurviveAProcessRestart(t *testing.T) {
 	c := startCluster(t, 1)
 	n := c.Nodes()[0]
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -105,18 +105,18 @@ func TestVeryShortDowntimeIsVerified(t *testing.T) {
 
 // The time between two injections, in which the clock runs at its normal rate, must not count towards the measured
 // rate.
-func TestClockRateIsVerifiedInEachRepeatedInjection(t *testing.T) {
+func TestClockDriftRateIsVerifiedInEachRepeatedInjection(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"rate": 20.0}
-	m := readyMeter(t.Context(), t, bench, "clock.skew", site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, dose)
 	for range 2 {
 		inj, err := bench.Source("clock.skew", "agent").Inject(t.Context(), site, dose)
 		if err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, dose, 500*time.Millisecond, reading.verified)
+		awaitReading(t, m, dose, 500*time.Millisecond, reading.isVerified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -131,7 +131,7 @@ func TestClockSkewIsVerifiedDespiteALaterSkewOfTheSameNode(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"add_ns": 5000 * ms}
-	m := readyMeter(t.Context(), t, bench, "clock.skew", site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, dose)
 	set := func(d faults.Dose) {
 		inj, err := bench.Source("clock.skew", "agent").Inject(t.Context(), site, d)
 		if err != nil {

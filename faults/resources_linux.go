@@ -22,23 +22,23 @@ import (
 
 const (
 	// the maximum number of attempts to verify a limit; each takes a new baseline, because host noise can spoil one
-	resourceAttempts = 3
-	resourceTimeout  = 3 * time.Minute // the timeout of one attempt; a link may have a delay of a minute
+	maxResourceAttempts    = 3
+	resourceAttemptTimeout = 3 * time.Minute // the timeout of one attempt; a link may have a delay of a minute
 	// the maximum number of measurements in one attempt; they are repeated while the probe has too few samples
 	maxResourceMeasurements = 8
 	resourceRecheckInterval = time.Second // time between two checks that a resource limit is still active
 	// the number of consecutive failed checks after which a limit no longer counts as verified; a restart can fail one
 	// check
-	maxResourceMisses   = 3
+	maxFailedRechecks   = 3
 	resourceConcurrency = 3 // number of disks or sets of links that are probed concurrently
 )
 
 // A resourceCheck holds the state of verifying one resource limit or link delay.
 type resourceCheck struct {
 	fault.Resource
-	meter  fault.Meter
-	event  run.Event
-	misses int
+	meter          fault.Meter
+	event          run.Event
+	failedRechecks int
 }
 
 // verifyResources probes every resource limit and link delay, and emits the verdicts. The returned function keeps
@@ -113,7 +113,7 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 
 func (c *resourceCheck) verify(ctx context.Context) {
 	c.event = run.Event{Type: run.ResourceMeasured, Kind: c.Name, Nodes: c.Site.Names(), Requested: c.Dose}
-	for range resourceAttempts {
+	for range maxResourceAttempts {
 		r, answer, err := c.measure(ctx)
 		c.event.Measured = r.Values
 		c.event.Bit = run.BitNo
@@ -129,7 +129,7 @@ func (c *resourceCheck) verify(ctx context.Context) {
 }
 
 func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fault.Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, resourceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, resourceAttemptTimeout)
 	defer cancel()
 	if c.meter, err = c.Meter(); err != nil {
 		return r, answer, err
@@ -154,11 +154,11 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 		return
 	}
 	why := m.Undone(ctx, c.Dose)
-	c.misses++
+	c.failedRechecks++
 	if why == "" || ctx.Err() != nil {
-		c.misses = 0
+		c.failedRechecks = 0
 	}
-	if c.misses == maxResourceMisses {
+	if c.failedRechecks == maxFailedRechecks {
 		c.event.Bit = run.BitNo
 		c.event.Text = why + "; before that: " + c.event.Text
 		c.emit(b)
@@ -177,7 +177,7 @@ func emitResourceNote(b *fault.Bench, format string, args ...any) {
 }
 
 // serializeCalls wraps emit in a mutex, so that several goroutines can call it.
-func serialized(emit func(run.Event)) func(run.Event) {
+func serializeCalls(emit func(run.Event)) func(run.Event) {
 	var mu sync.Mutex
 	return func(e run.Event) {
 		mu.Lock()

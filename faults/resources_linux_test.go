@@ -16,7 +16,7 @@ import (
 )
 
 // This test also removes one limit directly in the cgroup, which the nemesis must notice.
-func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
+func TestNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
 		cfg.Disk = cluster.DiskPlain

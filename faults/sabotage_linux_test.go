@@ -17,10 +17,10 @@ func checkNotVerified(
 	t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, window time.Duration, why string,
 ) {
 	t.Helper()
-	m := readyMeter(t.Context(), t, bench, kind, site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, dose)
 	r := awaitReading(t, m, dose, window, func(r reading) bool {
 		inReason := func(one string) bool { return strings.Contains(r.Why, one) }
-		return r.Yes || (r.decided() && slices.ContainsFunc(strings.Split(why, "|"), inReason))
+		return r.Yes || (r.isConclusive() && slices.ContainsFunc(strings.Split(why, "|"), inReason))
 	})
 	if r.Yes {
 		t.Errorf("verified: %s; want no, because of %q", r.Why, why)
@@ -29,7 +29,7 @@ func checkNotVerified(
 
 // No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestHalfADoseIsNotTheWhole,
 // since a meter that rejects half of the intensity also rejects an absent fault.
-func TestCPUMemoryAndProcessMetersRejectFaultsThatWereNotInjected(t *testing.T) {
+func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -12,13 +12,13 @@ import (
 	"brownout/faults"
 )
 
-func TestOOMFaultKillsANodeSmallerThanTheAllocatingHelper(t *testing.T) {
+func TestOOMFaultKillsTheNodeEvenIfItUsesLessMemoryThanTheHelperProcess(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & sleep 600 & wait")
 	awaitProgram(t, n, "sleep")
-	m := readyMeter(t.Context(), t, bench, "memory.oom", onN1, nil)
+	m := newMeterWithBaseline(t.Context(), t, bench, "memory.oom", siteN1, nil)
 	heal := injectOnN1(t, bench, "memory.oom", "cgroup2 cgroup1", nil)
-	awaitReading(t, m, nil, 50*time.Millisecond, reading.verified)
+	awaitReading(t, m, nil, 50*time.Millisecond, reading.isVerified)
 	heal()
 }
 
@@ -35,7 +35,7 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 		{"power.loss", "cut", faults.Dose{"tail": "zeros"}, 1024, 0},
 	} {
 		supportedProvider(t, bench, tt.kind, "fuse")
-		m := readyMeter(t.Context(), t, bench, tt.kind, onN1, tt.dose)
+		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, tt.dose)
 		f, err := os.Create(filepath.Join(n.Data(), "log"))
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +50,7 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 		injected := tt.dose.Clone()
 		injected["tail"] = tt.injected
 		heal := injectOnN1(t, bench, tt.kind, "fuse", injected)
-		r := awaitReading(t, m, tt.dose, 100*time.Millisecond, reading.decided)
+		r := awaitReading(t, m, tt.dose, 100*time.Millisecond, reading.isConclusive)
 		if refused := !r.Yes && strings.Contains(r.Why, "zeros (requested"); refused != (tt.zeros == 0) {
 			t.Errorf("%+v: %s", tt, r.Why)
 		}

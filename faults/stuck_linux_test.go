@@ -36,7 +36,7 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 			}()
 			awaitBlockedDiskOp(ctx, t, n)
 			dose := faults.Dose{"length_ns": 600 * ms}
-			m := readyMeter(ctx, t, bench, "process.pause", site, dose)
+			m := newMeterWithBaseline(ctx, t, bench, "process.pause", site, dose)
 			pause, err := provider.Inject(ctx, site, dose)
 			if err != nil {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
@@ -62,12 +62,12 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 
 // The measurement's context ends while the node is still paused. The meter must wait for the node to resume, and then
 // report the whole pause.
-func TestPauseLongerThanTheMeasurementWindowIsVerified(t *testing.T) {
+func TestProcessPauseThatOutlastsTheMeasurementIsVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 800 * ms}
-	m := readyMeter(t.Context(), t, bench, "process.pause", site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", site, dose)
 	pause, err := bench.Source("process.pause", "sigstop").Inject(t.Context(), site, dose)
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestPauseLongerThanTheMeasurementWindowIsVerified(t *testing.T) {
 }
 
 // newMeterWithBaseline returns a meter that has measured its baseline. The meter is closed when the test ends.
-func readyMeter(
+func newMeterWithBaseline(
 	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose,
 ) faults.Meter {
 	t.Helper()

@@ -23,16 +23,16 @@ import (
 
 // mechanismTable holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to the
 // table of its family. The commands doctor and calibrate, and the nemesis, iterate over mechanismTable.
-var table = sortByKind(slices.Concat(
+var mechanismTable = sortByKind(slices.Concat(
 	net.Faults, disk.Faults, cpu.Faults, memory.Faults, process.Faults, clock.Faults, server.Faults, neighbour.Faults,
 	dns.Faults,
 ))
 
 func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench] {
-	place := func(m fault.Mechanism[fault.Bench]) int {
+	kindIndex := func(m fault.Mechanism[fault.Bench]) int {
 		return slices.IndexFunc(plan.Kinds, func(k plan.Kind) bool { return k.Name == m.Kind })
 	}
-	slices.SortStableFunc(rows, func(a, b fault.Mechanism[fault.Bench]) int { return cmp.Compare(place(a), place(b)) })
+	slices.SortStableFunc(rows, func(a, b fault.Mechanism[fault.Bench]) int { return cmp.Compare(kindIndex(a), kindIndex(b)) })
 	return rows
 }
 
@@ -40,17 +40,17 @@ func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Ben
 // up its mechanism in isolation and removes it again.
 func Survey(ctx context.Context) []fault.Row {
 	var rows []fault.Row
-	base := cluster.Probe(ctx)
-	for _, m := range table {
+	clusterErr := cluster.Probe(ctx)
+	for _, m := range mechanismTable {
 		row := fault.Row{Kind: m.Kind, Verdict: fault.RowUnavailable}
-		if base == nil {
+		if clusterErr == nil {
 			row = nemesis.Survey(ctx, m.Kind, fault.CandidatesOf(m, nil))
-		} else if u, ok := errors.AsType[*fault.Unsupported](base); ok {
+		} else if u, ok := errors.AsType[*fault.Unsupported](clusterErr); ok {
 			// no fault is available if this host cannot run nodes
 			row.Why = u.What + ": " + u.Why
 			row.Cure = u.Cure
 		} else {
-			row.Why = base.Error()
+			row.Why = clusterErr.Error()
 		}
 		rows = append(rows, row)
 	}
@@ -61,10 +61,10 @@ func Survey(ctx context.Context) []fault.Row {
 // name is empty. Unlike [Survey], it stops at the first provider that works, and leaves it to the caller to call
 // [cluster.Probe].
 func Supported(ctx context.Context, kind, provider string) bool {
-	i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
+	i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
 	if i < 0 {
 		return false
 	}
-	_, _, err := nemesis.Choose(ctx, kind, provider, fault.CandidatesOf(table[i], nil))
+	_, _, err := nemesis.Choose(ctx, kind, provider, fault.CandidatesOf(mechanismTable[i], nil))
 	return err == nil
 }

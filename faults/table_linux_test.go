@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestProviderNamesMatchThoseInPackagePlan(t *testing.T) {
-	for _, r := range table {
+func TestImplementedFaultProvidersMatchTheDeclaredProviderNames(t *testing.T) {
+	for _, r := range mechanismTable {
 		var names []string
 		for _, s := range r.Sources {
 			names = append(names, s.Name)
@@ -21,9 +21,9 @@ func TestProviderNamesMatchThoseInPackagePlan(t *testing.T) {
 	}
 }
 
-func TestTheTableHasARowForEveryKind(t *testing.T) {
+func TestEveryKindOfFaultHasAnImplementation(t *testing.T) {
 	var rows, kinds []string
-	for _, r := range table {
+	for _, r := range mechanismTable {
 		rows = append(rows, r.Kind)
 		if len(r.Sources) == 0 || r.Meter == nil || r.Trial.Doses == nil {
 			t.Errorf("%s: no provider, no meter or no grid", r.Kind)
@@ -39,10 +39,10 @@ func TestTheTableHasARowForEveryKind(t *testing.T) {
 
 // This test also covers the providers that have calibration settings of their own, because they do not support the
 // default intensities.
-func TestEveryProviderHasCalibrationSettings(t *testing.T) {
-	for _, m := range table {
+func TestEveryFaultProviderHasCalibrationSettings(t *testing.T) {
+	for _, m := range mechanismTable {
 		for _, s := range m.Sources {
-			trial := trialOf(m, s.Name)
+			trial := calibrationSettingsOf(m, s.Name)
 			if len(trial.Doses) == 0 || trial.Hold <= 0 {
 				t.Errorf("%s by %s is calibrated at %v, held for %v", m.Kind, s.Name, trial.Doses, trial.Hold)
 			}

@@ -48,8 +48,8 @@ func (idleTarget) Status(context.Context, *cluster.Node) (cluster.Status, error)
 	return cluster.Status{}, errors.ErrUnsupported
 }
 
-// okMain is the main function of an okTarget's nodes.
-func okMain() int {
+// okTargetMain is the main function of an okTarget's nodes.
+func okTargetMain() int {
 	l, err := net.Listen("tcp", fmt.Sprint(":", okPort))
 	for err == nil {
 		var c net.Conn
@@ -123,7 +123,7 @@ func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 		kind   string
 		signal syscall.Signal
 	}{{"process.pause", syscall.SIGSTOP}, {"process.kill", syscall.SIGKILL}} {
-		m := readyMeter(t.Context(), t, bench, half.kind, site, pause)
+		m := newMeterWithBaseline(t.Context(), t, bench, half.kind, site, pause)
 		pids, err := c.Nodes()[0].Pids()
 		if err != nil || len(pids) < 2 {
 			t.Fatalf("processes %v, %v", pids, err)
@@ -156,7 +156,7 @@ func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // a host may lack one of the freezers
 			continue
 		}
-		m := readyMeter(t.Context(), t, bench, tt.kind, site, tt.dose)
+		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, site, tt.dose)
 		inj, err := p.Inject(t.Context(), site, tt.dose)
 		if err != nil {
 			t.Fatal(err)

@@ -14,15 +14,15 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-var hasLoop = needs.Need{Name: "loop", Probe: func() error { return cluster.ProbeLoop() }}
+var needsLoopDevice = needs.Need{Name: "loop", Probe: func() error { return cluster.ProbeLoop() }}
 
 // throttleProviders maps the version of the io controller to the provider that throttles block devices. A host has only
 // one of them.
 var throttleProviders = map[int]string{1: "blkio.throttle", 2: "io.max"}
 
-func TestBlockThrottleConforms(t *testing.T) {
+func TestBlockDeviceThrottlingIsInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, hasLoop)
+	needs.Host(t, needs.Root, needsLoopDevice)
 	h, err := cgroup.Discover()
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func startLargeWriteLoad(t *testing.T, c *cluster.Cluster, node string) {
 
 // Block throttling must be unsupported if the nodes' data is not on a block device of their own, for example if it is
 // in memory.
-func TestBlockThrottleNeedsDevices(t *testing.T) {
+func TestIOThrottlingIsUnsupportedWithoutBlockDevices(t *testing.T) {
 	needs.Host(t, needs.Root)
 	bench := faults.NewBench(faults.Bed{Cluster: startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })})
 	for _, provider := range throttleProviders {

@@ -75,7 +75,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 			for i, f := range tt.faults {
 				wg.Go(func() {
 					if all {
-						awaitReading(t, meters[i], f.dose, 3*time.Second, reading.verified)
+						awaitReading(t, meters[i], f.dose, 3*time.Second, reading.isVerified)
 						return
 					}
 					// If one fault is missing, the verdicts on the others are unspecified. Check only the missing one.
@@ -90,7 +90,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 }
 
 // The faults must be verified even though the delay makes a connection's last bytes arrive long after it was cut.
-func TestResetAndHalfOpenAreVerifiedOnADelayedLink(t *testing.T) {
+func TestResetAndHalfOpenConnectionsAreVerifiedOnADelayedLink(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
@@ -121,7 +121,7 @@ func TestResetAndHalfOpenAreVerifiedOnADelayedLink(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, f.dose, 2500*time.Millisecond, reading.verified)
+		awaitReading(t, m, f.dose, 2500*time.Millisecond, reading.isVerified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
 		}

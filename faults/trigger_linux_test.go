@@ -33,7 +33,7 @@ func (stepTarget) Command(n *cluster.Node) cluster.Command {
 // stepBytes is not a multiple of the page size, so the kernel splits each write.
 const stepBytes = 9000
 
-func stepsMain(dir string) int {
+func stepTargetMain(dir string) int {
 	err := os.Mkdir(dir, 0o700)
 	log, _ := os.Create(dir + "/log")
 	for i := 1; err == nil; i++ {
@@ -53,9 +53,9 @@ func publishStep(name string) error {
 	return os.Rename(string(append(append(frame[:0], name...), ".tmp"...)), name+".snap")
 }
 
-// opsCompleted counts the file operations that have taken effect since the given start of the node's process. Each step
+// countCompletedOps counts the file operations that have taken effect since the given start of the node's process. Each step
 // has a write, a create and a rename.
-func opsCompleted(n *cluster.Node, start int) float64 {
+func countCompletedOps(n *cluster.Node, start int) float64 {
 	dir := filepath.Join(n.Dir(), "data", fmt.Sprint(start))
 	log, err := os.Stat(dir + "/log")
 	if err != nil {
@@ -93,7 +93,7 @@ func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 		call := <-held
 		time.Sleep(5 * time.Millisecond) // gives a program that is wrongly not blocked time to advance
 		if release = next; try == 0 {
-			begun = int(opsCompleted(n, 1)) + 1
+			begun = int(countCompletedOps(n, 1)) + 1
 			continue
 		}
 		begun += (kind-begun%3+3)%3 + 1 + 3*(nth-1)
@@ -101,7 +101,7 @@ func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 		if after {
 			want++
 		}
-		if got := opsCompleted(n, 1); got != float64(want) {
+		if got := countCompletedOps(n, 1); got != float64(want) {
 			t.Fatalf("try %d, %s #%d of %s, after: %t: %v operations took effect, want %d",
 				try, call.Name, nth, call.File, after, got, want)
 		}
@@ -136,7 +136,7 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 	return events
 }
 
-func TestChainedTriggersKillAtExactPointsAfterARestart(t *testing.T) {
+func TestChainedTriggersKillTheRestartedProcessAtExactOperations(t *testing.T) {
 	t.Parallel()
 	c, n := startStepCluster(t)
 	needs.Supported(t, uprobe.Probe())
@@ -156,13 +156,13 @@ func TestChainedTriggersKillAtExactPointsAfterARestart(t *testing.T) {
 			t.Errorf("%s is not verified: %s%s", id, e.Text, events[id+" trigger.expired"].Text)
 		}
 	}
-	if second, third := opsCompleted(n, 2), opsCompleted(n, 3); second != 5 || third != 11 {
+	if second, third := countCompletedOps(n, 2), countCompletedOps(n, 3); second != 5 || third != 11 {
 		t.Errorf("killed after %v and %v operations, want 5 and 11", second, third)
 	}
 	checkTriggerExpired(t, events, "f4", "faults_test.publishStep")
 }
 
-func TestExpiredFileTriggerListsSimilarCalls(t *testing.T) {
+func TestFileTriggerThatTimesOutListsSimilarCalls(t *testing.T) {
 	t.Parallel()
 	c, _ := startStepCluster(t)
 	events := runTriggeredFaults(t, c, plan.Fault{
@@ -198,7 +198,7 @@ func TestTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	}
 }
 
-func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
+func TestDiskDamageFaultChangesOnlyTheSelectedFile(t *testing.T) {
 	t.Parallel()
 	c, n := startStepCluster(t)
 	outside := filepath.Join(n.Dir(), "log")

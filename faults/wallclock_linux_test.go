@@ -29,12 +29,12 @@ func startScriptNode(t *testing.T, script string) (faults.Bench, *cluster.Node) 
 	return faults.NewBench(faults.Bed{Cluster: c}), c.Nodes()[0]
 }
 
-var onN1 = faults.Site{Nodes: []string{"n1"}}
+var siteN1 = faults.Site{Nodes: []string{"n1"}}
 
 // injectOnN1 injects a fault, and returns the function that heals it.
 func injectOnN1(t *testing.T, bench faults.Bench, kind, providers string, d faults.Dose) (heal func()) {
 	t.Helper()
-	inj, err := supportedProvider(t, bench, kind, providers).Inject(t.Context(), onN1, d)
+	inj, err := supportedProvider(t, bench, kind, providers).Inject(t.Context(), siteN1, d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,18 +82,18 @@ func TestVDSOClockSkewShiftsTheWallClockOfAnyProgram(t *testing.T) {
 	const window = 50 * time.Millisecond
 	hour := faults.Dose{"add_ns": int64(time.Hour)}
 	twoHours := faults.Dose{"add_ns": int64(2 * time.Hour)}
-	checkNotVerified(t, bench, "clock.skew", onN1, hour, window, "tolerance")
+	checkNotVerified(t, bench, "clock.skew", siteN1, hour, window, "tolerance")
 
-	m := readyMeter(t.Context(), t, bench, "clock.skew", onN1, twoHours)
+	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", siteN1, twoHours)
 	healFirst := injectOnN1(t, bench, "clock.skew", "vdso", hour)
-	if r := awaitReading(t, m, twoHours, window, reading.decided); r.Yes {
+	if r := awaitReading(t, m, twoHours, window, reading.isConclusive); r.Yes {
 		t.Errorf("half of the step was verified: %s", r.Why)
 	}
 	healSecond := injectOnN1(t, bench, "clock.skew", "vdso", hour)
 	injectOnN1(t, bench, "process.pause", "sigstop", faults.Dose{"length_ns": 10 * ms})()
 	injectOnN1(t, bench, "process.kill", "signal", nil)()
 	wantClocks(2 * time.Hour)
-	awaitReading(t, m, twoHours, window, reading.verified)
+	awaitReading(t, m, twoHours, window, reading.isVerified)
 	healFirst()
 	if _, answer, _ := m.Healed(t.Context()); answer.Yes {
 		t.Error("taken for healed with one step left")
