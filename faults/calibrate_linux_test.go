@@ -50,14 +50,14 @@ func TestCalibrationAccountsForSamplingError(t *testing.T) {
 		row            fault.Row
 		missed, unsure bool
 	}{
-		{"exact enough", fault.Row{ErrorPct: 4, SigmaPct: 2.5}, false, false},
-		{"no share", fault.Row{ErrorPct: 6}, true, false},
-		{"chance may be all of it", fault.Row{ErrorPct: -9, SigmaPct: 6}, false, true},
-		{"chance explains a part only", fault.Row{ErrorPct: -20, SigmaPct: 6}, true, false},
-		{"near by chance", fault.Row{ErrorPct: 1, SigmaPct: 6}, false, true},
-		{"a pause's own goal", fault.Row{Kind: "process.pause", ErrorPct: 20, ErrorNS: 4e6}, false, false},
-		{"beyond a pause's goal", fault.Row{Kind: "process.pause", ErrorPct: 4, ErrorNS: 8e6}, true, false},
-		{"a target that starts slowly", fault.Row{InjectNS: 150e6, InjectUpNS: 120e6}, false, false},
+		{"error within the goal", fault.Row{ErrorPct: 4, SigmaPct: 2.5}, false, false},
+		{"error above the goal, without sampling error", fault.Row{ErrorPct: 6}, true, false},
+		{"sampling error may explain the whole error", fault.Row{ErrorPct: -9, SigmaPct: 6}, false, true},
+		{"sampling error explains only part of the error", fault.Row{ErrorPct: -20, SigmaPct: 6}, true, false},
+		{"small error with a large sampling error", fault.Row{ErrorPct: 1, SigmaPct: 6}, false, true},
+		{"pause within the absolute goal for pauses", fault.Row{Kind: "process.pause", ErrorPct: 20, ErrorNS: 4e6}, false, false},
+		{"pause outside both goals for pauses", fault.Row{Kind: "process.pause", ErrorPct: 4, ErrorNS: 8e6}, true, false},
+		{"injection time is mostly the target's startup", fault.Row{InjectNS: 150e6, InjectUpNS: 120e6}, false, false},
 		{"a slow injection", fault.Row{InjectNS: 150e6, InjectUpNS: 90e6}, true, false},
 	} {
 		if m, u := tt.row.Missed(), tt.row.Unshown(); (m != "") != tt.missed || (u != "") != tt.unsure {

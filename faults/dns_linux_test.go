@@ -88,11 +88,11 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		requested, injected faults.Dose
 	}{
 		{"no delay", "dns.delay", faults.Dose{"add_ns": 5000 * ms}, nil},
-		{"half a delay", "dns.delay", faults.Dose{"add_ns": 1000 * ms}, faults.Dose{"add_ns": 500 * ms}},
+		{"half of the requested delay", "dns.delay", faults.Dose{"add_ns": 1000 * ms}, faults.Dose{"add_ns": 500 * ms}},
 		{"no error", "dns.error", faults.Dose{}, nil},
-		{"half the errors", "dns.error", faults.Dose{"percent": 90.0}, faults.Dose{"percent": 45.0}},
-		{"another error", "dns.error", faults.Dose{"error": "servfail"}, faults.Dose{"error": "nxdomain"}},
-		{"an unknown name", "dns.error", faults.Dose{"error": "nxdomain", "name": "db"}, nil},
+		{"half of the requested error rate", "dns.error", faults.Dose{"percent": 90.0}, faults.Dose{"percent": 45.0}},
+		{"different error than requested", "dns.error", faults.Dose{"error": "servfail"}, faults.Dose{"error": "nxdomain"}},
+		{"name that does not resolve without the fault either", "dns.error", faults.Dose{"error": "nxdomain", "name": "db"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, firstNodeSite, tt.requested)

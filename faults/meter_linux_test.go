@@ -59,15 +59,15 @@ func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
 		dose                 faults.Dose
 		want                 string
 	}{
-		{"a frozen process", "process.pause", "freezer2", "gc.pause", pause, "no GC pause"},
-		{"a stopped world", "gc.pause", "agent", "process.pause", pause, "no full stop"},
-		{"a slow network", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 60 * ms}, "mean hold time"},
+		{"frozen process is not a GC pause", "process.pause", "freezer2", "gc.pause", pause, "no GC pause"},
+		{"GC pause is not a process pause", "gc.pause", "agent", "process.pause", pause, "no full stop"},
+		{"network delay is not a held lock", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 60 * ms}, "mean hold time"},
 		{
-			"too short a downtime", "process.restart", "signal", "process.kill",
+			"downtime shorter than requested", "process.restart", "signal", "process.kill",
 			faults.Dose{"down_ns": 100 * ms, "restart_ns": 5000 * ms},
 			": down for",
 		},
-		{"pauses", "process.pause", "freezer2", "lock.convoy", faults.Dose{
+		{"process pauses are not a lock convoy", "process.pause", "freezer2", "lock.convoy", faults.Dose{
 			"length_ns": 40 * ms, "every_ns": 100 * ms,
 			"hold_ns": 40 * ms, "period_ns": 100 * ms,
 		}, "apply lock wait"},

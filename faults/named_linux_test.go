@@ -33,12 +33,12 @@ func TestKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 		lives              int
 		survives           bool // whether the process that is not killed must still run after the heal
 	}{
-		{"first process", "process.kill", other + "exec sleep 600", 2, true},
+		{"killed process is the node's first process", "process.kill", other + "exec sleep 600", 2, true},
 		{"ignores SIGTERM", "process.term", other + "trap '' TERM; exec sleep 600", 2, true},
-		{"supervised", "process.term", other + "while :; do sleep 600; done", 1, true},
-		{"unsupervised", "process.kill", other + "sleep 600 & wait", 2, false},
+		{"supervisor restarts the process", "process.term", other + "while :; do sleep 600; done", 1, true},
+		{"no supervisor restarts the process", "process.kill", other + "sleep 600 & wait", 2, false},
 		{
-			"cannot start beside the other", "process.kill",
+			"restart fails while the other process runs", "process.kill",
 			"kill -0 $(cat /tmp/pid) && exit 1; " + other + "echo $! > /tmp/pid; exec sleep 600", 3, false,
 		},
 	} {

@@ -23,49 +23,49 @@ func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
 		with, without cluster.Disk // the expected disks on a host with and without FUSE
 	}{
 		{
-			"none of disks",
+			"no disk fault",
 			[]plan.Fault{f("cpu.quota", "", "")},
 			cluster.Disk{Disk: cluster.DiskAny, Passthrough: true},
 			cluster.Disk{Disk: cluster.DiskAny, Passthrough: true},
 		},
 		{
-			"a neighbour writes below any disk",
+			"disk contention works on any disk",
 			[]plan.Fault{f("disk.contend", "", "")},
 			cluster.Disk{Disk: cluster.DiskAny, Passthrough: true},
 			cluster.Disk{Disk: cluster.DiskAny, Passthrough: true},
 		},
 		{
-			"a delay",
+			"delay with the default provider",
 			[]plan.Fault{f("disk.delay", "", "fsync")},
 			cluster.Disk{Disk: slowfs, Passthrough: true},
 			cluster.Disk{Disk: plain, Passthrough: true, Trap: fsync},
 		},
 		{
-			"a delay of our file system",
+			"delay by FUSE",
 			[]plan.Fault{f("disk.delay", "fuse", "fsync")},
 			cluster.Disk{Disk: slowfs, Passthrough: true},
 			cluster.Disk{Disk: slowfs, Passthrough: true},
 		},
 		{
-			"a delay by traps",
+			"delay by seccomp",
 			[]plan.Fault{f("disk.delay", "seccomp", "write")},
 			cluster.Disk{Disk: plain, Trap: []faultfs.Op{"write"}},
 			cluster.Disk{Disk: plain, Trap: []faultfs.Op{"write"}},
 		},
 		{
-			"what no trap can give",
+			"fault that seccomp cannot inject",
 			[]plan.Fault{f("disk.delay", "", "fsync"), f("disk.full", "", "")},
 			cluster.Disk{Disk: slowfs},
 			cluster.Disk{Disk: slowfs, Trap: fsync},
 		},
 		{
-			"a file system of the nodes' own, and a delay beside it",
+			"ext4 power loss together with a delay",
 			[]plan.Fault{f("disk.delay", "", "fsync"), f("power.loss", "ext4", "")},
 			cluster.Disk{Disk: plain, Trap: fsync, Loop: true},
 			cluster.Disk{Disk: plain, Trap: fsync, Loop: true},
 		},
 		{
-			"a device of the nodes' own: the first decides",
+			"first device-mapper fault chooses the file system",
 			[]plan.Fault{f("disk.error", "dm-flakey", "fsync"), f("disk.delay", "dm-delay", "fsync")},
 			cluster.Disk{Disk: slowfs, Passthrough: true, Block: cluster.BlockBare},
 			cluster.Disk{Disk: slowfs, Passthrough: true, Block: cluster.BlockBare},

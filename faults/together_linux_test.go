@@ -26,16 +26,16 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 		faults []fault
 	}{
 		{"two delays", []fault{{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}}}},
-		{"a delay and one that is none", []fault{
+		{"two delays, one not injected", []fault{
 			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}},
 			{kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
 		}},
-		{"a bad mobile link", []fault{
+		{"delay, loss and a rate limit", []fault{
 			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
 			{kind: "net.loss", dose: faults.Dose{"percent": 5.0}},
 			{kind: "net.rate", dose: faults.Dose{"limit_bits_per_s": int64(5e6), "queue_bytes": int64(256 << 10)}},
 		}},
-		{"a loss, and damage that is none", []fault{
+		{"loss, and corruption that is not injected", []fault{
 			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}},
 			{kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, notInjected: true},
 		}},
