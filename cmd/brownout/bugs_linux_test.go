@@ -41,8 +41,8 @@ var plantedBugs = []struct {
 	{"stale-term-accepted", []string{"hang", "lost acknowledged write", "lost append", "diverging appends", "stale read"}},
 }
 
-// failureLabels returns the distinct names of the failures that a run reported, such as "stale read" or "crash".
-func failureLabels(res run.Result) (out []string) {
+// reportedFailureLabels returns the distinct names of the failures that a run reported, such as "stale read" or "crash".
+func reportedFailureLabels(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
 			out = append(out, label)
@@ -68,7 +68,7 @@ func failureLabels(res run.Result) (out []string) {
 
 // The scenario of each planted bug must detect the bug, and must pass without it. With BROWNOUT_BUGS=N, each scenario
 // runs once with its bug and N times without. By default, only the fastest scenario runs, once and with its bug.
-func TestPlantedBugs(t *testing.T) {
+func TestPlantedBugsAreDetectedByTheirScenarios(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runsWithoutBug, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
@@ -81,7 +81,7 @@ func TestPlantedBugs(t *testing.T) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
 			res, took := runBugScenario(t, bug.name)
-			got := failureLabels(res)
+			got := reportedFailureLabels(res)
 			caught := slices.ContainsFunc(got, func(l string) bool { return slices.Contains(bug.labels, l) }) &&
 				(res.ExitCode == 3 || res.ExitCode == 1)
 			if !caught {
@@ -92,12 +92,12 @@ func TestPlantedBugs(t *testing.T) {
 				if res, _ := runBugScenario(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
 					passed++
 				} else {
-					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, failureLabels(res), res.Why)
+					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, reportedFailureLabels(res), res.Why)
 				}
 			}
 			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name,
 				map[bool]string{true: "yes", false: "no"}[caught],
-				strings.Join(got, ", "), detectionTime(res), took.Seconds(), passed, runsWithoutBug)
+				strings.Join(got, ", "), formatDetectionTime(res), took.Seconds(), passed, runsWithoutBug)
 		})
 	}
 	fmt.Println()
@@ -106,8 +106,8 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// detectionTime formats the time from the first operation until a violation stopped the run.
-func detectionTime(res run.Result) string {
+// formatDetectionTime formats the time from the first operation until a violation stopped the run.
+func formatDetectionTime(res run.Result) string {
 	if st := res.Stopped; st != nil {
 		return fmt.Sprintf("%.2f s", float64(st.Returned+st.StoppedIn)/1e9)
 	}
@@ -118,7 +118,7 @@ func detectionTime(res run.Result) string {
 func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()
-	stdout, stderr, _ := brownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
+	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
 		args...)...)
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {

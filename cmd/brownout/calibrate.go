@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-func calibrateCommand() *cobra.Command {
+func newCalibrateCommand() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "calibrate [FAMILY...|all]",
@@ -12,7 +12,7 @@ requested and the measured values. One fault family takes up to four minutes,
 all of them about ten. "brownout doctor" is a ten-second version. -o md prints
 a Markdown page.`,
 		Example: "  sudo brownout calibrate disk net\n  sudo brownout calibrate all -o md",
-		RunE:    func(cmd *cobra.Command, args []string) error { return calibrate(cmd.Context(), args, format) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return runCalibrate(cmd.Context(), args, format) },
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text, json or md")
 	return cmd

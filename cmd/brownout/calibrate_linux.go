@@ -22,7 +22,7 @@ import (
 
 // runCalibrate implements "brownout calibrate". It injects the faults of the given families, such as "disk", and prints
 // the requested and the measured intensity of each.
-func calibrate(ctx context.Context, families []string, format string) error {
+func runCalibrate(ctx context.Context, families []string, format string) error {
 	markdown := format == "md"
 	if markdown {
 		format = "text"
@@ -31,7 +31,7 @@ func calibrate(ctx context.Context, families []string, format string) error {
 	if err != nil {
 		return err
 	}
-	if err := needRoot("calibrate"); err != nil {
+	if err := requireRoot("calibrate"); err != nil {
 		return err
 	}
 	if slices.Contains(families, "all") {
@@ -45,7 +45,7 @@ func calibrate(ctx context.Context, families []string, format string) error {
 	}
 	switch {
 	case o.json:
-		return errors.Join(err, o.print(rows))
+		return errors.Join(err, o.printJSON(rows))
 	case markdown && err != nil: // do not generate a page from incomplete results
 		return err
 	case markdown:
@@ -76,11 +76,11 @@ func formatErrorPct(r faults.Row) string {
 
 // formatStepTime formats ns, the time in nanoseconds that injecting or healing a fault took. If that step also started
 // the store, startupNS is the part of ns that the store took to start, and it is shown separately after a "+".
-func formatStepTime(ns, up int64) string {
-	if up == 0 {
+func formatStepTime(ns, startupNS int64) string {
+	if startupNS == 0 {
 		return formatMillis(ns)
 	}
-	return formatMillis(ns-up) + " + " + formatMillis(up)
+	return formatMillis(ns-startupNS) + " + " + formatMillis(startupNS)
 }
 
 // loadAverage returns the one-minute load average, or "?" if it cannot be read.

@@ -28,17 +28,17 @@ import (
 
 type checkOptions struct {
 	output        string
-	budget        judge.Options
+	judgeOptions  judge.Options
 	format, model string
-	init          string
+	initialValue  string
 	isolation     string
 	explainDir    string                // output directory for the diagrams of conflicts
 	history       historyformat.Options // parsed from the flags format, model, init and isolation
 	details       bool
-	assume        []string
+	assumptions   []string
 }
 
-func checkCommand() *cobra.Command {
+func newCheckCommand() *cobra.Command {
 	var opt checkOptions
 	cmd := &cobra.Command{
 		Use:   "check RUN|HISTORY...",
@@ -64,7 +64,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
   brownout check store/latest/history.edn --explain conflicts
   brownout check history.edn --isolation snapshot-isolation
   brownout check - < history.jsonl`,
-		Args: usageArgs(cobra.MinimumNArgs(1)),
+		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if opt.history.Format, err = historyformat.ParseFormat(opt.format); err != nil {
@@ -73,7 +73,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 			if opt.history.Model, err = historyformat.ParseModel(opt.model); err != nil {
 				return &usageError{fmt.Errorf("--%w", err)}
 			}
-			if opt.budget.Assume, err = judge.ParseAssumptions(opt.assume); err != nil {
+			if opt.judgeOptions.Assume, err = judge.ParseAssumptions(opt.assumptions); err != nil {
 				return &usageError{err}
 			}
 			if cmd.Flags().Changed("isolation") {
@@ -82,15 +82,15 @@ With several files, the precedence is 2, 3, 4, 0.`,
 				}
 			}
 			if cmd.Flags().Changed("init") {
-				opt.history.Init = &opt.init
+				opt.history.Init = &opt.initialValue
 			}
-			return check(cmd.Context(), args, opt)
+			return runCheck(cmd.Context(), args, opt)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the consistency object)")
-	detailsFlag(cmd, &opt.details)
-	f.DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
+	addDetailsFlag(cmd, &opt.details)
+	f.DurationVar(&opt.judgeOptions.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
 	f.StringVar(&opt.format, "format", "",
 		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
 	f.StringVar(&opt.model, "model", "",
@@ -99,28 +99,28 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	f.StringVar(&opt.isolation, "isolation", "",
 		"isolation `level` of list-append transactions: read-uncommitted, read-committed, snapshot-isolation, "+
 			"serializable (default) or strict-serializable")
-	f.StringSliceVar(&opt.assume, "assume", nil,
+	f.StringSliceVar(&opt.assumptions, "assume", nil,
 		"`facts` that a history does not record: no-faults, consecutive-revisions, all-compactions, negative-balances")
 	f.StringVar(&opt.explainDir, "explain", "",
 		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if "+
 			"there are several")
-	f.StringVar(&opt.init, "init", "", "initial value of a cas-register (nil for none), or total of a bank")
+	f.StringVar(&opt.initialValue, "init", "", "initial value of a cas-register (nil for none), or total of a bank")
 	return cmd
 }
 
 // runCheck implements "brownout check". It checks each run or history in args, and continues after an input that cannot
 // be read.
-func check(ctx context.Context, args []string, opt checkOptions) error {
+func runCheck(ctx context.Context, args []string, opt checkOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
 	o.term.Details = opt.details
-	onlyChecking.Store(true)
+	onlyCheckingFiles.Store(true)
 	checker.LimitMemory()
 	var sources []historyformat.Source
 	for _, arg := range args {
-		sources = append(sources, sourcesOf(arg, opt.history.Format)...)
+		sources = append(sources, expandHistorySources(arg, opt.history.Format)...)
 	}
 	var all []checkResult
 	explainRoot := opt.explainDir
@@ -128,17 +128,17 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		if explainRoot != "" && len(sources) > 1 { // each input gets its own subdirectory
 			opt.explainDir = filepath.Join(explainRoot, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		result, err := callInterruptibly(ctx, interruptGrace,
+		result, err := callInterruptibly(ctx, interruptGracePeriod,
 			func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
 		if err != nil {
-			fmt.Fprintln(o.diag, "brownout:", plainErrorMessage(err))
+			fmt.Fprintln(o.errOut, "brownout:", plainErrorMessage(err))
 			if i == len(sources)-1 {
-				fmt.Fprintln(o.diag, "See: brownout check --help")
+				fmt.Fprintln(o.errOut, "See: brownout check --help")
 			}
-			result = checkResult{code: exitUsage}
+			result = checkResult{exitCode: exitUsage}
 		}
 		result.name = src.Path
 		all = append(all, result)
@@ -149,7 +149,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 // A checkResult is the outcome of checking one run or history.
 type checkResult struct {
 	name, reason string
-	code         int  // exit code for this input alone
+	exitCode     int  // exit code for this input alone
 	printed      bool // whether the verdict of this input has already been printed
 }
 
@@ -158,7 +158,7 @@ type checkResult struct {
 func concludeChecks(o *output, all []checkResult) error {
 	worst := all[0]
 	for _, result := range all {
-		if suite.WorstCode(worst.code, result.code) != worst.code {
+		if suite.WorstCode(worst.exitCode, result.exitCode) != worst.exitCode {
 			worst = result
 		}
 	}
@@ -166,30 +166,30 @@ func concludeChecks(o *output, all []checkResult) error {
 	subject := worst.name
 	reason := cmp.Or(worst.reason, "cannot be read")
 	for _, v := range []run.Verdict{run.Pass, run.Fail, run.Violation, run.Inconclusive} {
-		if v.ExitCode() == worst.code {
+		if v.ExitCode() == worst.exitCode {
 			verdict = string(v)
 		}
 	}
 	if len(all) > 1 {
 		subject = fmt.Sprint(len(all), " inputs")
 		reason = worst.name + ": " + reason
-		if worst.code == 0 {
+		if worst.exitCode == 0 {
 			reason = "every check passed"
 		}
 	}
-	if !o.json && worst.code != exitUsage && (len(all) > 1 || !worst.printed) {
-		_ = o.term.Conclusion(o.out, verdict, subject, worst.code, reason) // stdoutFile records write errors
-	} else if len(all) > 1 && worst.code == exitUsage {
-		_ = text.Terminal{}.Conclusion(o.diag, verdict, subject, worst.code, reason)
+	if !o.json && worst.exitCode != exitUsage && (len(all) > 1 || !worst.printed) {
+		_ = o.term.Conclusion(o.out, verdict, subject, worst.exitCode, reason) // trackedStdout records write errors
+	} else if len(all) > 1 && worst.exitCode == exitUsage {
+		_ = text.Terminal{}.Conclusion(o.errOut, verdict, subject, worst.exitCode, reason)
 	}
-	if worst.code != 0 {
-		return &silentError{worst.code}
+	if worst.exitCode != 0 {
+		return &silentError{worst.exitCode}
 	}
 	return nil
 }
 
-// interruptGrace is how long an interrupted check may take to return, so that it leaves no file half written.
-const interruptGrace = 300 * time.Millisecond
+// interruptGracePeriod is how long an interrupted check may take to return, so that it leaves no file half written.
+const interruptGracePeriod = 300 * time.Millisecond
 
 // callInterruptibly calls do and returns its result. Once ctx has ended, it waits for at most grace, because a check
 // can compute for a long time without polling ctx, for example while it sorts ten million operations.
@@ -216,7 +216,7 @@ func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func(
 
 // expandHistorySources returns the histories in arg if arg is another tool's output directory, and otherwise arg
 // itself.
-func sourcesOf(arg string, format historyformat.Format) []historyformat.Source {
+func expandHistorySources(arg string, format historyformat.Format) []historyformat.Source {
 	found, err := historyformat.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
 		return []historyformat.Source{{Path: arg, Err: err}}
@@ -236,14 +236,14 @@ func checkSource(ctx context.Context, o *output, src historyformat.Source, opt c
 	case src.Err != nil:
 		return checkResult{}, src.Err
 	case src.Clients == nil:
-		return checkOne(ctx, o, src.Path, opt)
+		return checkRunOrHistory(ctx, o, src.Path, opt)
 	}
 	r, locate, err := src.JoinClients()
 	if err != nil {
 		return checkResult{}, err
 	}
 	opt.history.Format = historyformat.Etcd
-	c, err := judge.History(ctx, r, opt.history, opt.budget)
+	c, err := judge.History(ctx, r, opt.history, opt.judgeOptions)
 	if err != nil {
 		return checkResult{}, withFilePosition(locate(err))
 	}
@@ -251,7 +251,7 @@ func checkSource(ctx context.Context, o *output, src historyformat.Source, opt c
 }
 
 // checkRunOrHistory checks one input: stdin if arg is "-", a history file, or a run.
-func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (checkResult, error) {
+func checkRunOrHistory(ctx context.Context, o *output, arg string, opt checkOptions) (checkResult, error) {
 	if arg == "-" {
 		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
 	}
@@ -283,26 +283,26 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 	if opt.history != (historyformat.Options{}) {
 		return checkResult{}, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
 	}
-	if opt.assume != nil {
+	if opt.assumptions != nil {
 		return checkResult{}, fmt.Errorf("%s is a run: --assume applies only to history files", arg)
 	}
-	res, err := runner.Judge(ctx, dir, opt.budget)
+	res, err := runner.Judge(ctx, dir, opt.judgeOptions)
 	if err != nil {
 		return checkResult{}, err
 	}
-	writeExplanations(o, opt, res.Consistency, res.Faults)
-	result := checkResult{reason: res.Why, code: res.ExitCode, printed: true}
+	writeConflictDiagrams(o, opt, res.Consistency, res.Faults)
+	result := checkResult{reason: res.Why, exitCode: res.ExitCode, printed: true}
 	if o.json {
-		return result, o.print(res.Consistency)
+		return result, o.printJSON(res.Consistency)
 	}
 	return result, o.printResult(res, dir)
 }
 
 // checkHistory checks the history in f and prints the result. path is the name of the file in messages.
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (checkResult, error) {
-	r := newReadProgress(o, f, path)
-	c, err := judge.History(ctx, r, opt.history, opt.budget)
-	r.done()
+	r := newProgressReader(o, f, path)
+	c, err := judge.History(ctx, r, opt.history, opt.judgeOptions)
+	r.close()
 	if err == nil && filepath.Base(path) == run.HistoryFile {
 		err = judge.Whole(run.FS(filepath.Dir(path)), c.Ops)
 	}
@@ -314,14 +314,14 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 
 // concludeHistory prints the result of checking a history, and returns its outcome.
 func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (checkResult, error) {
-	result := checkResult{reason: text.HistoryReason(c), code: judge.ConsistencyVerdict(c).ExitCode()}
+	result := checkResult{reason: text.HistoryReason(c), exitCode: judge.ConsistencyVerdict(c).ExitCode()}
 	c.File = path
-	writeExplanations(o, opt, c, nil)
+	writeConflictDiagrams(o, opt, c, nil)
 	if o.json {
-		return result, o.print(c)
+		return result, o.printJSON(c)
 	}
 	err := o.term.History(o.out, path, c)
-	if err == nil && result.code == 0 && c.Format == string(historyformat.Etcd) {
+	if err == nil && result.exitCode == 0 && c.Format == string(historyformat.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
 	return result, err
@@ -329,12 +329,12 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 
 // writeConflictDiagrams writes diagrams of the consistency violations if --explain is set. A failure to write them does
 // not change the verdict.
-func writeExplanations(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
+func writeConflictDiagrams(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
 	if opt.explainDir == "" {
 		return
 	}
 	if err := text.Violations(opt.explainDir, c, faults); err != nil {
-		fmt.Fprintln(o.diag, "brownout: --explain:", err)
+		fmt.Fprintln(o.errOut, "brownout: --explain:", err)
 	}
 }
 
@@ -347,29 +347,29 @@ func withFilePosition(path string, err error) error {
 }
 
 // A progressReader is a reader that shows on a terminal how much of a file has been read and checked.
-type readProgress struct {
+type progressReader struct {
 	r               io.Reader
 	o               *output
 	name            string
 	size, bytesRead int64
-	began           time.Time
+	startTime       time.Time
 	mu              sync.Mutex
 	stop            chan struct{}
-	redrawing       sync.WaitGroup
+	redrawWG        sync.WaitGroup
 }
 
-func newReadProgress(o *output, f *os.File, name string) *readProgress {
-	r := &readProgress{r: f, o: o, name: filepath.Base(name), began: time.Now(), stop: make(chan struct{})}
+func newProgressReader(o *output, f *os.File, name string) *progressReader {
+	r := &progressReader{r: f, o: o, name: filepath.Base(name), startTime: time.Now(), stop: make(chan struct{})}
 	if st, err := f.Stat(); err == nil {
 		r.size = st.Size()
 	}
-	if o.tty {
-		r.redrawing.Go(r.redrawLoop)
+	if o.canRedraw {
+		r.redrawWG.Go(r.redrawLoop)
 	}
 	return r
 }
 
-func (r *readProgress) Read(b []byte) (int, error) {
+func (r *progressReader) Read(b []byte) (int, error) {
 	n, err := r.r.Read(b)
 	r.mu.Lock()
 	r.bytesRead += int64(n)
@@ -378,9 +378,9 @@ func (r *readProgress) Read(b []byte) (int, error) {
 }
 
 // Size returns the size of the file in bytes, or 0 if it is not a regular file.
-func (r *readProgress) Size() int64 { return r.size }
+func (r *progressReader) Size() int64 { return r.size }
 
-func (r *readProgress) redrawLoop() {
+func (r *progressReader) redrawLoop() {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -396,12 +396,12 @@ func (r *readProgress) redrawLoop() {
 			what = fmt.Sprintf("reading %d%%", 100*r.bytesRead/r.size)
 		}
 		r.mu.Unlock()
-		r.o.redraw(fmt.Sprintf("%s: %s, %s", r.name, what, time.Since(r.began).Round(time.Second)))
+		r.o.redraw(fmt.Sprintf("%s: %s, %s", r.name, what, time.Since(r.startTime).Round(time.Second)))
 	}
 }
 
 // close stops redrawing the progress line and erases it.
-func (r *readProgress) done() {
+func (r *progressReader) close() {
 	close(r.stop)
-	r.redrawing.Wait()
+	r.redrawWG.Wait()
 }

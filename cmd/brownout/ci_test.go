@@ -26,14 +26,14 @@ mkdir -p "$last" && echo '<testsuites/>' >"$last/junit.xml"; exit "$(cat code)"`
 	"make": "", "git": "",
 }
 
-// A fakeRunner is the working directory of a CI job in which brownout exits with a given code.
-type fakeRunner struct {
+// A fakeCIJob is the working directory of a CI job in which brownout exits with a given code.
+type fakeCIJob struct {
 	t   *testing.T
 	dir string
 }
 
-func newFakeRunner(t *testing.T, code int) fakeRunner {
-	r := fakeRunner{t, t.TempDir()}
+func newFakeCIJob(t *testing.T, code int) fakeCIJob {
+	r := fakeCIJob{t, t.TempDir()}
 	files := map[string]string{"code": fmt.Sprintln(code)}
 	for name, script := range fakeTools {
 		files[name] = "#!/bin/sh\n" + script + "\n"
@@ -47,7 +47,7 @@ func newFakeRunner(t *testing.T, code int) fakeRunner {
 }
 
 // run runs a script and returns its exit code.
-func (r fakeRunner) run(script string, env ...string) int {
+func (r fakeCIJob) run(script string, env ...string) int {
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
 	cmd.Dir = r.dir
 	cmd.Env = append(os.Environ(), append(env, "PATH="+r.dir+":"+os.Getenv("PATH"), "GITHUB_OUTPUT=outputs")...)
@@ -57,7 +57,7 @@ func (r fakeRunner) run(script string, env ...string) int {
 	return cmd.ProcessState.ExitCode()
 }
 
-func (r fakeRunner) read(name string) string {
+func (r fakeCIJob) readFile(name string) string {
 	b, err := os.ReadFile(filepath.Join(r.dir, name))
 	if err != nil {
 		r.t.Error(err)
@@ -65,9 +65,9 @@ func (r fakeRunner) read(name string) string {
 	return string(b)
 }
 
-// checkCalls fails the test if the job used a command or flag that brownout does not have.
-func (r fakeRunner) checkCalls() {
-	for call := range strings.Lines(r.read("calls")) {
+// checkBrownoutCalls fails the test if the job used a command or flag that brownout does not have.
+func (r fakeCIJob) checkBrownoutCalls() {
+	for call := range strings.Lines(r.readFile("calls")) {
 		if err := checkCommandExists(strings.Fields(call)); err != nil {
 			r.t.Errorf("brownout %s: %v", call, err)
 		}
@@ -83,7 +83,7 @@ func unmarshalYAML(t *testing.T, text string, v any) {
 
 // The test runs the step of action.yml that calls "brownout test", with the inputs of the example in
 // docs/automate/ci.md. Package citest tests the other steps.
-func TestGitHubAction(t *testing.T) {
+func TestGitHubActionPassesOnExitCodeAndLibraryPaths(t *testing.T) {
 	type step struct {
 		ID, Run   string
 		Env, With map[string]string
@@ -114,7 +114,7 @@ func TestGitHubAction(t *testing.T) {
 		inconclusive string
 		want         int
 	}{{0, "", 0}, {1, "warn", 1}, {3, "warn", 3}, {4, "", 4}, {4, "warn", 0}, {5, "warn", 5}} {
-		r, with := newFakeRunner(t, tt.code), maps.Clone(example)
+		r, with := newFakeCIJob(t, tt.code), maps.Clone(example)
 		with["inconclusive"] = tt.inconclusive
 		env := []string{
 			"PYTHONPATH=my lib\n$x", "LD_LIBRARY_PATH=/opt/lib",
@@ -126,19 +126,19 @@ func TestGitHubAction(t *testing.T) {
 			}
 		}
 		got := r.run(test.Run, env...)
-		if env := r.read("environment"); env != "my lib\n$x,/opt/lib" {
+		if env := r.readFile("environment"); env != "my lib\n$x,/opt/lib" {
 			t.Errorf("of the variables that sudo drops, brownout got %q", env)
 		}
-		outputs := r.read("outputs")
+		outputs := r.readFile("outputs")
 		if got != tt.want || !strings.HasSuffix(outputs, fmt.Sprintf("exit-code=%d\n", tt.code)) {
 			t.Errorf("%+v: the job exits %d with outputs %q", tt, got, outputs)
 		}
-		r.checkCalls()
+		r.checkBrownoutCalls()
 	}
 }
 
 // The test runs the script of the GitLab example in docs/automate/ci.md.
-func TestGitLabJob(t *testing.T) {
+func TestGitLabExampleJobKeepsExitCodeAndHasJUnitReport(t *testing.T) {
 	var jobs map[string]struct {
 		Script    []string
 		Artifacts struct{ Reports struct{ JUnit string } }
@@ -146,10 +146,10 @@ func TestGitLabJob(t *testing.T) {
 	unmarshalYAML(t, codeBlocks(t, "docs/automate/ci.md", "yaml")[1], &jobs)
 	job := jobs["brownout"]
 	for _, code := range []int{0, 1, 4} {
-		r := newFakeRunner(t, code)
-		if got := r.run(strings.Join(job.Script, "\n")); got != code || r.read(job.Artifacts.Reports.JUnit) == "" {
+		r := newFakeCIJob(t, code)
+		if got := r.run(strings.Join(job.Script, "\n")); got != code || r.readFile(job.Artifacts.Reports.JUnit) == "" {
 			t.Errorf("brownout exits %d: the job exits %d, or has no report", code, got)
 		}
-		r.checkCalls()
+		r.checkBrownoutCalls()
 	}
 }

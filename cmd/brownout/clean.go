@@ -2,14 +2,14 @@ package main
 
 import "github.com/spf13/cobra"
 
-func cleanCommand() *cobra.Command {
+func newCleanCommand() *cobra.Command {
 	var format string
 	var dry, all bool
 	cmd := &cobra.Command{
 		Use:   "clean",
 		Short: "Remove what a killed run left behind on this host (root)",
-		Args:  usageArgs(cobra.NoArgs),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return clean(cmd.Context(), format, dry, all) },
+		Args:  withUsageHint(cobra.NoArgs),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return runClean(cmd.Context(), format, dry, all) },
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	cmd.Flags().BoolVarP(&dry, "dry-run", "n", false, "only list what would be removed")

@@ -11,12 +11,12 @@ import (
 
 // runClean implements "brownout clean". It removes the host resources that killed runs left behind, or only lists them
 // if dry is set. If all is set, it includes the resources of runs that are still active.
-func clean(ctx context.Context, format string, dry, all bool) error {
+func runClean(ctx context.Context, format string, dry, all bool) error {
 	o, err := newOutput(format)
 	if err != nil {
 		return err
 	}
-	if err := needRoot("clean"); err != nil {
+	if err := requireRoot("clean"); err != nil {
 		return err
 	}
 	found, err := undo.Find(ctx, all)
@@ -24,12 +24,12 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 		found, err = undo.Sweep(ctx, all)
 	}
 	if !dry {
-		removed, imageErr := cleanImages()
+		removed, imageErr := removePartialImages()
 		found = append(found, removed...)
 		err = errors.Join(err, imageErr)
 	}
 	if o.json {
-		return errors.Join(err, o.print(found))
+		return errors.Join(err, o.printJSON(found))
 	}
 	for _, r := range found {
 		fmt.Fprintf(o.out, "%s %s\n", r.Kind, r.Name)
@@ -38,13 +38,13 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 		return err
 	}
 	if len(found) == 0 {
-		fmt.Fprintln(o.diag, "nothing left behind on this host")
+		fmt.Fprintln(o.errOut, "nothing left behind on this host")
 	}
 	return nil
 }
 
 // removePartialImages removes the container images that a killed run left half unpacked.
-func cleanImages() (removed []undo.Record, err error) {
+func removePartialImages() (removed []undo.Record, err error) {
 	cache, err := image.DefaultCache()
 	if err != nil {
 		return nil, err

@@ -22,14 +22,14 @@ import (
 
 type compareOptions struct {
 	pairs.Options
-	output, out, target string
-	nodes               int
-	seed                uint64
-	timeLimit           time.Duration
-	github, dryRun      bool
+	output, outDir, target string
+	nodes                  int
+	seed                   uint64
+	timeLimit              time.Duration
+	github, dryRun         bool
 }
 
-func compareCommand() *cobra.Command {
+func newCompareCommand() *cobra.Command {
 	var opt compareOptions
 	cmd := &cobra.Command{
 		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare DIR",
@@ -47,7 +47,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 		Example: `  brownout compare --a target.config.codec=json --b target.config.codec=binary
   brownout compare --b target.config.log=bolt --gate 'p50(put) during f1 < +10%' --for 5m quickstart
   brownout compare latest~1 latest`,
-		Args: usageArgs(cobra.MaximumNArgs(2)),
+		Args: withUsageHint(cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.Version = version
 			if !cmd.Flags().Changed("github") {
@@ -66,10 +66,10 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 			if err != nil {
 				return err
 			}
-			if err := checkCompareOut(opt.out, args); err != nil {
+			if err := checkCompareOutputDir(opt.outDir, args); err != nil {
 				return &usageError{err}
 			}
-			if opt.dryRun && (len(args) == 2 || (len(args) == 1 && isComparison(args[0]))) {
+			if opt.dryRun && (len(args) == 2 || (len(args) == 1 && isComparisonDir(args[0]))) {
 				return &usageError{errors.New("--dry-run needs a scenario; comparing stored results starts nothing")}
 			}
 			switch len(args) {
@@ -82,12 +82,12 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 			case 2:
 				return compareRuns(cmd.Context(), o, args, opt)
 			}
-			if isComparison(args[0]) {
+			if isComparisonDir(args[0]) {
 				e, err := compare.Read(run.FS(args[0]))
 				if err != nil {
 					return &usageError{fmt.Errorf("%s: %w", args[0], err)}
 				}
-				return opt.showExperiment(o, e, args[0])
+				return opt.printComparison(o, e, args[0])
 			}
 			return compareTargets(cmd.Context(), o, args[0], opt)
 		},
@@ -106,7 +106,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair; each later pair adds 1")
-	f.StringVar(&opt.out, "out", "", "directory for the runs, compare.html and junit.xml (default: below runs)")
+	f.StringVar(&opt.outDir, "out", "", "directory for the runs, compare.html and junit.xml (default: below runs)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate and print the comparison without starting anything")
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
@@ -114,13 +114,13 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	return cmd
 }
 
-// checkCompareOut rejects an output directory whose files a comparison would overwrite.
-func checkCompareOut(out string, args []string) error {
-	if out == "" || (len(args) == 1 && filepath.Clean(args[0]) == filepath.Clean(out) && isComparison(out)) {
+// checkCompareOutputDir rejects an output directory whose files a comparison would overwrite.
+func checkCompareOutputDir(out string, args []string) error {
+	if out == "" || (len(args) == 1 && filepath.Clean(args[0]) == filepath.Clean(out) && isComparisonDir(out)) {
 		return nil
 	}
 	switch {
-	case isComparison(out):
+	case isComparisonDir(out):
 		return fmt.Errorf("--out %s: the directory already holds a comparison; choose another one", out)
 	case run.Is(run.FS(out)):
 		return fmt.Errorf("--out %s: the directory holds a run; choose another one", out)
@@ -129,7 +129,7 @@ func checkCompareOut(out string, args []string) error {
 }
 
 // isComparisonDir reports whether dir holds the stored results of "brownout compare".
-func isComparison(dir string) bool {
+func isComparisonDir(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, compare.File))
 	return err == nil
 }
@@ -150,26 +150,26 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 		return &usageError{err}
 	}
 	if outline.Same {
-		fmt.Fprintf(o.diag, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
+		fmt.Fprintf(o.errOut, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
 			noDifferenceMessage)
 	}
 	if opt.dryRun && o.json {
-		return o.print(outline)
+		return o.printJSON(outline)
 	}
 	if opt.dryRun {
 		return outline.Text(o.out)
 	}
-	dir, err := opt.compare(ctx, o.diag, e, scenario)
+	dir, err := opt.runPairs(ctx, o.errOut, e, scenario)
 	if len(e.Pairs) == 0 {
 		return err
 	}
-	fmt.Fprintln(o.diag)
-	return cmp.Or(err, opt.showExperiment(o, e, dir))
+	fmt.Fprintln(o.errOut)
+	return cmp.Or(err, opt.printComparison(o, e, dir))
 }
 
-// showExperiment prints the comparison that is stored in dir. It returns a verdict other than pass as an error.
-func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir string) error {
-	if err := opt.show(o, e, e.Report(dir), dir); err != nil || e.ExitCode == 0 {
+// printComparison prints the comparison that is stored in dir. It returns a verdict other than pass as an error.
+func (opt compareOptions) printComparison(o *output, e *compare.Experiment, dir string) error {
+	if err := opt.printReport(o, e, e.Report(dir), dir); err != nil || e.ExitCode == 0 {
 		return err
 	}
 	return &verdictError{e.Verdict}
@@ -178,8 +178,8 @@ func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir s
 // printReport prints the report r, or prints doc instead if the output is JSON. It also writes the report's files into
 // the --out directory or, by default, into dir. If dir is not writable, it only prints a warning, because users without
 // root can view stored results.
-func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string) error {
-	dir = cmp.Or(opt.out, dir)
+func (opt compareOptions) printReport(o *output, doc any, r *compare.Report, dir string) error {
+	dir = cmp.Or(opt.outDir, dir)
 	footer := []string{
 		"Page       " + filepath.Join(dir, compare.PageFile),
 		"JUnit      " + filepath.Join(dir, compare.JUnitFile),
@@ -187,8 +187,8 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 	writeErr := r.WriteFiles(dir)
 	if writeErr != nil {
 		footer = nil
-		if opt.out == "" {
-			fmt.Fprintf(o.diag, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
+		if opt.outDir == "" {
+			fmt.Fprintf(o.errOut, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
 				writeErr)
 			writeErr = nil
 		}
@@ -196,7 +196,7 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 	if opt.github {
 		annotations := o.out
 		if o.json {
-			annotations = o.diag
+			annotations = o.errOut
 		}
 		writeErr = errors.Join(writeErr, r.GitHub(annotations))
 		if file := os.Getenv("GITHUB_STEP_SUMMARY"); file != "" {
@@ -204,20 +204,20 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 		}
 	}
 	if o.json {
-		return errors.Join(o.print(doc), writeErr)
+		return errors.Join(o.printJSON(doc), writeErr)
 	}
 	return errors.Join(r.Text(o.out, footer...), writeErr)
 }
 
 // runPairs runs the scenario on both configurations, one pair of runs at a time, until the result is conclusive or the
 // time is up. It stores the results even after an error, and returns their directory.
-func (opt compareOptions) compare(
+func (opt compareOptions) runPairs(
 	ctx context.Context, diag io.Writer, e *compare.Experiment, scenario string,
 ) (dir string, err error) {
 	if err := runner.NeedRoot("compare"); err != nil {
 		return "", err
 	}
-	dir = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
+	dir = cmp.Or(opt.outDir, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return "", &usageError{err}
 	}

@@ -11,12 +11,12 @@ import (
 
 // The test makes two pairs of runs, which is the minimum for a confidence interval. The measurements depend on the
 // host, but "brownout check" must be able to reproduce the verdict of each run.
-func TestCompareRunsPairsAndStoresResults(t *testing.T) {
+func TestCompareCommandMeasuresAddedDelayAndStoresResults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir := t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "compare", "--pairs", "2", "--out", "c", "-o", "json",
+	stdout, stderr, code := runBrownoutIn(t, dir, "compare", "--pairs", "2", "--out", "c", "-o", "json",
 		"--set", "timeline.baseline=2s", "--set", "workload.load.rate=200/s", "--b", "network.delay=20ms")
 	var e compare.Experiment
 	if err := json.Unmarshal([]byte(stdout), &e); err != nil {
@@ -32,16 +32,16 @@ func TestCompareRunsPairsAndStoresResults(t *testing.T) {
 	}
 	for _, p := range e.Pairs {
 		for _, arm := range []compare.Arm{p.A, p.B} {
-			if out, stderr, code := brownoutIn(t, dir, "check",
+			if out, stderr, code := runBrownoutIn(t, dir, "check",
 				filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
 				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, stderr)
 			}
 		}
 	}
-	if again, _, code := brownoutIn(t, dir, "compare", "c", "-o", "json"); again != stdout || code != e.ExitCode {
+	if again, _, code := runBrownoutIn(t, dir, "compare", "c", "-o", "json"); again != stdout || code != e.ExitCode {
 		t.Errorf("shown again it is another: exit %d\n%s", code, again)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }

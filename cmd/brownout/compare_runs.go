@@ -12,15 +12,15 @@ import (
 )
 
 // compareRuns shows two stored runs side by side.
-func compareRuns(ctx context.Context, o *output, words []string, opt compareOptions) error {
+func compareRuns(ctx context.Context, o *output, runRefs []string, opt compareOptions) error {
 	if len(opt.A)+len(opt.B)+len(opt.Gates) > 0 {
 		return &usageError{errors.New(
 			"two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
 	}
-	onlyChecking.Store(true)
-	defer onlyChecking.Store(false)
+	onlyCheckingFiles.Store(true)
+	defer onlyCheckingFiles.Store(false)
 	var both [2]compare.StoredRun
-	for i, word := range words {
+	for i, word := range runRefs {
 		dir, err := findRun(word)
 		if err != nil {
 			return &usageError{err}
@@ -41,5 +41,5 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 	}
 	two := compare.Runs(both[0], both[1], repeats)
 	name := "compare-" + filepath.Base(both[0].Dir) + "-vs-" + filepath.Base(both[1].Dir)
-	return opt.show(o, two, two.Report(), filepath.Join(run.StoreDir, name))
+	return opt.printReport(o, two, two.Report(), filepath.Join(run.StoreDir, name))
 }

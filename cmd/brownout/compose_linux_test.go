@@ -20,7 +20,7 @@ import (
 
 // copyComposeExample copies docs/examples/compose into a temporary directory and adds an image archive. files maps each
 // path in the image to the host file to copy.
-func composeExample(t *testing.T, files map[string]string) (dir string) {
+func copyComposeExample(t *testing.T, files map[string]string) (dir string) {
 	dir = t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/compose")); err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func composeExample(t *testing.T, files map[string]string) (dir string) {
 // brownoutWithImageCache runs the CLI in dir, with an image cache that is private to the test.
 func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	var out, errOut strings.Builder
-	cmd := cliCommand(t.Context(), dir, args...)
+	cmd := newCLICommand(t.Context(), dir, args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), image.DirEnv+"="+filepath.Join(dir, "cache")), &out, &errOut
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, s
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
-func TestExternalComposeExample(t *testing.T) {
+func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	t.Parallel()
 	var binary string
 	needs.Host(t, needs.Root, needs.Need{Name: "etcd", External: true, Probe: func() error {
@@ -73,14 +73,14 @@ func TestExternalComposeExample(t *testing.T) {
 	for _, l := range libraries {
 		files[l] = l
 	}
-	dir := composeExample(t, files)
+	dir := copyComposeExample(t, files)
 	stdout, stderr, _ := brownoutWithImageCache(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
 		"--set", "workload.load.rate=100/s")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
-	wantPass(t, res)
+	expectPass(t, res)
 	if len(res.Faults) != 2 {
 		t.Fatalf("%s: %s\n%s", res.Verdict, res.Why, stderr)
 	}
@@ -105,9 +105,9 @@ func TestExternalComposeExample(t *testing.T) {
 	}
 }
 
-func TestInitCompose(t *testing.T) {
+func TestInitFromComposeFileWritesScenarioThatPassesDryRun(t *testing.T) {
 	t.Parallel()
-	dir := composeExample(t, nil)
+	dir := copyComposeExample(t, nil)
 	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose",
 		"compose.yaml"); code != 0 {
 		t.Fatal(stderr)
@@ -131,7 +131,7 @@ func TestInitCompose(t *testing.T) {
 	}
 }
 
-func TestInitComposeWritesValidScenarios(t *testing.T) {
+func TestInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
 	t.Parallel()
 	const service = `{image: "etcd:v3.6.0", command: `
 	for _, c := range [][2]string{
@@ -140,7 +140,7 @@ func TestInitComposeWritesValidScenarios(t *testing.T) {
 		{`db: ` + service + `postgres, environment: {POSTGRES_PASSWORD: example}}`, "port 5432"},
 		{`db: ` + service + `mongod}, web: {image: "etcd:v3.6.0", command: nginx, ports: [80]}`, "port 27017"},
 	} {
-		dir := composeExample(t, nil)
+		dir := copyComposeExample(t, nil)
 		for name, text := range map[string]string{
 			"compose.yaml": "services: {db: {image: absent}}", "compose.override.yaml": "services: {" + c[0] + "}",
 		} {

@@ -26,8 +26,8 @@ func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
 			if err := os.WriteFile(file, []byte(diskHangScenario), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			before := hostFootprint(t)
-			cmd := cliCommand(t.Context(), dir, "run", file, "--out", out)
+			before := listHostResources(t)
+			cmd := newCLICommand(t.Context(), dir, "run", file, "--out", out)
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -50,7 +50,7 @@ func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
 				len(res.Phases) == 0 || !bytes.Contains(stack, []byte(want)) {
 				t.Errorf("%s: %v, result %q (%v), stack %.200q", role, cmd.ProcessState, res.Why, err, stack)
 			}
-			if left := append(awaitClean(t, before), res.Cleanup.Residue...); len(left) > 0 {
+			if left := append(awaitHostCleanup(t, before), res.Cleanup.Residue...); len(left) > 0 {
 				t.Errorf("%s: left behind: %q", role, left)
 			}
 		})

@@ -16,7 +16,7 @@ import (
 	"brownout/scenarios"
 )
 
-func crashtestCommand() *cobra.Command {
+func newCrashtestCommand() *cobra.Command {
 	opt := searchOptions{Options: hunt.Options{Shrink: 2 * time.Minute, Tries: 3}}
 	cmd := &cobra.Command{
 		Use:   "crashtest [FILE|NAME]",
@@ -33,16 +33,16 @@ Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did n
 		Example: `  sudo brownout crashtest my-store.yaml
   sudo brownout crashtest --target etcd --nodes 1 --for 10m --out etcd-1
   sudo brownout crashtest bug-short-snapshot`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.noteFlags(cmd)
+			opt.recordChangedFlags(cmd)
 			if opt.For <= 0 && cmd.Flags().Changed("for") {
 				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.For)}
 			}
 			return runCrashtest(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
 		},
 	}
-	searchFlags(cmd, &opt)
+	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.For, "for", 0, "search time, not counting reproducing; spare time repeats the crash points at "+
 		"later calls (default: until each was tried once)")
@@ -57,12 +57,12 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if err != nil {
 		return err
 	}
-	s, err := newSearch(ctx, o, "crashtest", file, opt)
+	s, err := newFaultSearch(ctx, o, "crashtest", file, opt)
 	if err != nil {
 		return err
 	}
 	if file == scenarios.Hunted {
-		s.Like.Settings, _ = hunt.Variant(s.base.Target.Kind, 0)
+		s.Like.Settings, _ = hunt.Variant(s.baseScenario.Target.Kind, 0)
 	}
 	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
 	t.Brief = true
@@ -70,11 +70,11 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return &usageError{err}
 	}
 	if !opt.seedSet {
-		t.Seed = cmp.Or(t.Report.Seed, s.base.Seed)
+		t.Seed = cmp.Or(t.Report.Seed, s.baseScenario.Seed)
 	}
 	t.Campaign.Seed = &t.Seed
 	if !opt.noActions {
-		if t.Actions, err = s.actions(); err != nil {
+		if t.Actions, err = s.operatorActions(); err != nil {
 			return &usageError{fmt.Errorf("%s: %w", file, err)}
 		}
 	}
@@ -86,10 +86,10 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 			"see what is missing: %w", errors.ErrUnsupported)
 	}
 	if opt.dryRun {
-		return s.printCase(o, t.Recording())
+		return s.printScenario(o, t.Recording())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.diag, "seed %d, output in %s\n", t.Seed, t.Dir)
+		fmt.Fprintf(o.errOut, "seed %d, output in %s\n", t.Seed, t.Dir)
 		s.printResumeNote(o, t.Report.Runs, t.Report.Findings)
 		r, err := t.Run(ctx)
 		return r, r.Runs, err
@@ -98,12 +98,12 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 
 // operatorActions returns the scenario's operator actions, shifted so that the first starts at 0s. If the scenario has
 // none, it returns the maintenance actions that the store supports.
-func (s *search) actions() (all []hunt.Fault, err error) {
-	params, err := scenarios.ActionParams(s.base, s.source)
+func (s *faultSearch) operatorActions() (all []hunt.Fault, err error) {
+	params, err := scenarios.ActionParams(s.baseScenario, s.source)
 	if len(params) == 0 {
 		return crashtest.Maintenance(s.isValidTimeline), err
 	}
-	for i, a := range s.base.Timeline.Actions {
+	for i, a := range s.baseScenario.Timeline.Actions {
 		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.ActionLength), Kind: a.Kind, Params: params[i]})
 	}
 	slices.SortStableFunc(all, func(a, b hunt.Fault) int { return cmp.Compare(a.At, b.At) })
@@ -114,13 +114,13 @@ func (s *search) actions() (all []hunt.Fault, err error) {
 }
 
 func mergeCrashtests(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gatherShards(o, dirs, opt.out, crashtest.Read)
+	set, err := gatherShards(o, dirs, opt.outDir, crashtest.Read)
 	if err != nil {
 		return err
 	}
-	r, err := crashtest.Merge(set, opt.out)
+	r, err := crashtest.Merge(set, opt.outDir)
 	if err != nil {
 		return err
 	}
-	return o.concludeSearch(r)
+	return o.printSearchReport(r)
 }

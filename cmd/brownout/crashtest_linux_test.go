@@ -10,10 +10,10 @@ import (
 
 // The test runs the shortest possible "brownout crashtest" on a correct store: one run that records the store's file
 // operations, and one run that crashes the store at one of them.
-func TestCrashtestRecordsAndTriesOneCrashPoint(t *testing.T) {
+func TestCrashtestCommandRecordsFileOperationsAndInjectsOneCrash(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	stdout, stderr, code := brownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",
+	stdout, stderr, code := runBrownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",
 		"--set", "workload.load.rate=100/s", "-o", "json")
 	var got crashtest.Report
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 || len(got.Found)+len(got.Stuck) > 0 {

@@ -8,30 +8,30 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func demoCommand() *cobra.Command {
+func newDemoCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a guided first scenario (root)",
-		Args:  usageArgs(cobra.NoArgs),
+		Args:  withUsageHint(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opt.noteFlags(cmd)
-			return demo(cmd.Context(), opt)
+			opt.recordChangedFlags(cmd)
+			return runDemo(cmd.Context(), opt)
 		},
 	}
-	runFlags(cmd, &opt)
+	addRunFlags(cmd, &opt)
 	return cmd
 }
 
 // runDemo implements "brownout demo", which runs the quickstart scenario. It prints an introduction before the run, and
 // suggests the next commands after it.
-func demo(ctx context.Context, opt runOptions) error {
+func runDemo(ctx context.Context, opt runOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
 	if !opt.dryRun {
-		fmt.Fprint(o.diag, demoIntro)
+		fmt.Fprint(o.errOut, demoIntro)
 	}
 	opt.epilogue = "Try next   " + commandLine("init") + "    write your own scenario\n" +
 		"           " + commandLine("list") + "    list the built-in scenarios\n"

@@ -15,19 +15,19 @@ import (
 	"brownout/internal/runner"
 )
 
-// liveOptions holds the flags for diagnosing a running cluster or process.
-type liveOptions struct {
+// diagnoseOptions holds the flags for diagnosing a running cluster or process.
+type diagnoseOptions struct {
 	output         string
 	blackbox, once bool
-	length         time.Duration
+	duration       time.Duration
 }
 
 // defaultObservationTime is the default value of --for with --pid and --cgroup.
 const defaultObservationTime = 10 * time.Second
 
-func diagnoseCommand() *cobra.Command {
+func newDiagnoseCommand() *cobra.Command {
 	var (
-		opt           liveOptions
+		opt           diagnoseOptions
 		live          bool
 		cluster       string
 		pids, cgroups []string
@@ -59,7 +59,7 @@ the observation early and prints the diagnosis.`,
 			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
 				return nil
 			}
-			return usageArgs(cobra.MaximumNArgs(1))(cmd, args)
+			return withUsageHint(cobra.MaximumNArgs(1))(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
@@ -67,12 +67,12 @@ the observation early and prints the diagnosis.`,
 					return &usageError{errors.New("--pid and --cgroup need no cluster: remove --live, --once and -c")}
 				}
 				if !cmd.Flags().Changed("for") {
-					opt.length = defaultObservationTime
+					opt.duration = defaultObservationTime
 				}
-				if opt.length < time.Second {
-					return &usageError{fmt.Errorf("--for %v: want 1s or more, such as 10s", opt.length)}
+				if opt.duration < time.Second {
+					return &usageError{fmt.Errorf("--for %v: want 1s or more, such as 10s", opt.duration)}
 				}
-				numbers, paths, err := processArgs(pids, cgroups, args)
+				numbers, paths, err := parseProcessArgs(pids, cgroups, args)
 				if err != nil {
 					return &usageError{err}
 				}
@@ -82,8 +82,8 @@ the observation early and prints the diagnosis.`,
 				if len(args) > 0 {
 					return &usageError{errors.New("--live diagnoses a running cluster: remove RUN, or name the cluster with -c")}
 				}
-				if opt.length < 0 || (opt.length == 0 && cmd.Flags().Changed("for")) {
-					return &usageError{fmt.Errorf("--for %v: want a positive duration, such as 10s", opt.length)}
+				if opt.duration < 0 || (opt.duration == 0 && cmd.Flags().Changed("for")) {
+					return &usageError{fmt.Errorf("--for %v: want a positive duration, such as 10s", opt.duration)}
 				}
 				return diagnoseLive(cmd.Context(), cluster, opt)
 			}
@@ -113,18 +113,18 @@ the observation early and prints the diagnosis.`,
 				return &usageError{fmt.Errorf("%s: %w", dir, err)}
 			}
 			if o.json {
-				return o.print(d)
+				return o.printJSON(d)
 			}
 			return o.term.Diagnosis(o.out, d)
 		},
 	}
 	f := cmd.Flags()
-	clusterFlag(cmd, &cluster)
+	addClusterFlag(cmd, &cluster)
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	f.BoolVar(&opt.blackbox, "blackbox", false, "ignore the target's own metrics and traces")
 	f.BoolVar(&live, "live", false, "diagnose a running cluster continuously (root)")
 	f.BoolVar(&opt.once, "once", false, "with --live: exit after the first diagnosis")
-	f.DurationVar(&opt.length, "for", 0, "observation time (default: 10s with --pid or --cgroup, no limit with --live)")
+	f.DurationVar(&opt.duration, "for", 0, "observation time (default: 10s with --pid or --cgroup, no limit with --live)")
 	f.StringArrayVar(&pids, "pid", nil, "ids of running processes to diagnose, each with its threads and children")
 	f.StringArrayVar(&cgroups, "cgroup", nil, "cgroups to diagnose: paths, systemd units or container ids")
 	return cmd
@@ -132,7 +132,7 @@ the observation early and prints the diagnosis.`,
 
 // parseProcessArgs parses the comma-separated lists of --pid and --cgroup. Positional arguments extend those lists. If
 // both flags are set, a numeric argument is a pid.
-func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
+func parseProcessArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
 	for _, arg := range args {
 		if len(cgroupLists) == 0 || (len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "") {
 			pidLists = append(pidLists, arg)

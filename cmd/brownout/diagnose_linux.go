@@ -23,26 +23,26 @@ const noClientHelp = "the target has no client, so brownout measures your own re
 	"Run a load tool with brownout enter client -- COMMAND, at first without a fault"
 
 // diagnoseLive prints the diagnosis of a running cluster, and prints it again whenever it changes.
-func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
+func diagnoseLive(ctx context.Context, name string, opt diagnoseOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
-	if err := needRoot("diagnose --live"); err != nil {
+	if err := requireRoot("diagnose --live"); err != nil {
 		return err
 	}
 	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
-	onlyWatching.Store(true)
-	if opt.length > 0 {
+	nothingToCleanUp.Store(true)
+	if opt.duration > 0 {
 		var cancel context.CancelFunc
 		// Use a timer instead of context.WithTimeout, because a deadline would fail a request just before ctx.Err
 		// reports the expiry.
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		defer time.AfterFunc(opt.length, cancel).Stop()
+		defer time.AfterFunc(opt.duration, cancel).Stop()
 	}
 	tick := time.NewTicker(diagnosePollInterval)
 	defer tick.Stop()
@@ -57,7 +57,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && printed && r.Gone():
-			fmt.Fprintln(o.diag, "the cluster was stopped")
+			fmt.Fprintln(o.errOut, "the cluster was stopped")
 			return nil
 		case err != nil:
 			return err
@@ -65,18 +65,18 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 			return errors.New("no requests to measure: " + noClientHelp)
 		case !now.Known && now.Passive:
 			if !printed || lastPrinted != "" {
-				fmt.Fprintln(o.diag, "waiting for a few seconds of requests:", noClientHelp)
+				fmt.Fprintln(o.errOut, "waiting for a few seconds of requests:", noClientHelp)
 			}
 			printed = true
 			lastPrinted = ""
 		case !now.Known && time.Since(began) > baselineTimeout:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
 		case !now.Known && !printed:
-			fmt.Fprintln(o.diag, "the cluster just started: measuring the baseline for a few seconds")
+			fmt.Fprintln(o.errOut, "the cluster just started: measuring the baseline for a few seconds")
 			printed = true
 		case now.Known:
 			printed = true
-			current := fingerprint(now.Diagnosis)
+			current := diagnosisFingerprint(now.Diagnosis)
 			// Wait for the same diagnosis in two consecutive polls. In its first half second, a fault may look like a
 			// different fault.
 			if current != previous {
@@ -85,7 +85,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 			}
 			if current != lastPrinted {
 				lastPrinted = current
-				if err := printLive(o, now); err != nil {
+				if err := printLiveDiagnosis(o, now); err != nil {
 					return err
 				}
 			}
@@ -102,7 +102,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 }
 
 // diagnosisFingerprint returns the parts of a diagnosis that must change for the diagnosis to be printed again.
-func fingerprint(d run.Diagnosis) string {
+func diagnosisFingerprint(d run.Diagnosis) string {
 	words := []string{string(d.Answer)}
 	for _, s := range d.Suspects {
 		words = append(words, strings.Join([]string{s.Culprit, s.Node, s.Role}, " "))
@@ -111,8 +111,8 @@ func fingerprint(d run.Diagnosis) string {
 	return strings.Join(slices.Compact(words), ", ")
 }
 
-// printLive prints a live diagnosis: one line for each slowdown, or one JSON object.
-func printLive(o *output, now livecluster.Now) error {
+// printLiveDiagnosis prints a live diagnosis: one line for each slowdown, or one JSON object.
+func printLiveDiagnosis(o *output, now livecluster.Now) error {
 	at := time.Now()
 	if o.json {
 		enc := json.NewEncoder(o.out)

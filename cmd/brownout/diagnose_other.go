@@ -4,4 +4,4 @@ package main
 
 import "context"
 
-func diagnoseProcesses(context.Context, []int, []string, liveOptions) error { return errNeedsLinux }
+func diagnoseProcesses(context.Context, []int, []string, diagnoseOptions) error { return errNeedsLinux }

@@ -11,9 +11,9 @@ import (
 )
 
 // diagnoseProcesses diagnoses processes that brownout did not start.
-func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt liveOptions) error {
+func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt diagnoseOptions) error {
 	// Stop observing a little early, because detaching and printing also count towards --for.
-	watch, cancel := context.WithTimeout(ctx, opt.length-min(opt.length/20, 250*time.Millisecond))
+	watch, cancel := context.WithTimeout(ctx, opt.duration-min(opt.duration/20, 250*time.Millisecond))
 	defer cancel()
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -23,12 +23,12 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt li
 	if err != nil {
 		return &usageError{err}
 	}
-	onlyWatching.Store(true)
+	nothingToCleanUp.Store(true)
 	var names []string
 	for _, p := range processes {
 		names = append(names, p.Name)
 	}
-	fmt.Fprintf(o.diag, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
+	fmt.Fprintf(o.errOut, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.duration)
 	inspection, err := observe.Inspect(watch, processes)
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt li
 	case err != nil:
 		return errors.New(err.Error() + ": they must run for that long, and a busy host needs a longer --for")
 	case o.json:
-		return o.print(d)
+		return o.printJSON(d)
 	}
 	return o.term.Diagnosis(o.out, d)
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestProcessArgs(t *testing.T) {
+func TestParseProcessArgsSplitsPIDAndCgroupLists(t *testing.T) {
 	for _, tt := range []struct {
 		pids, cgroups, args []string
 		want                string
@@ -19,7 +19,7 @@ func TestProcessArgs(t *testing.T) {
 		{[]string{"1"}, nil, []string{"latest"}, `--pid "latest": want a process id`},
 		{nil, []string{""}, nil, "--cgroup is empty"},
 	} {
-		pids, cgroups, err := processArgs(tt.pids, tt.cgroups, tt.args)
+		pids, cgroups, err := parseProcessArgs(tt.pids, tt.cgroups, tt.args)
 		got := fmt.Sprint(pids, cgroups)
 		if err != nil {
 			got = err.Error()

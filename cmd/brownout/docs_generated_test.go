@@ -12,11 +12,11 @@ import (
 	"brownout/internal/dev/doctest"
 )
 
-// flagUsage matches a flag and its description in the help.
-var flagUsage = regexp.MustCompile(`(?m)^ +(-.*?)  +(.*)$`)
+// flagUsagePattern matches a flag and its description in the help.
+var flagUsagePattern = regexp.MustCompile(`(?m)^ +(-.*?)  +(.*)$`)
 
-func TestGeneratedCommands(t *testing.T) {
-	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(rootCommand()))
+func TestGeneratedCommandReferenceIsUpToDate(t *testing.T) {
+	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(newRootCommand()))
 }
 
 // commandSections returns a Markdown section for each subcommand of parent, in alphabetical order.
@@ -29,7 +29,7 @@ func commandSections(parent *cobra.Command) string {
 		name := strings.TrimPrefix(cmd.CommandPath(), "brownout ")
 		usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
 		section := fmt.Sprintf("\n## %s\n\n%s: `%s`\n\n", name, cmd.Short, usage)
-		for _, m := range flagUsage.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages(), -1) {
+		for _, m := range flagUsagePattern.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages(), -1) {
 			section += doctest.Item(m[1], m[2])
 		}
 		sections = append(sections, strings.TrimRight(section, "\n")+"\n"+commandSections(cmd))

@@ -21,12 +21,12 @@ func readRepoFile(t *testing.T, name string) string {
 	return string(b)
 }
 
-var fencedBlock = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
+var fencedBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
 // codeBlocks returns the fenced code blocks in the given language from a documentation page.
 func codeBlocks(t *testing.T, name, language string) (all []string) {
 	t.Helper()
-	for _, m := range fencedBlock.FindAllStringSubmatch(readRepoFile(t, name), -1) {
+	for _, m := range fencedBlockPattern.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 		if m[1] == language {
 			all = append(all, m[2])
 		}
@@ -38,14 +38,14 @@ func codeBlocks(t *testing.T, name, language string) (all []string) {
 }
 
 var (
-	inlineCode = regexp.MustCompile("`([^`]+)`")
-	// brownoutCall captures the arguments of a brownout command, up to a comment, a description or a shell operator.
-	brownoutCall        = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
+	inlineCodePattern = regexp.MustCompile("`([^`]+)`")
+	// brownoutCallPattern captures the arguments of a brownout command, up to a comment, a description or a shell operator.
+	brownoutCallPattern = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
 	scenarioNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )
 
 // Every command, flag and built-in scenario that appears in a brownout command line in the documentation must exist.
-func TestDocsShowCommandsThatExist(t *testing.T) {
+func TestDocsUseOnlyExistingCommandsAndFlags(t *testing.T) {
 	docs, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -62,12 +62,12 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 			case fenced || (strings.HasPrefix(line, "    ") && !strings.Contains(line, "- `")):
 				code = []string{line}
 			default:
-				for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
+				for _, m := range inlineCodePattern.FindAllStringSubmatch(line, -1) {
 					code = append(code, m[1])
 				}
 			}
 			for _, c := range code {
-				if m := brownoutCall.FindStringSubmatch(c); m != nil && !strings.Contains(c, "git clone") {
+				if m := brownoutCallPattern.FindStringSubmatch(c); m != nil && !strings.Contains(c, "git clone") {
 					calls++
 					if err := checkCommandExists(strings.Fields(m[1])); err != nil {
 						t.Errorf("%s:%d: brownout %s: %v", doc, i+1, m[1], err)
@@ -87,7 +87,7 @@ func checkCommandExists(words []string) error {
 	if words[0] == "kvserver" { // kvserver is a separate program, and its own tests cover its flags
 		return nil
 	}
-	cmd, args, err := rootCommand().Find(words)
+	cmd, args, err := newRootCommand().Find(words)
 	if err != nil {
 		return err
 	}

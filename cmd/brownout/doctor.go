@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-func doctorCommand() *cobra.Command {
+func newDoctorCommand() *cobra.Command {
 	var format string
 	measure := true
 	cmd := &cobra.Command{
@@ -16,8 +16,8 @@ As a self-test, doctor injects and measures one fault per mechanism in a small
 temporary cluster, which takes ten seconds. ~ marks a fault that was measured
 outside its tolerance. "brownout calibrate" measures all faults.`,
 		Example: "  sudo brownout doctor\n  brownout doctor --measure=false -o json",
-		Args:    usageArgs(cobra.NoArgs),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return doctor(cmd.Context(), format, measure) },
+		Args:    withUsageHint(cobra.NoArgs),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), format, measure) },
 	}
 	cmd.Flags().BoolVar(&measure, "measure", true, "run the self-test; --measure=false only checks availability")
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")

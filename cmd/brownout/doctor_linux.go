@@ -16,7 +16,7 @@ import (
 
 // runDoctor implements "brownout doctor", which prints the faults that this host can inject. If measure is set, it also
 // runs a self-test that injects and measures a sample of them.
-func doctor(ctx context.Context, format string, measure bool) error {
+func runDoctor(ctx context.Context, format string, measure bool) error {
 	o, err := newOutput(format)
 	if err != nil {
 		return err
@@ -31,12 +31,12 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	// Measure the host's background load before the self-test, whose own load would dominate the measurement.
 	noise, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
-		fmt.Fprintf(o.diag, "host noise not measured: %v\n", err)
+		fmt.Fprintf(o.errOut, "host noise not measured: %v\n", err)
 	}
 	noiseKnown := err == nil
 	if measure && available > 0 {
-		if o.tty {
-			fmt.Fprintln(o.diag, "injecting and measuring sample faults (10 s) ...")
+		if o.canRedraw {
+			fmt.Fprintln(o.errOut, "injecting and measuring sample faults (10 s) ...")
 		}
 		measured, err := faults.Quick(ctx, selfExe)
 		if ctx.Err() != nil {
@@ -51,7 +51,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 			}
 		}
 		if err != nil { // only a warning: a failed self-test does not change which faults the host supports
-			fmt.Fprintf(o.diag, "not measured: %v\n", err)
+			fmt.Fprintf(o.errOut, "not measured: %v\n", err)
 		}
 	}
 	if o.json {
@@ -62,7 +62,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 				full[i].Host = &noise
 			}
 		}
-		err := o.print(full)
+		err := o.printJSON(full)
 		if err == nil && available == 0 {
 			err = &silentError{exitUnsupported}
 		}
@@ -77,7 +77,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	for _, r := range shownRows {
 		mark := map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict]
 		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, formatAccuracy(r),
-			doctorNote(r))
+			formatDoctorNote(r))
 	}
 	if noiseKnown {
 		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", noise, os.TempDir())
@@ -102,7 +102,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	} else if events.Close() == nil {
 		fmt.Fprintln(o.out, "Request tracing is available.")
 	}
-	for _, line := range hostPolicies() {
+	for _, line := range describeSecurityPolicies() {
 		fmt.Fprintln(o.out, line)
 	}
 	if available == 0 && os.Geteuid() != 0 {
@@ -145,7 +145,7 @@ func formatAccuracy(r faults.Row) string {
 
 // formatDoctorNote formats the last column of a row: the other mechanisms that can inject the fault, the problem and
 // its remedy.
-func doctorNote(r faults.Row) string {
+func formatDoctorNote(r faults.Row) string {
 	note := r.Why
 	if r.Others != nil {
 		note = joinNotes("or "+strings.Join(r.Others, ", "), note)

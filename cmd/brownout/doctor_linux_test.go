@@ -13,9 +13,9 @@ import (
 )
 
 // Every row must have every field, whatever this host supports, so that consumers need not handle missing fields.
-func TestDoctorJSONHasAllFieldsForEveryFault(t *testing.T) {
+func TestDoctorCommandJSONHasAllFieldsForEveryFault(t *testing.T) {
 	needs.Host(t, needs.Root)
-	out, err := cliCommand(t.Context(), t.TempDir(), "doctor", "-o", "json", "--measure=false").Output()
+	out, err := newCLICommand(t.Context(), t.TempDir(), "doctor", "-o", "json", "--measure=false").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // describeSecurityPolicies returns a line for each of the host's security policies that affects a run.
-func hostPolicies() (lines []string) {
+func describeSecurityPolicies() (lines []string) {
 	if lsm.AppArmorEnabled() && os.Geteuid() == 0 {
 		if err := probeAppArmorNamespace(); err != nil {
 			lines = append(lines, fmt.Sprintf("AppArmor is enabled, and its profiles attach to nodes: %v. "+
@@ -24,11 +24,11 @@ func hostPolicies() (lines []string) {
 		lines = append(lines, "SELinux is enforcing, and brownout is not tested under it. "+
 			"A run that fails after a denial is inconclusive; see ausearch -m avc.")
 	}
-	if sysctl("user/max_user_namespaces") == "0" {
+	if readSysctl("user/max_user_namespaces") == "0" {
 		lines = append(lines, "User namespaces are disabled, and compose targets need them: "+
 			"sysctl -w user.max_user_namespaces=16384")
 	}
-	if sysctl("kernel/yama/ptrace_scope") == "3" {
+	if readSysctl("kernel/yama/ptrace_scope") == "3" {
 		lines = append(lines, "Yama forbids ptrace, so brownout cannot read the nodes' system calls and memory. "+
 			"Boot with a kernel.yama.ptrace_scope below 3.")
 	}
@@ -36,7 +36,7 @@ func hostPolicies() (lines []string) {
 }
 
 // readSysctl returns the value of a kernel parameter, or "" if the kernel does not have it.
-func sysctl(path string) string {
+func readSysctl(path string) string {
 	value, _ := os.ReadFile("/proc/sys/" + path)
 	return strings.TrimSpace(string(value))
 }

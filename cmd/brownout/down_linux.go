@@ -7,7 +7,7 @@ import (
 )
 
 // runDown implements "brownout down", which stops the named cluster.
-func down(ctx context.Context, name string) error {
+func runDown(ctx context.Context, name string) error {
 	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}

@@ -17,13 +17,13 @@ import (
 // kinds of oversized input, with their line numbers. These limits catch the other kinds, such as input that causes
 // expensive work in a library. They are lower than 5 s and 500 MB because usage can grow between two checks.
 const (
-	dryRunMaxCPU        = 4 * time.Second
-	dryRunMaxStall      = 3 * time.Second
-	dryRunMaxMemory     = 224 << 20
-	dryRunCheckInterval = 10 * time.Millisecond
+	dryRunMaxCPU         = 4 * time.Second
+	dryRunMaxStall       = 3 * time.Second
+	dryRunMaxMemoryBytes = 224 << 20
+	dryRunCheckInterval  = 10 * time.Millisecond
 	// dryRunProgressCPU is the CPU time above which a dry run counts as making progress. It is more than the periodic
 	// checks of the limits use while the dry run is stalled.
-	dryRunIdleCPU      = 200 * time.Millisecond
+	dryRunProgressCPU  = 200 * time.Millisecond
 	dryRunUnlimitedEnv = "BROWNOUT_DRY_RUN_UNLIMITED"
 )
 
@@ -33,25 +33,25 @@ var raceSlowdown time.Duration = 1
 // A dryRunBudget decides when a dry run has used too many resources. It counts CPU time and ticks instead of wall-clock
 // time, so that a busy host does not cause a valid file to be rejected.
 type dryRunBudget struct {
-	files     int
-	allocated uint64        // total bytes allocated when progress was last seen
-	cpu       time.Duration // total CPU time when progress was last seen
-	stallTime time.Duration
+	numFiles       int
+	allocatedBytes uint64        // total bytes allocated when progress was last seen
+	cpu            time.Duration // total CPU time when progress was last seen
+	stallTime      time.Duration
 }
 
 // exceededLimit describes the limit that the process has exceeded, or returns "" if it is within all limits. Call it
 // once per dryRunCheckInterval.
-func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, printing bool) string {
+func (b *dryRunBudget) exceededLimit(cpu time.Duration, memory, allocated uint64, printing bool) string {
 	b.stallTime += dryRunCheckInterval
 	// A process that is printing does not count as stalled, because a pager may block its output.
-	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing {
+	if allocated != b.allocatedBytes || cpu-b.cpu > dryRunProgressCPU || printing {
 		b.stallTime = 0
-		b.allocated = allocated
+		b.allocatedBytes = allocated
 		b.cpu = cpu
 	}
-	switch limit := dryRunMaxCPU * time.Duration(max(b.files, 1)); {
-	case memory > dryRunMaxMemory:
-		return fmt.Sprintf("needs more than %d MiB of memory", dryRunMaxMemory>>20)
+	switch limit := dryRunMaxCPU * time.Duration(max(b.numFiles, 1)); {
+	case memory > dryRunMaxMemoryBytes:
+		return fmt.Sprintf("needs more than %d MiB of memory", dryRunMaxMemoryBytes>>20)
 	case cpu > limit:
 		return fmt.Sprintf("needs more than %v of CPU time", limit)
 	case b.stallTime > dryRunMaxStall:
@@ -76,9 +76,9 @@ func watchDryRun(files []string, n int) {
 	if os.Getenv(dryRunUnlimitedEnv) != "" {
 		return
 	}
-	debug.SetMemoryLimit(dryRunMaxMemory * 3 / 4) // make the GC run before garbage can exceed the limit
+	debug.SetMemoryLimit(dryRunMaxMemoryBytes * 3 / 4) // make the GC run before garbage can exceed the limit
 	go func() {
-		budget := dryRunBudget{files: n}
+		budget := dryRunBudget{numFiles: n}
 		samples := []metrics.Sample{
 			{Name: "/memory/classes/total:bytes"},
 			{Name: "/memory/classes/heap/released:bytes"},
@@ -88,7 +88,7 @@ func watchDryRun(files []string, n int) {
 			metrics.Read(samples)
 			memory := samples[0].Value.Uint64() - samples[1].Value.Uint64()
 			cpu := cputime.Process() / raceSlowdown
-			why := budget.exceeded(cpu, memory, samples[2].Value.Uint64(), stdoutFile.written.Load())
+			why := budget.exceededLimit(cpu, memory, samples[2].Value.Uint64(), trackedStdout.hasWritten.Load())
 			if why != "" {
 				fmt.Fprintf(stderr, "brownout: %s: the dry run %s; check the scenario and the files that it names, "+
 					"or set %s=1 if you trust them\n", strings.Join(files, ", "), why, dryRunUnlimitedEnv)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestDryRunBudget(t *testing.T) {
+func TestDryRunLimitsDetectStallsAndExcessCPUOrMemory(t *testing.T) {
 	for _, tt := range []struct {
 		cpu               time.Duration
 		memory, allocates uint64
@@ -22,7 +22,7 @@ func TestDryRunBudget(t *testing.T) {
 		var budget dryRunBudget
 		var got string
 		for tick := range uint64(5 * time.Second / dryRunCheckInterval) {
-			got = budget.exceeded(tt.cpu, tt.memory, tick*tt.allocates, tt.printing)
+			got = budget.exceededLimit(tt.cpu, tt.memory, tick*tt.allocates, tt.printing)
 		}
 		if !strings.Contains(got, tt.want) || (tt.want == "" && got != "") {
 			t.Errorf("%+v: got %q", tt, got)

@@ -38,9 +38,9 @@ seed: 3
 `
 
 // runBrownoutIn runs the CLI in dir and returns its stdout, stderr and exit code.
-func brownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
+func runBrownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	cmd := cliCommand(t.Context(), dir, args...)
+	cmd := newCLICommand(t.Context(), dir, args...)
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	err := cmd.Run()
@@ -86,7 +86,7 @@ func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 // It compares latencies between phases only if quiet is true, which means that the host had no other significant load.
 func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	t.Helper()
-	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "-o", "json")
+	stdout, stderr, code := runBrownoutIn(t, dir, "trace", name, "-o", "json")
 	var got struct{ Summary []trace.Summary }
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 0 {
 		t.Fatalf("trace: exit %d, %v\n%s", code, err, stderr)
@@ -117,7 +117,7 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	if slower != 1 {
 		t.Errorf("%d summaries of writes while the disk was slow", slower)
 	}
-	out, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay", "--kind", "put")
+	out, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay", "--kind", "put")
 	for _, words := range []string{
 		"2 of 3 nodes had the entry, which is a quorum", "fsync",
 		"during fault, f1 disk.delay",
@@ -140,7 +140,7 @@ func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stdout, stderr, code := brownoutIn(t, dir, "run", file, "--out", "old")
+	stdout, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "old")
 	if want := map[bool]int{true: 2, false: 5}[os.Geteuid() == 0]; code != want || stdout != "" {
 		t.Errorf("exit %d, want %d\n%s%s", code, want, stdout, stderr)
 	}
@@ -153,9 +153,9 @@ func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir, file := writeScenario(t, shortScenario)
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--set", "timeline.faults[0].for=5m")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--set", "timeline.faults[0].for=5m")
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut
 	if err := cmd.Start(); err != nil {
@@ -178,7 +178,7 @@ func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	if res.Consistency.Ops == 0 {
 		t.Error("the operations before the interrupt were lost")
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-func enterCommand() *cobra.Command {
+func newEnterCommand() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use:   "enter NODE|client [-- COMMAND...]",
@@ -14,11 +14,11 @@ The command's exit code is passed on.
 It works on a cluster from "brownout up" and, from another terminal, during a run.
 The run records that it was entered, and its end kills the commands on its nodes.`,
 		Example: "  brownout enter client -- redis-cli -h n1 set k v\n  brownout enter n2 -- ss -ti",
-		Args:    usageArgs(cobra.MinimumNArgs(1)),
+		Args:    withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return enter(cmd.Context(), name, args[0], args[1:])
+			return runEnter(cmd.Context(), name, args[0], args[1:])
 		},
 	}
-	clusterFlag(cmd, &name)
+	addClusterFlag(cmd, &name)
 	return cmd
 }

@@ -9,8 +9,8 @@ import (
 
 // runEnter implements "brownout enter". It runs argv in the namespaces of a node of the named cluster, and returns a
 // nonzero exit code as an error.
-func enter(ctx context.Context, name, node string, argv []string) error {
-	if err := needRoot("enter"); err != nil {
+func runEnter(ctx context.Context, name, node string, argv []string) error {
+	if err := requireRoot("enter"); err != nil {
 		return err
 	}
 	info, inRun, err := livecluster.Find(ctx, name, node)

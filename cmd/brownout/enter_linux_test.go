@@ -13,11 +13,11 @@ import (
 )
 
 // The test also checks that "brownout down", which changes a cluster, cannot stop the cluster of a run in progress.
-func TestEnterDuringARun(t *testing.T) {
+func TestEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, "version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	progress, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestEnterDuringARun(t *testing.T) {
 		{[]string{"enter", "-c", m.Run, "n2"}, exitUsage, `no node "n2"`},
 		{[]string{"down", "-c", m.Run}, exitUsage, "no cluster"},
 	} {
-		stdout, stderr, code := brownoutIn(t, dir, tt.args...)
+		stdout, stderr, code := runBrownoutIn(t, dir, tt.args...)
 		if code != tt.code || !strings.Contains(stdout+stderr, tt.want) {
 			t.Errorf("%v: exit %d, want %d and %q\n%s%s", tt.args, code, tt.code, tt.want, stdout, stderr)
 		}
@@ -57,7 +57,7 @@ func TestEnterDuringARun(t *testing.T) {
 	if err != nil || len(visits) != 2 {
 		t.Errorf("recorded visits: %+v, %v; want n1 and client", visits, err)
 	}
-	if _, stderr, code := brownoutIn(t, dir, "enter", "-c", m.Run, "n1"); code != exitUsage {
+	if _, stderr, code := runBrownoutIn(t, dir, "enter", "-c", m.Run, "n1"); code != exitUsage {
 		t.Errorf("enter after the run: exit %d\n%s", code, stderr)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/runner"
 )
 
-func TestExitCode(t *testing.T) {
+func TestExitCodeMatchesKindOfError(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		err  error

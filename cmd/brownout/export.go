@@ -18,7 +18,7 @@ import (
 	"brownout/internal/runner"
 )
 
-func exportCommand() *cobra.Command {
+func newExportCommand() *cobra.Command {
 	var format, outDir string
 	cmd := &cobra.Command{
 		Use:   "export RUN...",
@@ -33,20 +33,20 @@ openmetrics (telemetry, for Prometheus), hlog (latencies, for HdrHistogram), edn
 stacks, for go tool pprof and flame graph tools).`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n" +
 			"  brownout export latest --format edn --out histories\n  brownout export latest --format pprof --out profiles",
-		Args: usageArgs(cobra.MinimumNArgs(1)),
+		Args: withUsageHint(cobra.MinimumNArgs(1)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&format, "format", string(export.Parquet),
 		"file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
 	f.StringVar(&outDir, "out", "", "output directory; an earlier export in it is replaced")
-	return withOutput(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
+	return withOutputFlag(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
 		if outDir == "" {
 			return &usageError{errors.New("--out is required: the output directory")}
 		}
 		if err := export.Format(format).Check(); err != nil {
 			return &usageError{err}
 		}
-		if isSweepResult(outDir) {
+		if isSweepDir(outDir) {
 			return &usageError{fmt.Errorf("--out %s: the export would overwrite the sweep's table; "+
 				"use %s", outDir, filepath.Join(outDir, "tables"))}
 		}
@@ -54,8 +54,8 @@ stacks, for go tool pprof and flame graph tools).`,
 	})
 }
 
-func exportRuns(ctx context.Context, o *output, words []string, format export.Format, outDir string) error {
-	dirs, err := expandRunDirs(words)
+func exportRuns(ctx context.Context, o *output, runRefs []string, format export.Format, outDir string) error {
+	dirs, err := expandRunDirs(runRefs)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -83,7 +83,7 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 		return err
 	}
 	if o.json {
-		return o.print(written)
+		return o.printJSON(written)
 	}
 	for _, t := range written {
 		fmt.Fprintf(o.out, "%9d rows  %s\n", t.Rows, t.File)
@@ -93,34 +93,34 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 
 // isSweepDir reports whether dir holds the results of "brownout sweep". It looks for the HTML page, which is written
 // together with the table.
-func isSweepResult(dir string) bool {
+func isSweepDir(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, sweeppage.File))
 	return err == nil
 }
 
 // expandRunDirs resolves arguments to run directories. The output directory of "brownout sweep", or any other directory
 // of runs, expands to all the runs in it.
-func expandRunDirs(words []string) (dirs []string, err error) {
-	for _, word := range words {
-		sweepDirs, err := sweep.RunDirs(word)
+func expandRunDirs(runRefs []string) (dirs []string, err error) {
+	for _, ref := range runRefs {
+		sweepDirs, err := sweep.RunDirs(ref)
 		if err != nil {
 			return nil, err
 		}
-		dir, err := findRun(word)
+		dir, err := findRun(ref)
 		if err == nil {
 			dirs = append(dirs, dir)
 			continue
 		}
-		ids := run.Members(word)
+		ids := run.Members(ref)
 		if len(ids)+len(sweepDirs) == 0 {
-			if isSweepResult(word) {
-				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", word)
+			if isSweepDir(ref) {
+				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", ref)
 			}
 			return nil, err
 		}
 		dirs = append(dirs, sweepDirs...)
 		for _, id := range ids {
-			dirs = append(dirs, filepath.Join(word, id))
+			dirs = append(dirs, filepath.Join(ref, id))
 		}
 	}
 	return dirs, nil

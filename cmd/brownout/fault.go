@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-func faultCommand() *cobra.Command {
+func newFaultCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "fault", Short: "Add, list and remove faults of a running cluster (root)"}
 	var name, format string
 	add := &cobra.Command{
@@ -10,22 +10,22 @@ func faultCommand() *cobra.Command {
 		Short: "Inject a fault until it is removed, or for=TIME",
 		Example: `  brownout fault add net.delay from=leader to=followers add=5ms
   brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s`,
-		Args: usageArgs(cobra.MinimumNArgs(1)),
+		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return faultAdd(cmd.Context(), name, args[0], args[1:])
+			return runFaultAdd(cmd.Context(), name, args[0], args[1:])
 		},
 	}
 	ls := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the active faults", Args: usageArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return faultList(cmd.Context(), name, format) },
+		Use: "ls", Aliases: []string{"list"}, Short: "List the active faults", Args: withUsageHint(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runFaultList(cmd.Context(), name, format) },
 	}
 	ls.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	rm := &cobra.Command{
-		Use: "rm ID", Aliases: []string{"remove"}, Short: "Heal a fault", Args: usageArgs(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error { return faultRemove(cmd.Context(), name, args[0]) },
+		Use: "rm ID", Aliases: []string{"remove"}, Short: "Heal a fault", Args: withUsageHint(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error { return runFaultRemove(cmd.Context(), name, args[0]) },
 	}
 	for _, sub := range []*cobra.Command{add, ls, rm} {
-		clusterFlag(sub, &name)
+		addClusterFlag(sub, &name)
 		cmd.AddCommand(sub)
 	}
 	return cmd

@@ -13,7 +13,7 @@ import (
 	"brownout/scenarios"
 )
 
-func faultAdd(ctx context.Context, name, kind string, words []string) error {
+func runFaultAdd(ctx context.Context, name, kind string, words []string) error {
 	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
@@ -38,7 +38,7 @@ func faultAdd(ctx context.Context, name, kind string, words []string) error {
 	return nil
 }
 
-func faultList(ctx context.Context, name, format string) error {
+func runFaultList(ctx context.Context, name, format string) error {
 	o, err := newOutput(format)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func faultList(ctx context.Context, name, format string) error {
 		return err
 	}
 	if o.json {
-		return o.print(list)
+		return o.printJSON(list)
 	}
 	for _, f := range list {
 		effect := text.Effect(run.Bit(f.Bit))
@@ -65,7 +65,7 @@ func faultList(ctx context.Context, name, format string) error {
 	return nil
 }
 
-func faultRemove(ctx context.Context, name, id string) error {
+func runFaultRemove(ctx context.Context, name, id string) error {
 	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}

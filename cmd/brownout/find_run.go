@@ -13,21 +13,21 @@ import (
 
 // findRun resolves ref, such as "latest" or a run id, to a run directory, like [run.Find] in ./runs. ref may also be a
 // scenario, which selects the latest run of that scenario.
-func findRun(word string) (string, error) {
-	dir, err := run.Find(run.StoreDir, word)
+func findRun(ref string) (string, error) {
+	dir, err := run.Find(run.StoreDir, ref)
 	if err == nil && !isFile(dir) {
 		return dir, nil
 	}
 	ids, listErr := run.List(run.StoreDir)
-	_, builtin := scenarios.Get(word)
-	switch parent := filepath.Dir(word); {
-	case isFile(word) && run.Is(run.FS(parent)):
-		return "", usageErrorWithHint(word+" is a file; want a run's directory", suggestedCommand("show", parent))
-	case builtin || (isYAML(word) && isRegular(word)):
-		return latestRunOf(word, ids)
-	case isFile(word):
-		return "", usageErrorWithHint(word+" is a file; want a run", suggestedCommand("ls"))
-	case len(ids) == 0 && listErr == nil && strings.HasPrefix(word, "latest"):
+	_, builtin := scenarios.Get(ref)
+	switch parent := filepath.Dir(ref); {
+	case isFile(ref) && run.Is(run.FS(parent)):
+		return "", usageErrorWithHint(ref+" is a file; want a run's directory", suggestedCommand("show", parent))
+	case builtin || (isYAML(ref) && isRegularFile(ref)):
+		return latestRunOf(ref, ids)
+	case isFile(ref):
+		return "", usageErrorWithHint(ref+" is a file; want a run", suggestedCommand("ls"))
+	case len(ids) == 0 && listErr == nil && strings.HasPrefix(ref, "latest"):
 		return "", usageErrorWithHint("no runs in ./"+run.StoreDir+" yet",
 			"sudo "+suggestedCommand("run", exampleScenario()))
 	}
@@ -52,7 +52,7 @@ func latestRunOf(scenario string, ids []string) (string, error) {
 		"sudo "+suggestedCommand("run", scenario))
 }
 
-func isRegular(name string) bool {
+func isRegularFile(name string) bool {
 	st, err := os.Stat(name)
 	return err == nil && st.Mode().IsRegular()
 }

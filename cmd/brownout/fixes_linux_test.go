@@ -12,10 +12,10 @@ import (
 
 // A CPU quota slows the leader. The scenario then applies two mitigations, which it calls fixes: the first raises the
 // quota, and the second moves the leadership. The fault stays active through both, and is healed at its planned end.
-func TestExclusiveFixesTakeEffectAndLeaveNothing(t *testing.T) {
+func TestExclusiveQuotaRaiseAndLeaderMoveTakeEffectDuringCPUFault(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir, file := writeScenario(t, `version: 1
 name: fixes
 target: {kind: kvserver, nodes: 3}
@@ -32,7 +32,7 @@ timeline:
 expect:
   - p50(put) in fixed < 80% of fault
 `)
-	stdout, stderr, _ := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
+	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
@@ -56,7 +56,7 @@ expect:
 	if (f.Bit != run.BitYes && !hostWasBusy(res)) || f.Healed != run.HealedYes || f.End < moved.At {
 		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

@@ -20,16 +20,16 @@ func runForResult(t *testing.T, file string, set ...string) (res run.Result, dir
 	for _, s := range set {
 		args = append(args, "--set", s)
 	}
-	stdout, stderr, _ := brownoutIn(t, t.TempDir(), args...)
+	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), args...)
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
 	return res, dir
 }
 
-func TestExternalPostgreSQLExamples(t *testing.T) {
+func TestExternalPostgreSQLExamplesLoseWritesOnlyWithAsyncCommit(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needPostgres, needs.Python)
+	needs.Host(t, needs.Root, needsPostgres, needs.Python)
 	for name, durability := range map[string]string{"pgbench": "", "kv": "ok", "kv-async-commit": "lost"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,7 +39,7 @@ func TestExternalPostgreSQLExamples(t *testing.T) {
 			}
 			res, _ := runForResult(t, file, "timeline.baseline=2s", "timeline.recovery=3s")
 			if durability != "lost" {
-				wantPass(t, res)
+				expectPass(t, res)
 			}
 			if (res.Verdict == run.Violation) != (durability == "lost") ||
 				(durability != "" && string(res.Durability.Verdict) != durability) {
@@ -74,7 +74,7 @@ workload: {mix: {get: 100%}, load: {rate: 20/s, clients: 1}}
 timeline: {baseline: 1s}
 `
 
-func TestGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
+func TestNodeGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("bash"))
 	_, file := writeScenario(t, setupStepsScenario)

@@ -47,16 +47,16 @@ func addCommands(root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("Run scenarios", demoCommand(), initCommand(), tryCommand(), runCommand(), testCommand(),
-		listCommand(), learnCommand())
-	add("Inspect results", lsCommand(), showCommand(), reportCommand(), serveCommand(), checkCommand(),
-		diagnoseCommand(), traceCommand(), exportCommand())
-	add("Experiment", compareCommand(), whatifCommand(), sweepCommand(), mergeCommand(), huntCommand(),
-		crashtestCommand())
-	add("Long-running cluster", upCommand(), faultCommand(), enterCommand(), probeCommand(), pcapCommand(),
-		downCommand())
-	add("Host", doctorCommand(), calibrateCommand(), targetCommand(), cleanCommand())
-	root.AddCommand(schemaCommand(), manCommand(), versionCommand())
+	add("Run scenarios", newDemoCommand(), newInitCommand(), newTryCommand(), newRunCommand(), newTestCommand(),
+		newListCommand(), newLearnCommand())
+	add("Inspect results", newLsCommand(), newShowCommand(), newReportCommand(), newServeCommand(), newCheckCommand(),
+		newDiagnoseCommand(), newTraceCommand(), newExportCommand())
+	add("Experiment", newCompareCommand(), newWhatifCommand(), newSweepCommand(), newMergeCommand(), newHuntCommand(),
+		newCrashtestCommand())
+	add("Long-running cluster", newUpCommand(), newFaultCommand(), newEnterCommand(), newProbeCommand(), newPcapCommand(),
+		newDownCommand())
+	add("Host", newDoctorCommand(), newCalibrateCommand(), newTargetCommand(), newCleanCommand())
+	root.AddCommand(newSchemaCommand(), newManCommand(), newVersionCommand())
 
 	width := terminalWidth(os.Stdout) // 0 in a pipe, which disables wrapping
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
@@ -69,7 +69,7 @@ func addCommands(root *cobra.Command) {
 		}
 		printShortHelp(root)
 	})
-	root.SetHelpCommand(helpCommand())
+	root.SetHelpCommand(newHelpCommand())
 	root.InitDefaultHelpCmd()
 }
 
@@ -84,7 +84,7 @@ func printShortHelp(root *cobra.Command) {
 	fmt.Fprintf(stdout, "\n%s\n", moreHelp)
 }
 
-func helpCommand() *cobra.Command {
+func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND | FAULT | all | faults]",
 		Short:   "Describe a command or a fault, or list all of them",

@@ -16,7 +16,7 @@ import (
 // whether it printed anything.
 func printFaultHelp(w io.Writer, topic string) bool {
 	if k, ok := plan.KindNamed(topic); ok {
-		describeFault(w, k)
+		printFaultDescription(w, k)
 		return true
 	}
 	first := ""
@@ -40,7 +40,7 @@ func printHelpRow(w io.Writer, indent int, name, description string) {
 }
 
 // printFaultDescription prints the help for one kind of fault: an example, its parameters and how it is verified.
-func describeFault(w io.Writer, k plan.Kind) {
+func printFaultDescription(w io.Writer, k plan.Kind) {
 	const indent = 16
 	row := func(name, description string) {
 		if description != "" {

@@ -33,7 +33,7 @@ const hostileText = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n
 
 // newHostileRun copies a recorded run into runs/ID of a new working directory. It inserts [hostileText] into every
 // string that comes from a user or a store.
-func hostileRun(t *testing.T) (dir string, res run.Result) {
+func newHostileRun(t *testing.T) (dir string, res run.Result) {
 	t.Helper()
 	recorded, err := filepath.Abs("../../internal/analysis/judge/testdata/violation")
 	if err != nil {
@@ -84,13 +84,13 @@ func readFileText(t *testing.T, path ...string) string {
 }
 
 var (
-	ciWorkflowCommand = regexp.MustCompile(`(?m)^\s*::.*|##\[.*`)
-	summaryCodeBlock  = regexp.MustCompile("(?ms)^````\n.*?^````\n|^```\n\\d+ runs?:.*?^```\n")
-	markdownMarkup    = regexp.MustCompile("(?m)<b|[^\\\\](\\[l|\\| .?`t|`)|^# heading|http://")
+	ciWorkflowCommandPattern = regexp.MustCompile(`(?m)^\s*::.*|##\[.*`)
+	summaryCodeBlockPattern  = regexp.MustCompile("(?ms)^````\n.*?^````\n|^```\n\\d+ runs?:.*?^```\n")
+	markdownMarkupPattern    = regexp.MustCompile("(?m)<b|[^\\\\](\\[l|\\| .?`t|`)|^# heading|http://")
 )
 
-func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
-	dir, res := hostileRun(t)
+func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
+	dir, res := newHostileRun(t)
 	// checkEscaped fails the test if text lacks the word MARK from hostileText, contains a control character or matches
 	// the pattern markup.
 	checkEscaped := func(what, text string, markup *regexp.Regexp) {
@@ -121,24 +121,24 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 		{"check", hostileText},
 		{"run", "--dry-run", hostileText + ".yaml"},
 	} {
-		checkEscaped("brownout "+args[0], command(args...), ciWorkflowCommand)
+		checkEscaped("brownout "+args[0], command(args...), ciWorkflowCommandPattern)
 	}
 	var back run.Result
 	shown := command("show", dir, "-o", "json")
-	checkEscaped("JSON", shown, ciWorkflowCommand)
+	checkEscaped("JSON", shown, ciWorkflowCommandPattern)
 	if err := json.Unmarshal([]byte(shown), &back); err != nil || back.Target.Version != hostileText {
 		t.Errorf("JSON has the version %q, %v; want the exact text", back.Target.Version, err)
 	}
 
 	var b bytes.Buffer
-	o := &output{out: escape.NewWriter(&b), diag: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
+	o := &output{out: escape.NewWriter(&b), errOut: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
 	if err := o.printResult(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
 		t.Errorf("the result has lost its own colours, %v:\n%s", err, &b)
 	}
 	event := run.Event{Type: run.TestbedFailed, Text: hostileText}
-	newProgress(o, "").event(event)
+	newProgressPrinter(o, "").printEvent(event)
 	checkEscaped("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""),
-		ciWorkflowCommand)
+		ciWorkflowCommandPattern)
 	if strings.Contains(b.String(), "\n# heading") {
 		t.Errorf("a line of quoted text looks like one of brownout's:\n%s", &b)
 	}
@@ -152,20 +152,20 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 
 	b.Reset()
 	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, Code: res.ExitCode, Result: res}
-	(&suiteReporter{o: o, out: o.out, opt: testOptions{github: true}}).ended(outcome)
+	(&suiteReporter{o: o, out: o.out, opt: testOptions{github: true}}).reportOutcome(outcome)
 	annotation := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
 	if got, want := len(annotation.FindAllString(b.String(), -1)), len(text.Remarks(outcome)); got != want || got == 0 {
 		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)
 	}
-	checkEscaped("--github", annotation.ReplaceAllString(b.String(), "annotation "), ciWorkflowCommand)
+	checkEscaped("--github", annotation.ReplaceAllString(b.String(), "annotation "), ciWorkflowCommandPattern)
 
 	if err := text.Folder(".", []text.Outcome{outcome}); err != nil {
 		t.Fatal(err)
 	}
 	for _, in := range []string{dir, "."} {
 		shown = readFileText(t, in, run.SummaryFile)
-		checkEscaped(run.SummaryFile, shown, ciWorkflowCommand)
-		checkEscaped(run.SummaryFile, summaryCodeBlock.ReplaceAllString(shown, ""), markdownMarkup)
+		checkEscaped(run.SummaryFile, shown, ciWorkflowCommandPattern)
+		checkEscaped(run.SummaryFile, summaryCodeBlockPattern.ReplaceAllString(shown, ""), markdownMarkupPattern)
 	}
 
 	command("report", dir)
@@ -213,7 +213,7 @@ func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 }
 
 // A command that wrote to os.Stdout or os.Stderr directly would bypass the escaping of control sequences.
-func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
+func TestCommandsDoNotWriteToStdoutOrStderrWithoutEscaping(t *testing.T) {
 	direct := regexp.MustCompile(`fmt\.Print|\bFprint\w*\(os\.Std|os\.Std(out|err)\.Write|NewEncoder\(os\.Std`)
 	files, _ := filepath.Glob("*.go")
 	if len(files) == 0 {

@@ -20,7 +20,7 @@ import (
 	"brownout/scenarios"
 )
 
-func huntCommand() *cobra.Command {
+func newHuntCommand() *cobra.Command {
 	opt := searchOptions{Options: hunt.Options{Shrink: 10 * time.Minute, Tries: 10}}
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
@@ -38,13 +38,13 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the 
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true
   sudo brownout hunt my-store.yaml --for 8h --collect`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.noteFlags(cmd)
+			opt.recordChangedFlags(cmd)
 			return runHunt(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
 		},
 	}
-	searchFlags(cmd, &opt)
+	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.For, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
@@ -63,7 +63,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if opt.For <= 0 {
 		return &usageError{fmt.Errorf("--for %v: want more than 0", opt.For)}
 	}
-	s, err := newSearch(ctx, o, "hunt", file, opt)
+	s, err := newFaultSearch(ctx, o, "hunt", file, opt)
 	if err != nil {
 		return err
 	}
@@ -79,13 +79,13 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		}
 	}
 	if file == scenarios.Hunted {
-		h.Vary = s.base.Target.Kind
-		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.set, choosesWorkload) {
+		h.Vary = s.baseScenario.Target.Kind
+		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.overrides, overridesWorkloadOps) {
 			def, _ := target.Lookup(h.Vary)
 			h.Workloads = def.Kind.Workloads
 		}
 	}
-	h.Generator = s.generator(opt.seed, &h.Report)
+	h.Generator = s.newFaultGenerator(opt.seed, &h.Report)
 	if !opt.noActions {
 		h.Generator.UseActions(s.isValidTimeline)
 	}
@@ -100,10 +100,10 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			"is missing: %w", errors.ErrUnsupported)
 	}
 	if opt.dryRun {
-		return s.printCase(o, h.First())
+		return s.printScenario(o, h.First())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.diag, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
+		fmt.Fprintf(o.errOut, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
 			opt.seed, len(h.Generator.Cells()), h.Dir)
 		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
@@ -112,29 +112,29 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 }
 
 // overridesWorkloadOps reports whether a --set override determines the workload's operations.
-func choosesWorkload(set string) bool {
+func overridesWorkloadOps(set string) bool {
 	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
 		strings.HasPrefix(set, "workload=")
 }
 
 // A searchTestbed executes the runs of "brownout hunt" or "brownout crashtest", based on a scenario file and the user's
 // overrides.
-type huntTestbed struct {
-	o      *output
-	file   string
-	set    []string
-	series *runner.Series
+type searchTestbed struct {
+	o            *output
+	scenarioFile string
+	overrides    []string
+	series       *runner.Series
 }
 
 // Source returns the text of the scenario for c, with the additional overrides in more.
-func (b huntTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
-	_, source, err := scenarios.Load(b.file, append(c.Set(b.set), more...))
+func (b searchTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
+	_, source, err := scenarios.Load(b.scenarioFile, append(c.Set(b.overrides), more...))
 	return source, err
 }
 
 // Run executes one run of the search and returns its result.
-func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
-	sc, source, err := scenarios.Load(b.file, append(r.Set(b.set), fmt.Sprint("seed=", r.Seed)))
+func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+	sc, source, err := scenarios.Load(b.scenarioFile, append(r.Set(b.overrides), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -148,17 +148,17 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	opt.Lean = !r.Again
 	opt.Trials = r.Trials
 	opt.FileOps = r.FileOps
-	opt.Disposable = func(res run.Result) bool { return r.Again || isDisposable(r, res) }
-	live := newProgress(b.o, r.Label)
+	opt.Disposable = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
+	live := newProgressPrinter(b.o, r.Label)
 	if r.Label != "" && r.Again {
-		opt.Status = live.load
-		opt.Ended = live.done
+		opt.Status = live.showLoad
+		opt.Ended = live.clearStatus
 	}
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
 		if !r.Again { // a run that reproduces a failure would print the same warning again
-			fmt.Fprintln(b.o.diag, "brownout:", run.FirstLine(run.Summary(err)))
+			fmt.Fprintln(b.o.errOut, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
 	var done text.Outcome
@@ -170,7 +170,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	_, unjudged := errors.AsType[*runner.UnjudgedError](done.Err)
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
-	case full, diskFull(r.Dir): // a store that exits or hangs on a full host disk has violated no guarantee
+	case full, isDiskFull(r.Dir): // a store that exits or hangs on a full host disk has violated no guarantee
 		return res, fmt.Errorf("the disk of %s is full; free some space, or choose another directory with --out", r.Dir)
 	case unjudged:
 		return run.Result{Why: done.Err.Error()}, nil
@@ -181,12 +181,12 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 }
 
 // Judge recomputes the result of the run in dir, without diagnosing slowdowns.
-func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
+func (searchTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 	return runner.Judge(ctx, dir, judge.Options{SkipDiagnosis: func(run.Result) bool { return true }})
 }
 
-// isDisposable reports whether the search will remove the directory of a run with this result.
-func isDisposable(r hunt.Round, res run.Result) bool {
+// isRunDirDisposable reports whether the search will remove the directory of a run with this result.
+func isRunDirDisposable(r hunt.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
 	return err == nil && (o.Kept || (res.Interrupted && o.Broken == ""))

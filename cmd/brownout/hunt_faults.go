@@ -9,11 +9,11 @@ import (
 )
 
 // newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
-func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
+func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
 		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
-	if s.plan.NeedsDNS() || (s.base.Target.Compose != nil && len(s.Like.Nodes) > 1) {
+	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
 		g.UseNames(s.plan.ChangesAddresses())
 	}
 	g.UseAddedFaults(r)
@@ -25,11 +25,11 @@ func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 
 // mustSurviveClockSteps reports whether the random faults may make the nodes' wall clocks jump. They may if the store's
 // documented guarantees do not depend on the wall clock.
-func (s *search) mustSurviveClockSteps() bool {
-	t := s.base.Target
+func (s *faultSearch) mustSurviveClockSteps() bool {
+	t := s.baseScenario.Target
 	k, _ := target.Named(t.Kind)
 	if k.Guarantees == nil { // the guarantees are unknown, and leases may be designed to expire by the wall clock
-		return s.base.Workload.Kind != "lease"
+		return s.baseScenario.Workload.Kind != "lease"
 	}
 	g := k.Guarantees(k.WithDefaults(t.Config), t.Nodes)
 	except := g.Consistency.Except
@@ -40,9 +40,9 @@ func (s *search) mustSurviveClockSteps() bool {
 }
 
 // processNames returns the names by which the scenario's own faults select processes of the first replica set.
-func (s *search) processNames() (names []string) {
+func (s *faultSearch) processNames() (names []string) {
 	nodes := s.Like.Nodes
-	for _, f := range s.base.Timeline.Faults {
+	for _, f := range s.baseScenario.Timeline.Faults {
 		name := f.Params.String("process")
 		if name != "" && len(nodes.Candidates(selector.Parse(f.On)).InSet(nodes.Sets()[0])) > 0 {
 			names = append(names, name)

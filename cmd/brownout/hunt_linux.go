@@ -17,7 +17,7 @@ import (
 
 // newFaultSupportCheck returns a function that reports whether this host can inject a kind of fault. Each kind is
 // probed on first use.
-func hostFaultSupport(ctx context.Context) (func(kind string) bool, error) {
+func newFaultSupportCheck(ctx context.Context) (func(kind string) bool, error) {
 	hasNodes := cluster.Probe(ctx) == nil
 	probing := context.WithoutCancel(ctx) // an interrupt must not be mistaken for a missing feature
 	supported := map[string]func() bool{}
@@ -34,7 +34,7 @@ func hostFaultSupport(ctx context.Context) (func(kind string) bool, error) {
 // newHostUsageSampler returns a function that measures the usage of the CPUs that brownout may run on, since the
 // function's previous call. That function reports a memory shortage once half of the initially available memory is in
 // use.
-func hostUsage() func() hunt.HostUsage {
+func newHostUsageSampler() func() hunt.HostUsage {
 	before, _ := proc.ReadHost() // if /proc is unreadable, runs cannot start anyway
 	atStart, _ := proc.ReadMemInfo()
 	return func() hunt.HostUsage {
@@ -54,7 +54,7 @@ func maxClusters(p *plan.Plan) int { return testbed.MaxClusters(p) }
 
 // isDiskFull reports whether the file system of dir is so full that a store may have run out of space. kvserver and
 // etcd allocate their logs 64 MiB at a time.
-func diskFull(dir string) bool {
+func isDiskFull(dir string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(dir, &st) == nil && st.Bavail*uint64(st.Bsize) < 64<<20
 }

@@ -16,11 +16,11 @@ import (
 
 // The test enables a bug in kvserver that appears immediately. "brownout hunt" must reproduce the bug, write a valid
 // scenario for it, and leave no other files.
-func TestHuntFindsAPlantedBug(t *testing.T) {
+func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before, dir := hostFootprint(t), t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1",
+	before, dir := listHostResources(t), t.TempDir()
+	stdout, stderr, code := runBrownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1",
 		"--shrink", "5s", "--jobs", "2", "-o", "json",
 		"--set", "target.config.bug=cas-ignores-expected", "--set", "target.config.allow_bugs=true")
 	var got hunt.Report
@@ -31,7 +31,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	if f.Property != hunt.Safety || f.File == "" || f.Tries != 1 {
 		t.Errorf("%+v\n%s", f, stderr)
 	}
-	if stdout, stderr, code := brownoutIn(t, dir, "run", f.File, "--dry-run"); code != 0 {
+	if stdout, stderr, code := runBrownoutIn(t, dir, "run", f.File, "--dry-run"); code != 0 {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
 	left, err := os.ReadDir(filepath.Join(dir, "h"))
@@ -43,7 +43,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	if err != nil || len(left) != 4 { // want only the scenario, the run, the report and the lock file
 		t.Errorf("%v, %v", left, err)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }
@@ -53,7 +53,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 func TestLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set",
+	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set",
 		"workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
 			"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")
 	var res run.Result

@@ -33,13 +33,13 @@ const schemaFile = "brownout.schema.json"
 var initTemplate string
 
 type initOptions struct {
-	target, from string
-	force        bool
-	compose      []string
-	images       []string
+	target, fromScenario string
+	force                bool
+	composeFiles         []string
+	images               []string
 }
 
-func initCommand() *cobra.Command {
+func newInitCommand() *cobra.Command {
 	var opt initOptions
 	cmd := &cobra.Command{
 		Use:   "init [FILE]",
@@ -54,7 +54,7 @@ refers to it, so editors with YAML support complete and validate its fields.`,
   brownout init mine.yaml --target exec      # your own program
   brownout init --compose compose.yaml       # the services of a compose file
   brownout init --from partition-leader      # copy a built-in scenario`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return initScenario(append(args, "scenario.yaml")[0], opt)
 		},
@@ -62,8 +62,8 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 	f := cmd.Flags()
 	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
 		" (default: "+target.Default+", or that of --from)")
-	f.StringVar(&opt.from, "from", "", "`name` of a built-in scenario to copy; see brownout list")
-	f.StringArrayVar(&opt.compose, "compose", nil,
+	f.StringVar(&opt.fromScenario, "from", "", "`name` of a built-in scenario to copy; see brownout list")
+	f.StringArrayVar(&opt.composeFiles, "compose", nil,
 		"compose `file` whose services are the nodes, or its directory; repeat it for override files")
 	f.StringArrayVar(&opt.images, "images", nil,
 		"docker save `archive` or OCI layout, for --compose (default: images.tar next to the compose file)")
@@ -72,7 +72,7 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 }
 
 func initScenario(file string, opt initOptions) error {
-	source, install, err := opt.source(file)
+	source, install, err := opt.scenarioSource(file)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -101,7 +101,7 @@ func initScenario(file string, opt initOptions) error {
 		return err
 	} else {
 		fmt.Fprintf(stdout, "Wrote %s.\n", file)
-		if !hasContent(schemaPath, schema) {
+		if !fileHasContent(schemaPath, schema) {
 			fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
 				schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
 		}
@@ -109,17 +109,17 @@ func initScenario(file string, opt initOptions) error {
 	if install != "" {
 		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
 	}
-	file = asScenarioFile(file)
+	file = unambiguousScenarioPath(file)
 	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"),
-		rootCommandLine("run", file))
+		sudoCommandLine("run", file))
 	return nil
 }
 
 // scenarioSource returns the text of the new scenario, and advice on what must be installed before the scenario can
 // run.
-func (opt initOptions) source(file string) (source []byte, install string, err error) {
-	if opt.compose != nil || opt.images != nil || opt.target == compose.Kind.Name {
-		source, imageCommands, err := opt.composeStarter(file)
+func (opt initOptions) scenarioSource(file string) (source []byte, install string, err error) {
+	if opt.composeFiles != nil || opt.images != nil || opt.target == compose.Kind.Name {
+		source, imageCommands, err := opt.starterFromCompose(file)
 		return source, strings.Join(imageCommands, "\n           "), err
 	}
 	def, ok := target.Lookup(cmp.Or(opt.target, target.Default))
@@ -127,24 +127,24 @@ func (opt initOptions) source(file string) (source []byte, install string, err e
 		hint := cmp.Or(nearest.Hint(opt.target, target.Names()), "want "+strings.Join(target.Names(), ", "))
 		return nil, "", fmt.Errorf("--target %q: %s", opt.target, hint)
 	}
-	if opt.from == "" {
+	if opt.fromScenario == "" {
 		source, err = starterScenario(file, def)
 		return source, missingProgramHint(def.Name), err
 	}
-	if _, err = builtinSource(opt.from); err != nil {
+	if _, err = builtinScenarioSource(opt.fromScenario); err != nil {
 		return nil, "", fmt.Errorf("--from: %w", err)
 	}
 	var set []string
 	if opt.target != "" {
 		set = []string{"target.kind=" + opt.target}
 	}
-	sc, source, err := scenarios.Load(opt.from, set)
+	sc, source, err := scenarios.Load(opt.fromScenario, set)
 	if err == nil {
 		_, err = scenarios.Resolve(sc, sc.Seed, version)
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("%s does not run on %s; choose another scenario, or remove --from:\n%w",
-			opt.from, def.Name, err)
+			opt.fromScenario, def.Name, err)
 	}
 	return source, missingProgramHint(cmp.Or(sc.Target.Kind, target.Default)), nil
 }
@@ -168,7 +168,7 @@ func starterScenario(file string, def target.Def) ([]byte, error) {
 		File: "FILE", Name: scenarioName(file), Kind: def.Name, Kinds: strings.Join(target.Names(), ", "),
 		Exec: def.Name == program.Kind.Name, Config: def.DurableConfig,
 	}
-	if base := asScenarioFile(filepath.Base(file)); file != "-" && text.ShellWords(base) == base {
+	if base := unambiguousScenarioPath(filepath.Base(file)); file != "-" && text.ShellWords(base) == base {
 		data.File = base
 	}
 	g := target.Guarantees(plan.Target{Kind: def.Name, Nodes: 3, Config: def.DurableConfig})
@@ -191,13 +191,13 @@ func starterScenario(file string, def target.Def) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-var nameWords = regexp.MustCompile(`[a-z0-9]+`)
+var nameWordPattern = regexp.MustCompile(`[a-z0-9]+`)
 
 // scenarioName derives a valid scenario name from a file name.
 func scenarioName(file string) string {
 	const fallback = "my-scenario"
 	stem := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
-	name := strings.Join(nameWords.FindAllString(strings.ToLower(stem), -1), "-")
+	name := strings.Join(nameWordPattern.FindAllString(strings.ToLower(stem), -1), "-")
 	if _, err := scenarios.Parse([]byte("version: 1\nname: "+name+"\ntimeline: {baseline: 5s}\n"), file); err != nil {
 		return fallback
 	}
@@ -205,7 +205,7 @@ func scenarioName(file string) string {
 }
 
 // unambiguousScenarioPath returns file in a form that "brownout run" cannot mistake for a built-in scenario or a flag.
-func asScenarioFile(file string) string {
+func unambiguousScenarioPath(file string) string {
 	if _, builtin := scenarios.Get(file); builtin || strings.HasPrefix(file, "-") {
 		return "./" + file
 	}
@@ -229,7 +229,7 @@ func createFile(name string, content []byte, force bool) error {
 	return errors.Join(err, f.Close())
 }
 
-func hasContent(name string, content []byte) bool {
+func fileHasContent(name string, content []byte) bool {
 	b, err := os.ReadFile(name)
 	return err == nil && bytes.Equal(bytes.TrimSpace(b), bytes.TrimSpace(content))
 }

@@ -21,12 +21,12 @@ import (
 var composeTemplate string
 
 // starterFromCompose returns a scenario for a Docker Compose file, and the commands that produce its missing images.
-func (opt initOptions) composeStarter(file string) (source []byte, imageCommands []string, err error) {
-	if opt.from != "" || (opt.target != "" && opt.target != compose.Kind.Name) {
+func (opt initOptions) starterFromCompose(file string) (source []byte, imageCommands []string, err error) {
+	if opt.fromScenario != "" || (opt.target != "" && opt.target != compose.Kind.Name) {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
 	}
 	dir := filepath.Dir(file)
-	files, notes := composeFiles(opt.compose)
+	files, notes := composeFiles(opt.composeFiles)
 	var spec compose.Spec
 	for _, path := range files {
 		spec.Files = append(spec.Files, relativePath(dir, path))
@@ -42,10 +42,10 @@ func (opt initOptions) composeStarter(file string) (source []byte, imageCommands
 	if err != nil {
 		return nil, nil, fmt.Errorf("--compose: %w", err)
 	}
-	for _, note := range slices.Concat(notes, draft.Notes, []string{draftSummary(draft)}) {
+	for _, note := range slices.Concat(notes, draft.Notes, []string{describeDraft(draft)}) {
 		fmt.Fprintln(stderr, note)
 	}
-	funcs := template.FuncMap{"text": yamlText, "list": yamlList, "role": roleEntry}
+	funcs := template.FuncMap{"text": formatYAMLScalar, "list": formatYAMLList, "role": formatServiceRole}
 	t, err := template.New("compose").Funcs(funcs).Parse(composeTemplate)
 	if err != nil {
 		return nil, nil, err
@@ -67,9 +67,9 @@ func composeFiles(given []string) (files, notes []string) {
 	defaultNames := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 	file := append(given, ".")[0]
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
-		file = cmp.Or(firstExisting(file, defaultNames...), filepath.Join(file, defaultNames[0]))
+		file = cmp.Or(firstExistingFile(file, defaultNames...), filepath.Join(file, defaultNames[0]))
 	}
-	override := firstExisting(filepath.Dir(file), "compose.override.yml", "compose.override.yaml",
+	override := firstExistingFile(filepath.Dir(file), "compose.override.yml", "compose.override.yaml",
 		"docker-compose.override.yml", "docker-compose.override.yaml")
 	if override == "" || !slices.Contains(defaultNames, filepath.Base(file)) {
 		return []string{file}, nil
@@ -78,7 +78,7 @@ func composeFiles(given []string) (files, notes []string) {
 	return []string{file, override}, []string{note}
 }
 
-func firstExisting(dir string, names ...string) string {
+func firstExistingFile(dir string, names ...string) string {
 	for _, name := range names {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			return filepath.Join(dir, name)
@@ -88,7 +88,7 @@ func firstExisting(dir string, names ...string) string {
 }
 
 // describeDraft describes which services a generated scenario injects faults into, and which load it uses.
-func draftSummary(d compose.Draft) string {
+func describeDraft(d compose.Draft) string {
 	var victims []string
 	for _, v := range d.Victims {
 		victims = append(victims, v.On)
@@ -107,7 +107,7 @@ func draftSummary(d compose.Draft) string {
 // then kill or pause the first of those services.
 func starterFaults(d compose.Draft) (faults []string) {
 	add := func(format, on string) {
-		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, yamlText(on)))
+		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, formatYAMLScalar(on)))
 	}
 	for _, v := range d.Victims {
 		if v.Syncs && (d.Client != "" || d.Front != nil) {
@@ -124,8 +124,8 @@ func starterFaults(d compose.Draft) (faults []string) {
 	return faults
 }
 
-// roleEntry formats a service's role as a YAML value for target.services.
-func roleEntry(r compose.Role) string {
+// formatServiceRole formats a service's role as a YAML value for target.services.
+func formatServiceRole(r compose.Role) string {
 	var fields []string
 	switch {
 	case r.Replica:
@@ -139,23 +139,23 @@ func roleEntry(r compose.Role) string {
 		fields = append(fields, fmt.Sprint("port: ", r.Port))
 	}
 	if r.ReadyPath != "" {
-		fields = append(fields, "ready: {http: "+yamlText(fmt.Sprintf(":%d%s", r.Port, r.ReadyPath))+"}")
+		fields = append(fields, "ready: {http: "+formatYAMLScalar(fmt.Sprintf(":%d%s", r.Port, r.ReadyPath))+"}")
 	}
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// yamlText returns a YAML scalar that the scenario parser reads as exactly this text.
-func yamlText(text string) string {
+// formatYAMLScalar returns a YAML scalar that the scenario parser reads as exactly this text.
+func formatYAMLScalar(text string) string {
 	if regexp.MustCompile(`^[A-Za-z./][\w./-]*$`).MatchString(text) && !strings.EqualFold(text, "null") {
 		return text
 	}
 	return strconv.Quote(strings.ReplaceAll(text, "${", "$${"))
 }
 
-func yamlList(texts []string) string {
+func formatYAMLList(texts []string) string {
 	var items []string
 	for _, text := range texts {
-		items = append(items, yamlText(text))
+		items = append(items, formatYAMLScalar(text))
 	}
 	return "[" + strings.Join(items, ", ") + "]"
 }

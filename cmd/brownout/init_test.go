@@ -9,7 +9,7 @@ import (
 )
 
 // The starter scenario of every target must be valid, both unchanged and with its commented-out suggestions enabled.
-func TestStarterScenariosAreValid(t *testing.T) {
+func TestInitGeneratesValidScenarioForEveryTarget(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {
 		if def.Name == "compose" { // this target needs a Docker Compose file; see compose_linux_test.go
@@ -33,7 +33,7 @@ func TestStarterScenariosAreValid(t *testing.T) {
 	}
 }
 
-func TestScenarioName(t *testing.T) {
+func TestScenarioNameIsDerivedFromFileName(t *testing.T) {
 	for file, want := range map[string]string{
 		"dir/Slow_Disk.yaml": "slow-disk", "-": "my-scenario", "日本.yaml": "my-scenario", "a.b.yml": "a-b",
 	} {

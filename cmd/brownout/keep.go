@@ -20,7 +20,7 @@ func printKeptNodesHelp(o *output, info livecluster.Info) {
 			leader = n.Name
 		}
 	}
-	fmt.Fprintf(o.diag, `
+	fmt.Fprintf(o.errOut, `
 Kept       the nodes keep running, with all faults healed; from another terminal:
            brownout enter %s
            brownout enter client -- %s

@@ -19,11 +19,11 @@ import (
 )
 
 // Without a terminal, the nodes must stop when the run ends, even if --keep asks to leave them running.
-func TestViolationStopsRunAndNodes(t *testing.T) {
+func TestConsistencyViolationStopsRunAndNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep",
+	stdout, stderr, code := runBrownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep",
 		"--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
@@ -50,12 +50,12 @@ func TestViolationStopsRunAndNodes(t *testing.T) {
 }
 
 // At a terminal, --keep must leave the nodes running until "brownout down".
-func TestKeepLeavesNodesRunningUntilDown(t *testing.T) {
+func TestKeepFlagLeavesNodesRunningUntilDownCommand(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir := t.TempDir()
-	cmd := cliCommand(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep")
+	cmd := newCLICommand(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep")
 	cmd.Env = append(cmd.Environ(), "CI=")
 	cmd.Stdin, _ = openPTY(t)
 	var out bytes.Buffer
@@ -74,11 +74,11 @@ func TestKeepLeavesNodesRunningUntilDown(t *testing.T) {
 	if m, err := run.ReadManifest(os.DirFS(filepath.Join(dir, "r"))); err == nil {
 		id = runner.ShortID(m.Run)
 	}
-	if stdout, stderr, code := brownoutIn(t, dir, "enter", "-c", id, "n2", "--", "hostname"); code != 0 ||
+	if stdout, stderr, code := runBrownoutIn(t, dir, "enter", "-c", id, "n2", "--", "hostname"); code != 0 ||
 		stdout != "n2\n" {
 		t.Errorf("enter n2: exit %d, %q\n%s", code, stdout, stderr)
 	}
-	if _, stderr, code := brownoutIn(t, dir, "down", "-c", id); code != 0 {
+	if _, stderr, code := runBrownoutIn(t, dir, "down", "-c", id); code != 0 {
 		t.Errorf("down: exit %d\n%s", code, stderr)
 	}
 	for lines.Scan() {
@@ -92,7 +92,7 @@ func TestKeepLeavesNodesRunningUntilDown(t *testing.T) {
 	if err != nil || res.Verdict != run.Violation || len(res.Cleanup.Residue) > 0 {
 		t.Errorf("result %s, residue %v, %v", res.Verdict, res.Cleanup.Residue, err)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

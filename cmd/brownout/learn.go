@@ -17,7 +17,7 @@ import (
 	"brownout/internal/workload"
 )
 
-func learnCommand() *cobra.Command {
+func newLearnCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "learn [CULPRIT]",
@@ -30,12 +30,12 @@ lesson as a test.`,
 		Example: `  brownout learn
   sudo brownout learn disk
   sudo brownout learn disk-follower`,
-		Args:      usageArgs(cobra.MaximumNArgs(1)),
+		Args:      withUsageHint(cobra.MaximumNArgs(1)),
 		ValidArgs: lessonNames(),
 	}
-	cmd.Flags().StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
-	detailsFlag(cmd, &opt.details)
-	return withOutput(cmd, "(the list, or the run's result)",
+	cmd.Flags().StringVar(&opt.outDir, "out", "", "run directory (default: runs/ID)")
+	addDetailsFlag(cmd, &opt.details)
+	return withOutputFlag(cmd, "(the list, or the run's result)",
 		func(ctx context.Context, o *output, args []string) error {
 			if len(args) == 0 {
 				return listLessons(o)
@@ -45,7 +45,7 @@ lesson as a test.`,
 				hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
 				return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
 			}
-			return learn(ctx, o, l, p, opt)
+			return runLesson(ctx, o, l, p, opt)
 		})
 }
 
@@ -60,7 +60,7 @@ func lessonNames() []string {
 
 func listLessons(o *output) error {
 	if o.json {
-		return o.print(lessons.All)
+		return o.printJSON(lessons.All)
 	}
 	for _, l := range lessons.All {
 		var names []string
@@ -69,12 +69,12 @@ func listLessons(o *output) error {
 		}
 		fmt.Fprintf(o.out, "%-14s  %-36s  %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
 	}
-	fmt.Fprintln(o.diag, "\nRun one    sudo brownout learn disk       (20 s)")
+	fmt.Fprintln(o.errOut, "\nRun one    sudo brownout learn disk       (20 s)")
 	return nil
 }
 
 // runLesson runs one guided example of "brownout learn", and explains each phase as it happens.
-func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
+func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
 	o.term.Details = opt.details
 	opt.onViolation = "stop"
 	loaded, err := loadScenario(lessons.ScenarioPrefix+p.Name, opt, 0)
@@ -84,12 +84,12 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := o.out
 	if o.json {
-		w = o.diag
+		w = o.errOut
 	}
 	narrator := lessons.Tell(w, l, p)
 	id := runner.NewID(loaded.plan.Scenario)
-	dir := suite.RunDir(opt.out, id)
-	r := runnerOptions(o, loaded, dir, id, "", false)
+	dir := suite.RunDir(opt.outDir, id)
+	r := newRunnerOptions(o, loaded, dir, id, "", false)
 	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.Pace(now.P50) }
 	r.Judged = func(res run.Result) error {
 		narrator.End(res)
@@ -103,7 +103,7 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 		return outcome.Err
 	}
 	next := "latest"
-	if opt.out != "" {
+	if opt.outDir != "" {
 		next = dir
 	}
 	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and what was ruled out\n", "brownout diagnose "+next)

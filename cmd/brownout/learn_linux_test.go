@@ -11,12 +11,12 @@ import (
 )
 
 // "brownout learn" must explain the baseline, the fault and the fix of its guided example, in that order.
-func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
+func TestExclusiveLearnCommandExplainsBaselineFaultAndFixInOrder(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir := t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "learn", "network")
+	stdout, stderr, code := runBrownoutIn(t, dir, "learn", "network")
 	at := 0
 	for _, want := range []string{
 		"A SLOW NETWORK", "BASELINE", "is the leader", "→ Median latency is", "FAULT on",
@@ -40,7 +40,7 @@ func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 	if !hostWasBusy(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

@@ -23,7 +23,7 @@ var featuredScenarios = []string{
 	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
 }
 
-func listCommand() *cobra.Command {
+func newListCommand() *cobra.Command {
 	var bugs, everything bool
 	var tags []string
 	cmd := &cobra.Command{
@@ -33,17 +33,17 @@ func listCommand() *cobra.Command {
   brownout list --tag disk
   brownout list quickstart           # print its YAML
   brownout init --from quickstart    # copy it to scenario.yaml`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 	}
 	cmd.Flags().BoolVar(&bugs, "bugs", false, "list the scenarios that find bugs planted in kvserver")
 	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios on a terminal too, not only the starters")
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
-	return withOutput(cmd, "", func(_ context.Context, o *output, args []string) error {
+	return withOutputFlag(cmd, "", func(_ context.Context, o *output, args []string) error {
 		if len(args) == 1 {
 			if args[0] == "faults" && !o.json && printFaultHelp(o.out, args[0]) {
 				return nil
 			}
-			return printBuiltin(o, args[0])
+			return printBuiltinScenario(o, args[0])
 		}
 		all := append(scenarios.List(), scenarios.ListLessons()...)
 		if bugs {
@@ -54,7 +54,7 @@ func listCommand() *cobra.Command {
 			return err
 		}
 		if o.json {
-			return o.print(all)
+			return o.printJSON(all)
 		}
 		if isTerminal(os.Stdout) && !everything && !bugs && tags == nil {
 			printFeaturedScenarios(o.out, all)
@@ -101,21 +101,21 @@ func printFeaturedScenarios(w io.Writer, all []scenarios.Entry) {
 		len(all)-len(featuredScenarios))
 }
 
-// printBuiltin prints the YAML of a built-in scenario.
-func printBuiltin(o *output, name string) error {
-	source, err := builtinSource(name)
+// printBuiltinScenario prints the YAML of a built-in scenario.
+func printBuiltinScenario(o *output, name string) error {
+	source, err := builtinScenarioSource(name)
 	if err != nil {
 		return &usageError{err}
 	}
 	if o.json {
-		return o.print(map[string]string{"name": name, "source": string(source)})
+		return o.printJSON(map[string]string{"name": name, "source": string(source)})
 	}
 	_, err = o.out.Write(source)
 	return err
 }
 
-// builtinSource returns the YAML of a built-in scenario.
-func builtinSource(name string) ([]byte, error) {
+// builtinScenarioSource returns the YAML of a built-in scenario.
+func builtinScenarioSource(name string) ([]byte, error) {
 	if source, ok := scenarios.Get(name); ok {
 		return source, nil
 	}

@@ -45,23 +45,23 @@ seed: 1
 func BenchmarkLongRun(b *testing.B) {
 	needs.Host(b, needs.Root)
 	b.Run("ten_times", func(b *testing.B) {
-		_, _, short := recordLong(b, *shortRunLength)
-		dir, ops, long := recordLong(b, 10**shortRunLength)
+		_, _, short := recordLongRun(b, *shortRunLength)
+		dir, ops, long := recordLongRun(b, 10**shortRunLength)
 		b.ReportMetric(short, "short-MB")
 		b.ReportMetric(long, "long-MB")
 		b.ReportMetric(long/short, "memory-ratio")
 		reportCheckMetrics(b, dir, ops)
 	})
 	b.Run("ten_minutes", func(b *testing.B) {
-		dir, ops, peak := recordLong(b, 40**shortRunLength)
+		dir, ops, peak := recordLongRun(b, 40**shortRunLength)
 		b.ReportMetric(peak, "peak-MB")
 		reportCheckMetrics(b, dir, ops)
 	})
 }
 
-// recordLong runs longScenario for the given total length. It returns the working directory, the number of operations
+// recordLongRun runs longScenario for the given total length. It returns the working directory, the number of operations
 // and the peak memory in MB.
-func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak float64) {
+func recordLongRun(b *testing.B, length time.Duration) (dir string, ops int, peak float64) {
 	dir = b.TempDir()
 	scenario := fmt.Appendf(nil, longScenario, (length / 3).Round(time.Millisecond))
 	if err := os.WriteFile(filepath.Join(dir, "scenario.yaml"), scenario, 0o644); err != nil {
@@ -75,7 +75,7 @@ func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak f
 	if want := 0.9 * 3000 * length.Seconds(); float64(res.Consistency.Ops) < want || res.Consistency.Verdict != "ok" {
 		b.Fatalf("%d operations, want at least %.0f, all checked: %s", res.Consistency.Ops, want, res.Why)
 	}
-	return dir, res.Consistency.Ops, peakMB(state)
+	return dir, res.Consistency.Ops, peakMemoryMB(state)
 }
 
 // reportCheckMetrics measures the time and memory that "brownout check" needs for the run in dir, including process
@@ -85,11 +85,11 @@ func reportCheckMetrics(b *testing.B, dir string, ops int) {
 	state := runAllowingInconclusive(b, dir, "check", "r")
 	b.ReportMetric(float64(time.Since(start).Microseconds())/float64(ops), "check-us/op")
 	b.ReportMetric(float64((state.UserTime()+state.SystemTime()).Microseconds())/float64(ops), "check-cpu-us/op")
-	b.ReportMetric(peakMB(state), "check-MB")
+	b.ReportMetric(peakMemoryMB(state), "check-MB")
 }
 
 func runAllowingInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
-	cmd := cliCommand(b.Context(), dir, args...)
+	cmd := newCLICommand(b.Context(), dir, args...)
 	out, err := cmd.CombinedOutput()
 	// accept an inconclusive run, which a busy host can cause
 	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() {
@@ -98,6 +98,6 @@ func runAllowingInconclusive(b *testing.B, dir string, args ...string) *os.Proce
 	return cmd.ProcessState
 }
 
-func peakMB(state *os.ProcessState) float64 {
+func peakMemoryMB(state *os.ProcessState) float64 {
 	return float64(state.SysUsage().(*syscall.Rusage).Maxrss) * 1024 / 1e6
 }

@@ -13,13 +13,13 @@ import (
 	"brownout/internal/run"
 )
 
-func lsCommand() *cobra.Command {
+func newLsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List running clusters and the runs in ./runs, newest last",
-		Args:  usageArgs(cobra.NoArgs),
+		Args:  withUsageHint(cobra.NoArgs),
 	}
-	return withOutput(cmd, "", listRuns)
+	return withOutputFlag(cmd, "", listRuns)
 }
 
 // runRow is one line of "brownout ls".
@@ -54,14 +54,14 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 		rows = append(rows, row)
 	}
 	if o.json {
-		return o.print(rows)
+		return o.printJSON(rows)
 	}
 	if len(ids) == 0 {
-		fmt.Fprintln(o.diag, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
+		fmt.Fprintln(o.errOut, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
 	}
 	for _, r := range rows {
 		elsewhere := ""
-		if r.Dir != filepath.Join(run.StoreDir, r.Run) && r.Verdict != upVerdict {
+		if r.Dir != filepath.Join(run.StoreDir, r.Run) && r.Verdict != runningClusterStatus {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
 		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
@@ -70,5 +70,5 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 	return nil
 }
 
-// upVerdict is the value in the verdict column for a running cluster.
-const upVerdict = "up"
+// runningClusterStatus is the value in the verdict column for a running cluster.
+const runningClusterStatus = "up"

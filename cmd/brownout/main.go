@@ -38,19 +38,19 @@ func main() {
 func runCLI(args []string) int {
 	ctx := interruptibleContext()
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
-	root := rootCommand()
+	root := newRootCommand()
 	args = expandSingleDashFlags(root, args)
 	root.SetArgs(args)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, args, err) })
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return rewordFlagError(cmd, args, err) })
 	cmd, err := root.ExecuteContextC(ctx)
-	err = withNextStep(cmd, args, err)
-	if err == nil && !errors.Is(stdoutFile.err, syscall.EPIPE) {
-		err = stdoutFile.err
+	err = withNextStepHint(cmd, args, err)
+	if err == nil && !errors.Is(trackedStdout.err, syscall.EPIPE) {
+		err = trackedStdout.err
 	}
 	return exitCode(err)
 }
 
-func rootCommand() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "brownout",
 		Short:         "Inject faults into a replicated store, check guarantees, diagnose slowdowns",
@@ -63,7 +63,7 @@ func rootCommand() *cobra.Command {
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // without this, an unknown subcommand would print help and exit with 0
 		if group.HasSubCommands() && group.RunE == nil {
-			group.Args = usageArgs(cobra.NoArgs)
+			group.Args = withUsageHint(cobra.NoArgs)
 			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}

@@ -19,7 +19,7 @@ func isForeground(terminal *os.File) bool {
 }
 
 // requireRoot returns an error that names command if the process lacks root privileges.
-func needRoot(command string) error { return runner.NeedRoot(command) }
+func requireRoot(command string) error { return runner.NeedRoot(command) }
 
 // terminalWidth returns the number of columns of a terminal, or 0 if it is unknown.
 func terminalWidth(terminal *os.File) int {

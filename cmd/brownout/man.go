@@ -9,14 +9,14 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-func manCommand() *cobra.Command {
+func newManCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "man [COMMAND]",
 		Short: "Print a manual page, or write all of them",
 		Example: `  brownout man run | man -l -
   brownout man --dir /usr/local/share/man/man1`,
-		Args: usageArgs(cobra.ArbitraryArgs),
+		Args: withUsageHint(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true // omit the generation date, so that the pages are reproducible

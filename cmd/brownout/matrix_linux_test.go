@@ -25,9 +25,9 @@ import (
 // pass validation or be rejected for a reason that is inherent in the combination.
 
 const (
-	openLoop   = "load: {rate: 20/s, clients: 4}"
-	closedLoop = "load: {closed: true, clients: 4}"
-	loadTool   = "command: sleep 9"
+	openLoopLoad     = "load: {rate: 20/s, clients: 4}"
+	closedLoopLoad   = "load: {closed: true, clients: 4}"
+	externalToolLoad = "command: sleep 9"
 )
 
 // A nodeLayout is one arrangement of nodes. fields holds its YAML fields for the scenario's target section, and replica
@@ -64,7 +64,7 @@ func runsUserProgram(kind string) bool { return kind == plan.ExecKind || kind ==
 func allMatrixScenarios() (all []matrixScenario) {
 	for _, kind := range target.Names() {
 		for _, layout := range layoutsOf(kind) {
-			all = append(all, matrixScenario{kind: kind, layout: layout, loadSource: loadTool})
+			all = append(all, matrixScenario{kind: kind, layout: layout, loadSource: externalToolLoad})
 			for _, workload := range catalog.Names() {
 				clients := []string{""}
 				if runsUserProgram(kind) && workload != plan.HTTPKind {
@@ -72,8 +72,8 @@ func allMatrixScenarios() (all []matrixScenario) {
 				}
 				for _, client := range clients {
 					all = append(all,
-						matrixScenario{kind, client, openLoop, workload, layout},
-						matrixScenario{kind, client, closedLoop, workload, layout})
+						matrixScenario{kind, client, openLoopLoad, workload, layout},
+						matrixScenario{kind, client, closedLoopLoad, workload, layout})
 				}
 			}
 		}
@@ -103,7 +103,7 @@ timeline:
 
 // expectedError returns a substring of the error with which every command must reject the scenario, or "" if the
 // scenario is valid.
-func (s matrixScenario) refusal() string {
+func (s matrixScenario) expectedError() string {
 	def, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
 	supported := plan.ProtocolOf(s.client).Workloads
 	switch {
@@ -147,14 +147,14 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 // validate runs the command as a dry run, which starts no cluster. An error includes the command's output.
 func (c matrixCommand) validate(t *testing.T) error {
 	if c.args[0] == "try" {
-		_, _, err := clusterPlan(c.args[1], upOptions{sendsLoad: true})
+		_, _, err := loadClusterPlan(c.args[1], upOptions{sendsLoad: true})
 		return err
 	}
 	var printed strings.Builder
 	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
 	stdout = escape.NewWriter(&printed)
 	stderr = stdout
-	root := rootCommand()
+	root := newRootCommand()
 	root.SetArgs(append(c.args, "--dry-run"))
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		return fmt.Errorf("%w\n%s", err, printed.String())
@@ -163,7 +163,7 @@ func (c matrixCommand) validate(t *testing.T) error {
 }
 
 // expectedError returns the reason why the command cannot use stat with the scenario in system.yaml, or "" if it can.
-func (c matrixCommand) refusal(t *testing.T, stat metric.Statistic) string {
+func (c matrixCommand) expectedError(t *testing.T, stat metric.Statistic) string {
 	sc, _, err := scenarios.Load("system.yaml", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -194,16 +194,16 @@ func writeMatrixFile(t *testing.T, name, text string) {
 // A matrixCell is one command with one scenario and one statistic.
 type matrixCell struct {
 	matrixScenario
-	stat    metric.Statistic
-	command int // index into the slice that matrixCommands returns
+	stat         metric.Statistic
+	commandIndex int // index into the slice that matrixCommands returns
 }
 
-func allCells() (all []matrixCell) {
+func allMatrixCells() (all []matrixCell) {
 	for _, s := range allMatrixScenarios() {
 		for i, stat := range metric.Statistics {
 			for k, c := range matrixCommands(stat) {
-				if i == 0 || (c.usesStatistic && s.refusal() == "") {
-					all = append(all, matrixCell{matrixScenario: s, stat: stat, command: k})
+				if i == 0 || (c.usesStatistic && s.expectedError() == "") {
+					all = append(all, matrixCell{matrixScenario: s, stat: stat, commandIndex: k})
 				}
 			}
 		}
@@ -213,13 +213,13 @@ func allCells() (all []matrixCell) {
 
 // parameterPairs returns every pair of the cell's parameter values, such as its command and its workload. A cell whose
 // scenario is rejected has separate pairs, so that it does not count as covering the pairs of valid cells.
-func (c matrixCell) pairs() (all [][2]string) {
-	command := fmt.Sprint("command ", c.command)
-	if c.refusal() != "" {
+func (c matrixCell) parameterPairs() (all [][2]string) {
+	command := fmt.Sprint("command ", c.commandIndex)
+	if c.expectedError() != "" {
 		return [][2]string{{"refused", command}, {"refused " + c.kind + c.client, c.workload}}
 	}
 	at := []string{command, c.kind, "client " + c.client, c.loadSource, c.workload, c.layout.name}
-	if matrixCommands(c.stat)[c.command].usesStatistic {
+	if matrixCommands(c.stat)[c.commandIndex].usesStatistic {
 		at = append(at, c.stat.Name)
 	}
 	for i, a := range at {
@@ -234,7 +234,7 @@ func (c matrixCell) pairs() (all [][2]string) {
 func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
-		pairs[i] = c.pairs()
+		pairs[i] = c.parameterPairs()
 	}
 	covered := map[[2]string]bool{}
 	for _, gain := range []int{15, 10, 7, 5, 4, 3, 2, 1} {
@@ -260,10 +260,10 @@ func (c matrixCell) check(t *testing.T) (measured bool) {
 	writeMatrixFile(t, "system.yaml", c.yaml())
 	writeMatrixFile(t, "cell.yaml", c.yaml()+"expect: "+condition)
 	writeMatrixFile(t, "sweep.yaml", c.yaml()+vary+"limits: "+condition)
-	command := matrixCommands(c.stat)[c.command]
-	want := c.refusal()
+	command := matrixCommands(c.stat)[c.commandIndex]
+	want := c.expectedError()
 	if want == "" && command.usesStatistic {
-		want = command.refusal(t, c.stat)
+		want = command.expectedError(t, c.stat)
 	}
 	switch err := command.validate(t); {
 	case want == "" && err != nil:
@@ -291,7 +291,7 @@ func TestFeaturesCombine(t *testing.T) {
   west: {image: "store:1", command: /serve}
 `)
 	measured := map[string]bool{}
-	cells := allCells()
+	cells := allMatrixCells()
 	total := len(cells)
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		cells = pairwiseSample(cells)

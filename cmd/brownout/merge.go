@@ -21,11 +21,11 @@ import (
 )
 
 type mergeOptions struct {
-	output, out string
-	relative    bool
+	output, outDir string
+	relative       bool
 }
 
-func mergeCommand() *cobra.Command {
+func newMergeCommand() *cobra.Command {
 	var opt mergeOptions
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
@@ -38,25 +38,25 @@ to each host's baseline.
 The exit code is that of the sharded command. With a missing shard, a hunt, crashtest or test is
 at best inconclusive (4).`,
 		Example: "  brownout merge sweeps/disk-* --out sweeps/disk\n  brownout merge shards --out all",
-		Args:    usageArgs(cobra.MinimumNArgs(1)),
-		RunE:    func(_ *cobra.Command, args []string) error { return merge(args, opt) },
+		Args:    withUsageHint(cobra.MinimumNArgs(1)),
+		RunE:    func(_ *cobra.Command, args []string) error { return runMerge(args, opt) },
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringVar(&opt.out, "out", "", "output directory (required)")
+	f.StringVar(&opt.outDir, "out", "", "output directory (required)")
 	f.BoolVar(&opt.relative, "relative", false, "report a sweep's metric relative to each run's baseline")
 	return cmd
 }
 
 // addShardFlag adds the flag --shard, which selects the part of a command's work that this machine runs.
-func shardFlag(cmd *cobra.Command, value *string) {
+func addShardFlag(cmd *cobra.Command, value *string) {
 	cmd.Flags().StringVar(value, "shard", "",
 		"shard to run, such as 2/4 (default: from the job scheduler's environment)")
 }
 
 // resolveShard returns the part of the work that this machine runs. The --shard flag selects it or, by default, the job
 // scheduler's environment does.
-func shardOf(flag string) (shard.Shard, error) {
+func resolveShard(flag string) (shard.Shard, error) {
 	s, err := shard.Of(flag, os.Getenv)
 	if err != nil {
 		return s, &usageError{err}
@@ -66,12 +66,12 @@ func shardOf(flag string) (shard.Shard, error) {
 
 // A shardMerger merges the results of one command whose work was split across machines. markerFile is the name of the
 // file that identifies an output directory of that command.
-type merger struct {
-	command, file string
-	merge         func(o *output, dirs []string, opt mergeOptions) error
+type shardMerger struct {
+	command, markerFile string
+	merge               func(o *output, dirs []string, opt mergeOptions) error
 }
 
-var mergers = []merger{
+var shardMergers = []shardMerger{
 	{"sweep", sweep.StateFile, mergeSweeps},
 	{"hunt", hunt.ReportFile, mergeHunts},
 	{"crashtest", crashtest.ReportFile, mergeCrashtests},
@@ -80,26 +80,26 @@ var mergers = []merger{
 
 // runMerge implements "brownout merge". It determines which command wrote most of the results in dirs, and merges the
 // results of that command.
-func merge(dirs []string, opt mergeOptions) error {
+func runMerge(dirs []string, opt mergeOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
-	if opt.out == "" {
+	if opt.outDir == "" {
 		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
-	found := make([][]string, len(mergers))
+	found := make([][]string, len(shardMergers))
 	best := 0
 	empty := dirs
-	for i, m := range mergers {
+	for i, m := range shardMergers {
 		var none []string
-		if found[i], none, err = shard.Find(dirs, m.file); err != nil {
+		if found[i], none, err = shard.Find(dirs, m.markerFile); err != nil {
 			return &usageError{err}
 		}
 		empty = slices.DeleteFunc(none, func(dir string) bool { return !slices.Contains(empty, dir) })
-		if at := slices.IndexFunc(found[i], sameDir(opt.out)); at >= 0 && m.command != "sweep" {
-			if slices.ContainsFunc(dirs, sameDir(opt.out)) {
-				return &usageError{fmt.Errorf("--out %s is one of the shards: name another directory", opt.out)}
+		if at := slices.IndexFunc(found[i], matchesDir(opt.outDir)); at >= 0 && m.command != "sweep" {
+			if slices.ContainsFunc(dirs, matchesDir(opt.outDir)) {
+				return &usageError{fmt.Errorf("--out %s is one of the shards: name another directory", opt.outDir)}
 			}
 			found[i] = slices.Delete(found[i], at, at+1) // --out holds the result of an earlier merge, not a shard
 		}
@@ -111,17 +111,17 @@ func merge(dirs []string, opt mergeOptions) error {
 		return &usageError{fmt.Errorf("%s: not a sweep, hunt, crashtest or test: neither it nor a subdirectory "+
 			"is the --out directory of one", slices.Concat(empty, dirs)[0])}
 	}
-	for i, m := range mergers {
+	for i, m := range shardMergers {
 		if i != best && len(found[i]) > 0 {
 			o.warn(fmt.Sprintf("skipped %s: a %s, not a %s",
-				strings.Join(found[i], ", "), m.command, mergers[best].command))
+				strings.Join(found[i], ", "), m.command, shardMergers[best].command))
 		}
 	}
-	return mergers[best].merge(o, found[best], opt)
+	return shardMergers[best].merge(o, found[best], opt)
 }
 
 // matchesDir returns a predicate that reports whether a path refers to dir.
-func sameDir(dir string) func(string) bool {
+func matchesDir(dir string) func(string) bool {
 	want, err := os.Stat(dir)
 	return func(path string) bool {
 		have, statErr := os.Stat(filepath.Clean(path))
@@ -132,7 +132,7 @@ func sameDir(dir string) func(string) bool {
 // warn prints each line as a warning.
 func (o *output) warn(lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintln(o.diag, "brownout:", escape.Line(line))
+		fmt.Fprintln(o.errOut, "brownout:", escape.Line(line))
 	}
 }
 
@@ -164,31 +164,31 @@ func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 		return &usageError{err}
 	}
 	if how != "" {
-		fmt.Fprintln(o.diag, how)
+		fmt.Fprintln(o.errOut, how)
 	}
-	return concludeSweep(o, d, trials, opt.out)
+	return concludeSweep(o, d, trials, opt.outDir)
 }
 
 func mergeHunts(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gatherShards(o, dirs, opt.out, hunt.Read)
+	set, err := gatherShards(o, dirs, opt.outDir, hunt.Read)
 	if err != nil {
 		return err
 	}
-	r, err := hunt.Merge(set, opt.out)
+	r, err := hunt.Merge(set, opt.outDir)
 	if err != nil {
 		return err
 	}
-	return o.concludeSearch(r)
+	return o.printSearchReport(r)
 }
 
 func mergeTests(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gatherShards(o, dirs, opt.out, suite.Read)
+	set, err := gatherShards(o, dirs, opt.outDir, suite.Read)
 	if err != nil {
 		return err
 	}
-	t := &suiteReporter{o: o, opt: testOptions{runOptions: runOptions{out: opt.out}}, out: o.out}
+	t := &suiteReporter{o: o, opt: testOptions{runOptions: runOptions{outDir: opt.outDir}}, out: o.out}
 	if o.json {
-		t.out = o.diag
+		t.out = o.errOut
 	}
 	all := suite.Merge(set)
 	took := time.Duration(0)
@@ -199,7 +199,7 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 	for _, outcome := range all {
 		fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
 		if o.json && outcome.Result.Schema != "" {
-			if err := o.print(outcome.Result); err != nil {
+			if err := o.printJSON(outcome.Result); err != nil {
 				return err
 			}
 		}

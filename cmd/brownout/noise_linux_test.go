@@ -13,7 +13,7 @@ import (
 const waitTimeout = time.Minute
 
 // faultTookEffect reports whether a fault was verified, or was measured above its requested intensity.
-func tookEffect(f run.Fault) bool {
+func faultTookEffect(f run.Fault) bool {
 	return f.Bit == run.BitYes || runtest.Overshot(f.Requested, f.Measured)
 }
 
@@ -26,10 +26,10 @@ func hostWasBusy(res run.Result) bool {
 // expectPass fails the test unless a run on a correct store passed. It also accepts an inconclusive verdict if the run
 // has evidence of a busy host, which makes runs inconclusive by design. The caller should still check the results that
 // do not depend on timing.
-func wantPass(t *testing.T, res run.Result) {
+func expectPass(t *testing.T, res run.Result) {
 	t.Helper()
 	overshot := res.Reason == run.FaultNotSeen &&
-		!slices.ContainsFunc(res.Faults, func(f run.Fault) bool { return !tookEffect(f) })
+		!slices.ContainsFunc(res.Faults, func(f run.Fault) bool { return !faultTookEffect(f) })
 	switch {
 	case res.Verdict == run.Pass:
 	case res.Verdict == run.Inconclusive && (overshot || hostWasBusy(res)):

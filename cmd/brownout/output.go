@@ -20,17 +20,17 @@ import (
 
 // An output holds a command's output streams: results go to out, and progress messages and errors go to errOut.
 type output struct {
-	out, diag  io.Writer
-	diagWidth  int // column at which progress lines wrap; 0 disables wrapping
-	json       bool
-	term       text.Terminal // colour, width and detail settings for the results on out
-	tty        bool          // whether errOut is a terminal on which lines can be redrawn
-	fullScreen bool          // whether a run may show its progress in a full-screen display
+	out, errOut io.Writer
+	errOutWidth int // column at which progress lines wrap; 0 disables wrapping
+	json        bool
+	term        text.Terminal // colour, width and detail settings for the results on out
+	canRedraw   bool          // whether errOut is a terminal on which lines can be redrawn
+	fullScreen  bool          // whether a run may show its progress in a full-screen display
 }
 
 // newOutput parses the value of --output, and detects terminal and colour support.
 func newOutput(format string) (*output, error) {
-	o := &output{out: stdout, diag: stderr}
+	o := &output{out: stdout, errOut: stderr}
 	switch format {
 	case "text", "":
 	case "json":
@@ -42,16 +42,16 @@ func newOutput(format string) (*output, error) {
 	if isTerminal(os.Stdout) && !dumb {
 		o.term = text.Terminal{Colour: os.Getenv("NO_COLOR") == "", Width: terminalWidth(os.Stdout)}
 	}
-	o.tty = isTerminal(os.Stderr) && !dumb
-	if o.tty {
-		o.diagWidth = terminalWidth(os.Stderr)
+	o.canRedraw = isTerminal(os.Stderr) && !dumb
+	if o.canRedraw {
+		o.errOutWidth = terminalWidth(os.Stderr)
 	}
 	return o, nil
 }
 
 // withOutputFlag adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
 // describes what -o json prints, if that differs from the text.
-func withOutput(
+func withOutputFlag(
 	cmd *cobra.Command, jsonNote string, run func(context.Context, *output, []string) error,
 ) *cobra.Command {
 	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonNote))
@@ -68,7 +68,7 @@ func withOutput(
 // allowFullScreen enables the full-screen display of a run's progress if the process runs in the foreground of an
 // interactive terminal.
 func (o *output) allowFullScreen() {
-	o.fullScreen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) &&
+	o.fullScreen = o.canRedraw && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) &&
 		isForeground(os.Stdin)
 }
 
@@ -80,28 +80,28 @@ func quoteLog(text string) string {
 
 // redraw replaces the last line of the terminal with text.
 func (o *output) redraw(text string) {
-	fmt.Fprint(escape.Raw(o.diag), "\r\x1b[K"+escape.Line(text))
+	fmt.Fprint(escape.Raw(o.errOut), "\r\x1b[K"+escape.Line(text))
 }
 
 // Commands print only through stdout and stderr. Both escape the sequences that a terminal or a CI runner would
 // interpret, so that callers need not know which parts of their text came from a store or a user.
 var (
-	stdout = escape.NewWriter(stdoutFile)
+	stdout = escape.NewWriter(trackedStdout)
 	stderr = escape.NewWriter(os.Stderr)
 )
 
 // trackedStdout records the first failed write to stdout, so that a command does not exit with 0 when the disk is full.
-var stdoutFile = &trackingWriter{w: os.Stdout}
+var trackedStdout = &trackingWriter{w: os.Stdout}
 
 // A trackingWriter records whether it has been written to, and its first write error.
 type trackingWriter struct {
-	w       io.Writer
-	err     error // the first write error
-	written atomic.Bool
+	w          io.Writer
+	err        error // the first write error
+	hasWritten atomic.Bool
 }
 
 func (c *trackingWriter) Write(b []byte) (int, error) {
-	c.written.Store(true)
+	c.hasWritten.Store(true)
 	n, err := c.w.Write(b)
 	if err != nil && c.err == nil {
 		c.err = err
@@ -109,8 +109,8 @@ func (c *trackingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// print writes v as indented JSON.
-func (o *output) print(v any) error {
+// printJSON writes v as indented JSON.
+func (o *output) printJSON(v any) error {
 	enc := json.NewEncoder(o.out)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)

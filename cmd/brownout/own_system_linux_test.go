@@ -13,7 +13,7 @@ import (
 
 // The test follows the first part of docs/targets/your-own-system.md in a copy of the example. The first run must find
 // lost writes, and the run after the fix must find none.
-func TestExternalYourOwnSystemGuide(t *testing.T) {
+func TestExternalCustomStoreGuideFindsLostWritesUntilFsyncIsAdded(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)
 	const doc = "docs/targets/your-own-system.md"
@@ -26,7 +26,7 @@ func TestExternalYourOwnSystemGuide(t *testing.T) {
 		for line := range strings.Lines(script) {
 			line = strings.TrimSpace(line)
 			if args, ok := strings.CutPrefix(line, "sudo brownout "); ok {
-				stdout, stderr, _ := brownoutIn(t, dir, append(strings.Fields(args), "-o", "json")...)
+				stdout, stderr, _ := runBrownoutIn(t, dir, append(strings.Fields(args), "-o", "json")...)
 				var res run.Result
 				if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 					t.Fatalf("%s: %v\n%s", line, err, stderr)
@@ -48,7 +48,7 @@ func TestExternalYourOwnSystemGuide(t *testing.T) {
 		t.Errorf("without file.Sync: %s, durability %s: %s", first.Verdict, first.Durability.Verdict, first.Why)
 	}
 	second := results[1]
-	wantPass(t, second)
+	expectPass(t, second)
 	if second.Durability.Verdict != "ok" {
 		t.Errorf("with file.Sync: %s, durability %s: %s", second.Verdict, second.Durability.Verdict, second.Why)
 	}

@@ -11,10 +11,10 @@ import (
 
 type pcapOptions struct {
 	cluster, file string
-	length        time.Duration
+	duration      time.Duration
 }
 
-func pcapCommand() *cobra.Command {
+func newPcapCommand() *cobra.Command {
 	var opt pcapOptions
 	cmd := &cobra.Command{
 		Use:   "pcap NODE-NODE -o FILE",
@@ -24,7 +24,7 @@ The pcapng file has one interface for each end of the link, so comparing the two
 shows delay and loss. The capture ends with Ctrl-C or after --for. Frames longer
 than the MTU are normal: the kernel splits them later (segmentation offload).`,
 		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s\n  brownout pcap db-1,db-2 -o x.pcapng",
-		Args:    usageArgs(cobra.ExactArgs(1)),
+		Args:    withUsageHint(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, b, ok := strings.Cut(args[0], ",") // a comma separates names that contain a hyphen
 			if !ok {
@@ -36,14 +36,14 @@ than the MTU are normal: the kernel splits them later (segmentation offload).`,
 			if opt.file == "" {
 				return &usageError{errors.New("-o is required, as in -o x.pcapng")}
 			}
-			if opt.length < 0 {
-				return &usageError{fmt.Errorf("--for %v is negative", opt.length)}
+			if opt.duration < 0 {
+				return &usageError{fmt.Errorf("--for %v is negative", opt.duration)}
 			}
-			return pcap(cmd.Context(), args[0], opt)
+			return runPcap(cmd.Context(), args[0], opt)
 		},
 	}
-	clusterFlag(cmd, &opt.cluster)
+	addClusterFlag(cmd, &opt.cluster)
 	cmd.Flags().StringVarP(&opt.file, "output", "o", "", "output file; - for stdout")
-	cmd.Flags().DurationVar(&opt.length, "for", 0, "duration of the capture (default: until Ctrl-C)")
+	cmd.Flags().DurationVar(&opt.duration, "for", 0, "duration of the capture (default: until Ctrl-C)")
 	return cmd
 }

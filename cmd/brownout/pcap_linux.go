@@ -13,7 +13,7 @@ import (
 )
 
 // runPcap implements "brownout pcap", which captures the packets between a pair of nodes such as "n1-n2".
-func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
+func runPcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	info, err := runningClusterInfo(ctx, opt.cluster, "pcap")
 	if err != nil {
 		return err
@@ -28,9 +28,9 @@ func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 		out = f
 	}
 	buffered := bufio.NewWriterSize(out, 1<<20)
-	if opt.length > 0 {
+	if opt.duration > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, opt.length)
+		ctx, cancel = context.WithTimeout(ctx, opt.duration)
 		defer cancel()
 	}
 	a, b := info.Pair(pair)

@@ -9,12 +9,12 @@ import (
 )
 
 type probeOptions struct {
-	cluster, output string
-	length, goodput time.Duration
-	probesPerSecond int
+	cluster, output          string
+	udpDuration, tcpDuration time.Duration
+	probesPerSecond          int
 }
 
-func probeCommand() *cobra.Command {
+func newProbeCommand() *cobra.Command {
 	var opt probeOptions
 	cmd := &cobra.Command{
 		Use:   "probe NODE NODE",
@@ -26,22 +26,22 @@ UDP probes with kernel timestamps measure one-way delay, loss, duplication and
 reordering. Then one TCP connection measures goodput in each direction, which
 saturates the link for that time.`,
 		Example: "  brownout probe n1 n2\n  brownout probe client n1 --goodput 0s -o json",
-		Args:    usageArgs(cobra.ExactArgs(2)),
+		Args:    withUsageHint(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if opt.length < 0 || opt.goodput < 0 || opt.length > time.Hour || opt.goodput > time.Hour {
+			if opt.udpDuration < 0 || opt.tcpDuration < 0 || opt.udpDuration > time.Hour || opt.tcpDuration > time.Hour {
 				return &usageError{errors.New("--for and --goodput must be between 0s and 1h")}
 			}
 			if opt.probesPerSecond < 1 || opt.probesPerSecond > 10_000 {
 				return &usageError{fmt.Errorf("--pace %d: must be 1 to 10000 probes per second", opt.probesPerSecond)}
 			}
-			return probePath(cmd.Context(), args[0], args[1], opt)
+			return runProbe(cmd.Context(), args[0], args[1], opt)
 		},
 	}
 	f := cmd.Flags()
-	clusterFlag(cmd, &opt.cluster)
+	addClusterFlag(cmd, &opt.cluster)
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.DurationVar(&opt.length, "for", 2*time.Second, "duration of the UDP measurement")
-	f.DurationVar(&opt.goodput, "goodput", time.Second, "duration of the TCP measurement per direction; 0s skips it")
+	f.DurationVar(&opt.udpDuration, "for", 2*time.Second, "duration of the UDP measurement")
+	f.DurationVar(&opt.tcpDuration, "goodput", time.Second, "duration of the TCP measurement per direction; 0s skips it")
 	f.IntVar(&opt.probesPerSecond, "pace", 200, "UDP probes per second and direction")
 	return cmd
 }

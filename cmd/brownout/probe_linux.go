@@ -11,7 +11,7 @@ import (
 )
 
 // runProbe implements "brownout probe", which measures the network link between the nodes a and b.
-func probePath(ctx context.Context, a, b string, opt probeOptions) error {
+func runProbe(ctx context.Context, a, b string, opt probeOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
@@ -21,12 +21,12 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 		return err
 	}
 	paths, err := livecluster.Probe(ctx, info, a, b,
-		faults.PathOptions{Ping: opt.length, Pace: opt.probesPerSecond, Goodput: opt.goodput})
+		faults.PathOptions{Ping: opt.udpDuration, Pace: opt.probesPerSecond, Goodput: opt.tcpDuration})
 	if err != nil {
 		return unknownNodeAsUsageError(err)
 	}
 	if o.json {
-		return o.print(paths)
+		return o.printJSON(paths)
 	}
 	short := func(ns int64) string { return time.Duration(ns).Round(100 * time.Nanosecond).String() }
 	for _, p := range paths {
@@ -40,7 +40,7 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 				p.From, p.To, p.Lost, p.Sent, 100*float64(p.Lost)/float64(p.Sent), p.Duplicated, p.Overtaken, p.Damaged)
 		}
 		switch {
-		case opt.goodput <= 0:
+		case opt.tcpDuration <= 0:
 		case p.Unmeasured != "":
 			fmt.Fprintf(o.out, "%s to %s  goodput not measured: %s\n", p.From, p.To, p.Unmeasured)
 		default:
@@ -55,7 +55,7 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 // runningClusterInfo returns the description of the running cluster called name. Without root privileges, it returns an
 // error that names command.
 func runningClusterInfo(ctx context.Context, name, command string) (livecluster.Info, error) {
-	if err := needRoot(command); err != nil {
+	if err := requireRoot(command); err != nil {
 		return livecluster.Info{}, err
 	}
 	r, err := livecluster.Connect(name)

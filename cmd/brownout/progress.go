@@ -14,26 +14,26 @@ import (
 )
 
 // A progressPrinter prints one line per event of a run and, on a terminal, a status line that is redrawn.
-type progress struct {
-	mu    sync.Mutex
-	o     *output
-	label string // prefix of each line, if the command makes several runs
-	drawn bool   // whether the status line is currently on the terminal
+type progressPrinter struct {
+	mu            sync.Mutex
+	o             *output
+	label         string // prefix of each line, if the command makes several runs
+	statusVisible bool   // whether the status line is currently on the terminal
 
-	holding bool // whether lines are collected in buffer instead of being printed
-	held    bytes.Buffer
+	buffering bool // whether lines are collected in buffer instead of being printed
+	buffer    bytes.Buffer
 }
 
 // newProgressPrinter returns the progress printer of a run. label identifies the run if a command makes several runs.
-func newProgress(o *output, label string) *progress {
+func newProgressPrinter(o *output, label string) *progressPrinter {
 	if label != "" {
 		label += "  "
 	}
-	return &progress{o: o, label: label}
+	return &progressPrinter{o: o, label: label}
 }
 
-// event prints a line for an event, unless the event is too minor to show.
-func (p *progress) event(e run.Event) {
+// printEvent prints a line for an event, unless the event is too minor to show.
+func (p *progressPrinter) printEvent(e run.Event) {
 	line := tui.BriefLine(e)
 	if p.o.term.Details {
 		line = tui.Line(e)
@@ -43,10 +43,10 @@ func (p *progress) event(e run.Event) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.erase()
-	w := p.o.diag
-	if p.holding {
-		w = &p.held
+	p.eraseLocked()
+	w := p.o.errOut
+	if p.buffering {
+		w = &p.buffer
 	}
 	at := "" // events before the load get no timestamp, because the run's clock starts with the load
 	if e.T > 0 {
@@ -54,66 +54,66 @@ func (p *progress) event(e run.Event) {
 	}
 	line = fmt.Sprintf("%8s  %s%s", at, p.label, quoteLog(line))
 	if !strings.Contains(line, "\n") { // do not wrap a log excerpt
-		line = text.Wrap(line, p.o.diagWidth, 14)
+		line = text.Wrap(line, p.o.errOutWidth, 14)
 	}
 	fmt.Fprintln(w, line)
 }
 
 // startBuffering buffers all further lines until stopBuffering is called, so that the full-screen display can use the
 // terminal.
-func (p *progress) hold() {
+func (p *progressPrinter) startBuffering() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.erase()
-	p.holding = true
+	p.eraseLocked()
+	p.buffering = true
 }
 
 // stopBuffering prints the buffered lines, and lets further lines be printed immediately.
-func (p *progress) release() {
+func (p *progressPrinter) stopBuffering() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.holding = false
-	_, _ = p.held.WriteTo(p.o.diag) // ignore the error: the terminal may have been closed
+	p.buffering = false
+	_, _ = p.buffer.WriteTo(p.o.errOut) // ignore the error: the terminal may have been closed
 }
 
-// load shows the load's throughput, latency and requests in flight in the status line.
-func (p *progress) load(l workload.Progress) {
-	p.status(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
+// showLoad shows the load's throughput, latency and requests in flight in the status line.
+func (p *progressPrinter) showLoad(l workload.Progress) {
+	p.setStatus(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
 		text.Duration(int64(l.P50)), text.Duration(int64(l.P99)), l.InFlight))
 }
 
-// status redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.
-func (p *progress) status(text string) {
-	if !p.o.tty {
+// setStatus redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.
+func (p *progressPrinter) setStatus(text string) {
+	if !p.o.canRedraw {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.holding {
+	if p.buffering {
 		return
 	}
-	p.erase()
+	p.eraseLocked()
 	if text == "" {
 		return
 	}
 	line := "          " + p.label + text
-	if p.o.diagWidth > 0 { // truncate the line, because a wrapped line cannot be erased
-		line = fmt.Sprintf("%.*s", p.o.diagWidth-1, line)
+	if p.o.errOutWidth > 0 { // truncate the line, because a wrapped line cannot be erased
+		line = fmt.Sprintf("%.*s", p.o.errOutWidth-1, line)
 	}
-	fmt.Fprint(p.o.diag, line)
-	p.drawn = true
+	fmt.Fprint(p.o.errOut, line)
+	p.statusVisible = true
 }
 
-func (p *progress) done() {
+func (p *progressPrinter) clearStatus() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.erase()
+	p.eraseLocked()
 }
 
 // eraseLocked erases the status line if it is visible. The caller must hold p.mu.
-func (p *progress) erase() {
-	if p.drawn {
+func (p *progressPrinter) eraseLocked() {
+	if p.statusVisible {
 		p.o.redraw("")
-		p.drawn = false
+		p.statusVisible = false
 	}
 }

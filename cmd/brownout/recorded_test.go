@@ -14,7 +14,7 @@ import (
 
 // The sample histories of the linearizability checker porcupine must get the verdicts that porcupine's own tests
 // expect.
-func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
+func TestCheckCommandMatchesPorcupineVerdictsOnItsSampleHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -38,18 +38,18 @@ func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
 		t.Fatalf("%d histories with verdicts, want 108", len(want))
 	}
 	var seen bytes.Buffer
-	o := &output{out: &seen, diag: &seen}
+	o := &output{out: &seen, errOut: &seen}
 	for name, code := range want {
-		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)),
-			checkOptions{budget: judge.Options{}})
-		if err != nil || got.code != code {
-			t.Errorf("check %s = %d, %v; want %d", name, got.code, err, code)
+		got, err := checkRunOrHistory(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)),
+			checkOptions{judgeOptions: judge.Options{}})
+		if err != nil || got.exitCode != code {
+			t.Errorf("check %s = %d, %v; want %d", name, got.exitCode, err, code)
 		}
 	}
 	// This history is empty, so its verdict is inconclusive.
-	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"),
-		checkOptions{}); err != nil || got.code != 4 {
-		t.Errorf("check of an empty history = %d, %v; want 4", got.code, err)
+	if got, err := checkRunOrHistory(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"),
+		checkOptions{}); err != nil || got.exitCode != 4 {
+		t.Errorf("check of an empty history = %d, %v; want 4", got.exitCode, err)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stdout, stderr, code := brownoutIn(t, dir, "run", "scenario.yaml", "-o", "json")
+	stdout, stderr, code := runBrownoutIn(t, dir, "run", "scenario.yaml", "-o", "json")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)

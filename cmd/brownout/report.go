@@ -15,7 +15,7 @@ import (
 	htmlpage "brownout/internal/report/html"
 )
 
-func reportCommand() *cobra.Command {
+func newReportCommand() *cobra.Command {
 	var out string
 	var open bool
 	cmd := &cobra.Command{
@@ -28,7 +28,7 @@ versions, on interrupted runs and on run directories with a damaged file.
 The report is one self-contained file: you can mail it or keep it in CI.`,
 		Example: `  brownout report --open
   brownout report latest~1 --out /tmp/yesterday.html`,
-		Args: usageArgs(cobra.ArbitraryArgs),
+		Args: withUsageHint(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				args = []string{"latest"}

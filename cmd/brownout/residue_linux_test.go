@@ -22,7 +22,7 @@ import (
 
 // newCLICommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when
 // it is invoked under that name (see TestMain).
-func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
+func newCLICommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Args[0] = "brownout"
 	cmd.Dir = dir
@@ -32,7 +32,7 @@ func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 
 // A resourceSet is a set of host resources of the kinds that a run could leave behind, such as processes, mounts and
 // cgroups. Each key describes one resource.
-type footprint map[string]bool
+type resourceSet map[string]bool
 
 // isBrownoutName reports whether a resource's name looks like one that brownout creates.
 func isBrownoutName(name string) bool {
@@ -55,9 +55,9 @@ var supervisorPIDPattern = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
 // listHostResources returns the host's current resources of the kinds that a run could leave behind. It inspects the
 // host directly, without the code under test.
-func hostFootprint(t *testing.T) footprint {
+func listHostResources(t *testing.T) resourceSet {
 	t.Helper()
-	f := footprint{}
+	f := resourceSet{}
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)
@@ -124,8 +124,8 @@ func hostFootprint(t *testing.T) footprint {
 	return f
 }
 
-// since returns the resources that are in f but not in before.
-func (f footprint) since(before footprint) []string {
+// addedSince returns the resources that are in f but not in before.
+func (f resourceSet) addedSince(before resourceSet) []string {
 	var out []string
 	for k := range f {
 		if !before[k] {
@@ -136,13 +136,13 @@ func (f footprint) since(before footprint) []string {
 	return out
 }
 
-// awaitClean polls until the host has no resources beyond those in before. It returns the resources that remain after
+// awaitHostCleanup polls until the host has no resources beyond those in before. It returns the resources that remain after
 // waitTimeout.
-func awaitClean(t *testing.T, before footprint) []string {
+func awaitHostCleanup(t *testing.T, before resourceSet) []string {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)
 	for {
-		left := hostFootprint(t).since(before)
+		left := listHostResources(t).addedSince(before)
 		if len(left) == 0 || time.Now().After(deadline) {
 			return left
 		}
@@ -150,7 +150,7 @@ func awaitClean(t *testing.T, before footprint) []string {
 	}
 }
 
-const allMechanismsScenario = `version: 1
+const allFaultMechanismsScenario = `version: 1
 name: killed
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -177,7 +177,7 @@ expect: [linearizable]
 
 // The test kills brownout with SIGKILL at random instants of a run that uses every fault injection mechanism, and
 // checks that no host resources remain.
-func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
+func TestKilledAtAnyInstantBrownoutLeavesNoHostResources(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	rounds := 6 // `make bugs` runs more rounds
@@ -186,19 +186,19 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "killed.yaml")
-	if err := os.WriteFile(file, []byte(allMechanismsScenario), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(allFaultMechanismsScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	// the seed differs in each test run; a failure prints the time of the kill
 	seedOfInstants := uint64(time.Now().UnixNano())
 	t.Logf("seed of the instants: %d", seedOfInstants)
 	instants := seed.Stream(seedOfInstants, "kill instants")
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	for i := range rounds {
 		// Most host state is created and removed in the first second and around the faults.
 		at := time.Duration(instants.Uint64() % uint64(2500*time.Millisecond))
 		var combined bytes.Buffer
-		cmd := cliCommand(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
+		cmd := newCLICommand(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
 		cmd.Stdout, cmd.Stderr = &combined, &combined
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -206,12 +206,12 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 		timer := time.AfterFunc(at, func() { _ = cmd.Process.Signal(syscall.SIGKILL) })
 		_ = cmd.Wait()
 		timer.Stop()
-		if left := awaitClean(t, before); len(left) > 0 {
+		if left := awaitHostCleanup(t, before); len(left) > 0 {
 			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at,
 				strings.Join(left, "\n  "), combined.String())
-			out, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
+			out, err := newCLICommand(t.Context(), dir, "clean").CombinedOutput()
 			t.Logf("brownout clean: %v\n%s", err, out)
-			if left := awaitClean(t, before); len(left) > 0 {
+			if left := awaitHostCleanup(t, before); len(left) > 0 {
 				t.Fatalf("and brownout clean did not find:\n  %s", strings.Join(left, "\n  "))
 			}
 		}
@@ -237,7 +237,7 @@ expect: [linearizable]
 `
 
 // The test kills brownout while a fault makes the leader's disk hang.
-func TestKilledDuringAHangLeavesNothing(t *testing.T) {
+func TestKillingBrownoutDuringDiskHangLeavesNoHostResources(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -245,9 +245,9 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	if err := os.WriteFile(file, []byte(diskHangScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	var combined bytes.Buffer
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", out)
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", out)
 	cmd.Stdout, cmd.Stderr = &combined, &combined
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -260,12 +260,12 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	if !hung {
 		t.Fatalf("the disk did not hang; it had said:\n%s", combined.String())
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-		printed, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
+		printed, err := newCLICommand(t.Context(), dir, "clean").CombinedOutput()
 		t.Logf("brownout clean: %v\n%s", err, printed)
 	}
-	if printed, err := cliCommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil ||
+	if printed, err := newCLICommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil ||
 		!bytes.Contains(printed, []byte("fsync")) {
 		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, printed)
 	}

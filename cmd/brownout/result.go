@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// detailsFlag adds --details to a command that prints results.
-func detailsFlag(cmd *cobra.Command, details *bool) {
+// addDetailsFlag adds --details to a command that prints results.
+func addDetailsFlag(cmd *cobra.Command, details *bool) {
 	cmd.Flags().BoolVar(details, "details", false,
 		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
@@ -31,7 +31,7 @@ func (o *output) printResult(res run.Result, dir string) error {
 // whole result.
 func (o *output) printFindings(res run.Result, dir string) error {
 	if o.json {
-		return o.print(res)
+		return o.printJSON(res)
 	}
 	term := o.term
 	term.Report = filepath.Join(dir, htmlpage.File)
@@ -68,7 +68,7 @@ func commandLine(args ...string) string {
 
 // sudoCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
 // root.
-func rootCommandLine(args ...string) string {
+func sudoCommandLine(args ...string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {
 		return commandLine(args...)
 	}

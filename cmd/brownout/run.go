@@ -19,21 +19,21 @@ import (
 )
 
 type runOptions struct {
-	output     string
-	seed       uint64
-	seedSet    bool
-	set        []string
-	out        string
-	target     string
-	nodes      int
-	nodesSet   bool
-	dryRun     bool
-	repeat     int
-	varySeed   bool
-	keep       bool
-	noStacks   bool
-	plain      bool // whether to print plain lines instead of the full-screen display
-	fullScreen bool // whether the command may show the full-screen display
+	output      string
+	seed        uint64
+	seedSet     bool
+	overrides   []string
+	outDir      string
+	target      string
+	nodes       int
+	nodesSet    bool
+	dryRun      bool
+	repeat      int
+	varySeed    bool
+	keepNodes   bool
+	noStacks    bool
+	plainOutput bool // whether to print plain lines instead of the full-screen display
+	fullScreen  bool // whether the command may show the full-screen display
 
 	onViolation string // what a run does when it detects a consistency violation: "stop" or "continue"
 	outputSet   bool
@@ -43,13 +43,13 @@ type runOptions struct {
 
 // recordChangedFlags records whether the user has set --seed, --output and --nodes, which their values alone do not
 // show.
-func (opt *runOptions) noteFlags(cmd *cobra.Command) {
+func (opt *runOptions) recordChangedFlags(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.outputSet = cmd.Flags().Changed("output")
 	opt.nodesSet = cmd.Flags().Changed("nodes")
 }
 
-func runCommand() *cobra.Command {
+func newRunCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "run FILE|NAME...",
@@ -64,41 +64,41 @@ Results go to stdout, progress and errors to stderr.`,
   sudo brownout run scenario.yaml
   sudo brownout run quickstart --target etcd --set workload.load.rate=200/s
   sudo brownout run kill-leader --repeat 5 --vary-seed`,
-		Args: usageArgs(cobra.MinimumNArgs(1)),
+		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.noteFlags(cmd)
-			opt.fullScreen = !opt.plain
+			opt.recordChangedFlags(cmd)
+			opt.fullScreen = !opt.plainOutput
 			return runScenarios(cmd.Context(), args, opt)
 		},
 	}
-	runFlags(cmd, &opt)
+	addRunFlags(cmd, &opt)
 	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false,
 		"disable stack sampling and request tracing: less overhead, less diagnostic evidence")
-	cmd.Flags().BoolVar(&opt.plain, "plain", false, "print one line per event instead of the live view")
+	cmd.Flags().BoolVar(&opt.plainOutput, "plain", false, "print one line per event instead of the live view")
 	return cmd
 }
 
-func runFlags(cmd *cobra.Command, opt *runOptions) {
+func addRunFlags(cmd *cobra.Command, opt *runOptions) {
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the result)")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
-	f.StringVar(&opt.out, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
-	overrideFlags(cmd, opt)
-	detailsFlag(cmd, &opt.details)
+	f.StringVar(&opt.outDir, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
+	addOverrideFlags(cmd, opt)
+	addDetailsFlag(cmd, &opt.details)
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false,
 		"print the plan and exit (no root): as text on a terminal or with -o text, else as JSON")
 	f.IntVar(&opt.repeat, "repeat", 1, "number of runs per scenario")
 	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: increment the seed for each run")
 	f.StringVar(&opt.onViolation, "on-violation", "stop",
 		"action on a violation detected during the run: stop or continue")
-	f.BoolVar(&opt.keep, "keep", false, "keep the nodes' data even if the run passes; if it does not, and on a "+
+	f.BoolVar(&opt.keepNodes, "keep", false, "keep the nodes' data even if the run passes; if it does not, and on a "+
 		"terminal, keep the nodes running until Ctrl-C or brownout down")
 }
 
-// overrideFlags adds the flags that change fields of a scenario.
-func overrideFlags(cmd *cobra.Command, opt *runOptions) {
+// addOverrideFlags adds the flags that change fields of a scenario.
+func addOverrideFlags(cmd *cobra.Command, opt *runOptions) {
 	f := cmd.Flags()
-	f.StringArrayVar(&opt.set, "set", nil, "field override as `PATH=VALUE`, such as workload.load.rate=500/s")
+	f.StringArrayVar(&opt.overrides, "set", nil, "field override as `PATH=VALUE`, such as workload.load.rate=500/s")
 	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 }
@@ -115,7 +115,7 @@ type loadedScenario struct {
 // loadScenario reads one scenario, applies the overrides from the flags and resolves it into an execution plan.
 // seedOffset is added to its seed.
 func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, error) {
-	set := opt.set
+	set := opt.overrides
 	if opt.target != "" {
 		set = append(set, "target.kind="+opt.target)
 	}
@@ -145,8 +145,8 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		return err
 	}
 	o.term.Details = opt.details
-	if opt.plain {
-		o.tty = false
+	if opt.plainOutput {
+		o.canRedraw = false
 	}
 	if opt.fullScreen {
 		o.allowFullScreen()
@@ -157,7 +157,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.repeat < 1 {
 		return &usageError{fmt.Errorf("--repeat %d: want 1 or more", opt.repeat)}
 	}
-	all, err := loadAll(args, opt) // validate all scenarios before any of them starts
+	all, err := loadAllScenarios(args, opt) // validate all scenarios before any of them starts
 	if err != nil {
 		return err
 	}
@@ -165,12 +165,12 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		if !opt.varySeed {
 			all = all[:len(args)]
 		}
-		return dryRun(o, all, opt.outputSet)
+		return printPlans(o, all, opt.outputSet)
 	}
-	if opt.keep && !isInteractive() {
-		fmt.Fprintln(o.diag, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
+	if opt.keepNodes && !isInteractive() {
+		fmt.Fprintln(o.errOut, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
-	runs := suite.Runner{Out: opt.out, Subdirs: len(all) > 1}
+	runs := suite.Runner{Out: opt.outDir, Subdirs: len(all) > 1}
 	runs.Begin = func(job suite.Job) runner.Options {
 		l := all[job.Index]
 		label := ""
@@ -179,10 +179,10 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			if opt.repeat > 1 || job.Number > 1 {
 				label = fmt.Sprintf("%s %d", label, job.Number)
 			}
-			fmt.Fprintf(o.diag, "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
+			fmt.Fprintf(o.errOut, "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
 				job.Dir)
 		}
-		return runnerOptions(o, l, job.Dir, job.ID, label, opt.keep)
+		return newRunnerOptions(o, l, job.Dir, job.ID, label, opt.keepNodes)
 	}
 	runs.Ended = func(outcome text.Outcome) {
 		if outcome.Err != nil {
@@ -190,7 +190,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		if res := outcome.Result; res.Schema != "" {
 			if outcome.Code != exitInterrupted && outcome.Code != exitUnsupported {
-				fmt.Fprint(o.diag, opt.epilogue)
+				fmt.Fprint(o.errOut, opt.epilogue)
 			}
 			res.ExitCode = outcome.Code
 			_ = o.printVerdict(res) // trackedStdout records write errors
@@ -200,7 +200,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
 	if len(all) > 1 {
-		summarizeRuns(o, done, missing, opt.out, exitCode(err))
+		summarizeRuns(o, done, missing, opt.outDir, exitCode(err))
 	}
 	return err
 }
@@ -210,14 +210,14 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code int) {
 	if dir != "" {
 		if err := text.Folder(dir, done); err != nil {
-			fmt.Fprintln(o.diag, "brownout: write the combined reports:", err)
+			fmt.Fprintln(o.errOut, "brownout: write the combined reports:", err)
 		}
 	}
 	w := o.out
 	term := o.term
 	if o.json {
 		// Keep stdout for the JSON result of each run.
-		w = o.diag
+		w = o.errOut
 		term = text.Terminal{}
 	}
 	_ = term.Overall(w, done, missing, code) // trackedStdout records write errors
@@ -239,8 +239,8 @@ func overallError(done []text.Outcome, missing int) error {
 	return nil
 }
 
-// loadAll loads the scenarios and returns one entry for each run, including repeats, in run order.
-func loadAll(args []string, opt runOptions) ([]loadedScenario, error) {
+// loadAllScenarios loads the scenarios and returns one entry for each run, including repeats, in run order.
+func loadAllScenarios(args []string, opt runOptions) ([]loadedScenario, error) {
 	var all []loadedScenario
 	var errs []error
 	for repetition := range opt.repeat {
@@ -262,37 +262,37 @@ func loadAll(args []string, opt runOptions) ([]loadedScenario, error) {
 
 // newRunnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if
 // --keep leaves the nodes running, the commands to inspect them. label identifies the run if the command makes several.
-func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool) runner.Options {
-	lines := newProgress(o, label)
+func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool) runner.Options {
+	lines := newProgressPrinter(o, label)
 	var printed *run.Result
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.stopOnViolation, KeepData: keep,
 		NoStacks: l.noStacks,
-		Event:    lines.event, Status: lines.load, Locate: scenarios.Locate,
+		Event:    lines.printEvent, Status: lines.showLoad, Locate: scenarios.Locate,
 		Ended: func() {
-			keepingNodes.Store(false)
-			lines.done()
+			onlyKeepingNodesUp.Store(false)
+			lines.clearStatus()
 		},
 		Judged: func(res run.Result) error {
 			// This is the second call, after --keep had left the nodes running. The findings have been printed, so
 			// report only the resources that the cleanup left behind.
 			if printed != nil {
 				for _, left := range res.Cleanup.Residue {
-					fmt.Fprintln(o.diag, "brownout: cleanup not confirmed:", left)
+					fmt.Fprintln(o.errOut, "brownout: cleanup not confirmed:", left)
 				}
 				return nil
 			}
 			printed = &res
 			return ignoreClosedPipe(o.printFindings(res, dir))
 		},
-		Warn: func(err error) { fmt.Fprintln(o.diag, "brownout:", quoteLog(err.Error())) },
+		Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
 	}
 	if o.fullScreen {
-		newView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
+		newLiveView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
 	}
 	if keep && isInteractive() {
 		opt.Hold = func(info livecluster.Info) bool {
-			keepingNodes.Store(true)
+			onlyKeepingNodesUp.Store(true)
 			printKeptNodesHelp(o, info)
 			if printed != nil {
 				_ = o.printVerdict(*printed) // trackedStdout records write errors

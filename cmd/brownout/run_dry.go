@@ -16,9 +16,9 @@ import (
 
 // printPlans prints the execution plan of each scenario, for --dry-run. It prints JSON if the user requested JSON, or
 // if the user set no format and stdout is not a terminal. Otherwise it prints text.
-func dryRun(o *output, all []loadedScenario, formatSet bool) error {
+func printPlans(o *output, all []loadedScenario, formatSet bool) error {
 	if !formatSet && !isTerminal(os.Stdout) {
-		fmt.Fprintln(o.diag, "brownout: printing the plan as JSON; for a summary, add -o text")
+		fmt.Fprintln(o.errOut, "brownout: printing the plan as JSON; for a summary, add -o text")
 	}
 	for i, l := range all {
 		encoded := plan.Encode(l.plan)
@@ -46,7 +46,7 @@ func dryRun(o *output, all []loadedScenario, formatSet bool) error {
 			return err
 		}
 		if err := target.Installed(l.plan.Target.Kind); err != nil {
-			fmt.Fprintln(o.diag, "brownout: warning:", err)
+			fmt.Fprintln(o.errOut, "brownout: warning:", err)
 		}
 	}
 	return nil

@@ -67,7 +67,7 @@ var (
 // The test reverts an active fault from outside brownout, as another program on the host might, with at least one case
 // for each fault family. Each run must be inconclusive, name the fault, and give the fault as the reason. Each run
 // takes 8 s, so only two cases run by default; `make bugs` runs all of them.
-func TestNoFaultThatIsUndonePasses(t *testing.T) {
+func TestNoFaultThatIsUndonePassesAsVerified(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
 	if sampled { // the two default cases use little CPU time
 		t.Parallel()
@@ -95,7 +95,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
 		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
 		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", onceVerified, func(p saboteur) error { return p.removeFiltersAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
-		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", midFault, func(p saboteur) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
+		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", midFault, func(p saboteur) error { return p.killByArg("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
 		{
 			"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}",
 			"5s", midFault, func(p saboteur) error { return p.writeNodeCgroupV1OrV2("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
@@ -108,7 +108,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		},
 		{
 			"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}",
-			"", midFault, func(p saboteur) error { return p.kill("_tenant") }, "did not take effect as requested",
+			"", midFault, func(p saboteur) error { return p.killByArg("_tenant") }, "did not take effect as requested",
 		},
 		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", onceVerified, saboteur.halveBurnerQuota, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
 		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.moveBurnerOutOfCgroup, "undone .*has left its cgroup"},
@@ -137,7 +137,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
 		{
 			"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
-			func(p saboteur) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited",
+			func(p saboteur) error { return p.killByArg("_tenant") }, "undone .*helper process [0-9]+ has exited",
 		},
 		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", onceVerified, func(p saboteur) error {
 			return p.writeNodeCgroupV1OrV2(
@@ -149,7 +149,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		}, "undone .*memory"},
 		{
 			"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", onceVerified,
-			func(p saboteur) error { return p.signal("_tenant", unix.SIGSTOP) },
+			func(p saboteur) error { return p.signalByArg("_tenant", unix.SIGSTOP) },
 			"undone .*helper process [0-9]+ is stopped",
 		},
 		{
@@ -191,7 +191,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		},
 		{
 			"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", midFault,
-			func(p saboteur) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour",
+			func(p saboteur) error { return p.killByArg("_tenant") }, "did not take effect as requested.*the neighbour",
 		},
 		{
 			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "5s", midFault,
@@ -247,12 +247,12 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 			`the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`,
 		},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p saboteur) error {
-			return p.pauseLinkEmulator(func() error { return p.flood(target, 30_000) })
+			return p.pauseLinkEmulator(func() error { return p.floodUDP(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
 		{
 			"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
 			"expect:\n", func(p saboteur) error {
-				return p.kill("_wire")
+				return p.killByArg("_wire")
 			}, 0, "the testbed failed: the wire ended",
 		},
 	} {
@@ -275,7 +275,7 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 func runAndSabotage(t *testing.T, scenario string, when sabotageTime, do func(saboteur) error) (res run.Result) {
 	t.Helper()
 	dir, file := writeScenario(t, scenario)
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r")
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut
 	if err := cmd.Start(); err != nil {
@@ -285,7 +285,7 @@ func runAndSabotage(t *testing.T, scenario string, when sabotageTime, do func(sa
 	go func() { _ = cmd.Wait(); close(ended) }()
 	p := saboteur{cmd, filepath.Join(dir, "r"), ended}
 	missed := ""
-	if p.await(when.match) {
+	if p.awaitEvent(when.match) {
 		time.Sleep(when.delay)
 		if err := do(p); err != nil {
 			missed = fmt.Sprintf("sabotage: %v\n", err)

@@ -29,13 +29,13 @@ import (
 // A saboteur interferes with a run in progress, as another program on the host could. It finds the run's resources
 // through /proc and /sys, without the code under test.
 type saboteur struct {
-	cmd   *exec.Cmd
-	dir   string // the run directory
-	ended <-chan struct{}
+	cmd       *exec.Cmd
+	dir       string // the run directory
+	runExited <-chan struct{}
 }
 
-// pids returns the processes in one of the run's cgroups, such as "n1".
-func (p saboteur) pids(group string) (out []int) {
+// cgroupPIDs returns the processes in one of the run's cgroups, such as "n1".
+func (p saboteur) cgroupPIDs(group string) (out []int) {
 	for _, root := range []string{"/sys/fs/cgroup/cpu", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s/cgroup.procs", root, p.cmd.Process.Pid, group))
 		for _, f := range files {
@@ -162,7 +162,7 @@ func (p saboteur) keepNodeThawed() error {
 	}
 	defer func() { _ = spin.Process.Kill(); _ = spin.Wait() }()
 	over := make(chan struct{})
-	go func() { p.await(isFinalMeasurement); close(over) }()
+	go func() { p.awaitEvent(isFinalMeasurement); close(over) }()
 	for {
 		if err := p.writeNodeCgroup("cgroup.freeze", "0"); err != nil {
 			return err
@@ -178,7 +178,7 @@ func (p saboteur) keepNodeThawed() error {
 // keepMemoryUnlimited removes n1's memory limit whenever the run sets one, until the fault's final measurement.
 func (p saboteur) keepMemoryUnlimited() error {
 	over := make(chan struct{})
-	go func() { p.await(isFinalMeasurement); close(over) }()
+	go func() { p.awaitEvent(isFinalMeasurement); close(over) }()
 	for {
 		if err := p.writeNodeCgroupV1OrV2("memory.limit_in_bytes", "-1", "memory.high", "max"); err != nil {
 			return err
@@ -221,7 +221,7 @@ func (p saboteur) moveNodeOutOfMemoryCgroup() error {
 		if len(runs) == 0 {
 			continue
 		}
-		for _, pid := range p.pids("n1") {
+		for _, pid := range p.cgroupPIDs("n1") {
 			err := os.WriteFile(root+"/cgroup.procs", []byte(strconv.Itoa(pid)), 0)
 			if err != nil && !errors.Is(err, unix.ESRCH) {
 				return err
@@ -232,22 +232,22 @@ func (p saboteur) moveNodeOutOfMemoryCgroup() error {
 	return fmt.Errorf("no cgroup of the run")
 }
 
-// adminSocket returns the host's path to the admin socket of a process in a node's sandbox.
-func adminSocket(pid int) string {
+// adminSocketPath returns the host's path to the admin socket of a process in a node's sandbox.
+func adminSocketPath(pid int) string {
 	return filepath.Join("/proc", strconv.Itoa(pid), "root", "run", "admin.sock")
 }
 
 // hideAdminSocket renames the admin socket of n1's program until the fault's final measurement.
 func (p saboteur) hideAdminSocket() error {
-	pids := p.pids("n1")
+	pids := p.cgroupPIDs("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
-	sock := adminSocket(pids[0])
+	sock := adminSocketPath(pids[0])
 	if err := os.Rename(sock, sock+".away"); err != nil {
 		return err
 	}
-	p.await(isFinalMeasurement)
+	p.awaitEvent(isFinalMeasurement)
 	return os.Rename(sock+".away", sock)
 }
 
@@ -259,7 +259,7 @@ func (p saboteur) killAndRestartNode() error {
 // restartNodeAfterExit calls end with the pid of n1's program, waits until the program has exited, and restarts it in
 // its sandbox.
 func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
-	pids := p.pids("n1")
+	pids := p.cgroupPIDs("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
@@ -280,7 +280,7 @@ func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	if err := end(pids[0]); err != nil {
 		return err
 	}
-	p.await(func(e run.Event) bool { return e.Type == run.NodeExited })
+	p.awaitEvent(func(e run.Event) bool { return e.Type == run.NodeExited })
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	const tries, minUptime = 5, 300 * time.Millisecond
 	for range tries { // brownout may kill the new process while it cleans up after the old one, so retry
@@ -302,11 +302,11 @@ func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	return errors.New("n1 does not stay alive")
 }
 
-// kill sends SIGKILL to the run's processes that have word as an argument.
-func (p saboteur) kill(word string) error { return p.signal(word, unix.SIGKILL) }
+// killByArg sends SIGKILL to the run's processes that have word as an argument.
+func (p saboteur) killByArg(word string) error { return p.signalByArg(word, unix.SIGKILL) }
 
-// signal sends sig to the run's processes that have word as an argument.
-func (p saboteur) signal(word string, sig unix.Signal) error {
+// signalByArg sends sig to the run's processes that have word as an argument.
+func (p saboteur) signalByArg(word string, sig unix.Signal) error {
 	n := 0
 	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range all {
@@ -328,15 +328,15 @@ func (p saboteur) signal(word string, sig unix.Signal) error {
 
 // pauseLinkEmulator stops the link emulator, calls meanwhile, and resumes the emulator.
 func (p saboteur) pauseLinkEmulator(meanwhile func() error) error {
-	if err := p.signal("_wire", unix.SIGSTOP); err != nil {
+	if err := p.signalByArg("_wire", unix.SIGSTOP); err != nil {
 		return err
 	}
-	return errors.Join(meanwhile(), p.signal("_wire", unix.SIGCONT))
+	return errors.Join(meanwhile(), p.signalByArg("_wire", unix.SIGCONT))
 }
 
-// flood sends the given number of UDP datagrams from n1 to an address without a listener.
-func (p saboteur) flood(to netip.AddrPort, datagrams int) error {
-	pids := p.pids("n1")
+// floodUDP sends the given number of UDP datagrams from n1 to an address without a listener.
+func (p saboteur) floodUDP(to netip.AddrPort, datagrams int) error {
+	pids := p.cgroupPIDs("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
@@ -436,7 +436,7 @@ func (p saboteur) abortFUSE() error {
 
 // inMountNamespace calls do in the mount namespace of n1's program.
 func (p saboteur) inMountNamespace(do func() error) error {
-	pids := p.pids("n1")
+	pids := p.cgroupPIDs("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
@@ -463,13 +463,13 @@ func (p saboteur) inMountNamespace(do func() error) error {
 
 // postAdmin sends an HTTP POST request to the admin socket of n1's program.
 func (p saboteur) postAdmin(path, body string) error {
-	pids := p.pids("n1")
+	pids := p.cgroupPIDs("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
 	}
 	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var d net.Dialer
-		return d.DialContext(ctx, "unix", adminSocket(pids[0]))
+		return d.DialContext(ctx, "unix", adminSocketPath(pids[0]))
 	}}}
 	resp, err := c.Post("http://n1"+path, "application/json", strings.NewReader(body))
 	if err != nil {
@@ -488,13 +488,13 @@ func (p saboteur) hasEvent(match func(run.Event) bool) bool {
 	return slices.ContainsFunc(events, match)
 }
 
-// await polls until the run has written an event that satisfies match. It returns false if the run ends first.
-func (p saboteur) await(match func(run.Event) bool) bool {
+// awaitEvent polls until the run has written an event that satisfies match. It returns false if the run ends first.
+func (p saboteur) awaitEvent(match func(run.Event) bool) bool {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !p.hasEvent(match) {
 		select {
-		case <-p.ended:
+		case <-p.runExited:
 			return false
 		case <-tick.C:
 		}

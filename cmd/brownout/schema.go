@@ -9,11 +9,11 @@ import (
 	"brownout/scenarios"
 )
 
-func schemaCommand() *cobra.Command {
+func newSchemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON schema of scenario and sweep files",
-		Args:  usageArgs(cobra.NoArgs),
+		Args:  withUsageHint(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			b, err := scenarios.Schema()
 			if err != nil {

@@ -32,7 +32,7 @@ type searchOptions struct {
 	seed           uint64
 	seedSet        bool
 	jobsSet        bool
-	set            []string
+	overrides      []string
 	target         string
 	nodes          int
 	shard          string
@@ -44,10 +44,10 @@ type searchOptions struct {
 
 // addSearchFlags adds the flags that "brownout hunt" and "brownout crashtest" share. The values in opt are the
 // defaults.
-func searchFlags(cmd *cobra.Command, opt *searchOptions) {
+func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringArrayVar(&opt.set, "set", nil, "override a scenario field: PATH=VALUE")
+	f.StringArrayVar(&opt.overrides, "set", nil, "override a scenario field: PATH=VALUE")
 	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
@@ -65,28 +65,28 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
 	f.IntVar(&opt.Jobs, "jobs", 0, "number of parallel runs (default: by idle CPU time; at most 3 in a hunt)")
-	shardFlag(cmd, &opt.shard)
+	addShardFlag(cmd, &opt.shard)
 }
 
 // recordChangedFlags records whether the user has set --seed and --jobs.
-func (opt *searchOptions) noteFlags(cmd *cobra.Command) {
+func (opt *searchOptions) recordChangedFlags(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.jobsSet = cmd.Flags().Changed("jobs")
 }
 
 // A faultSearch is a prepared invocation of "brownout hunt" or "brownout crashtest". Both commands search for failures
 // by running one scenario many times with generated faults.
-type search struct {
+type faultSearch struct {
 	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
 	hunt.Lab
-	base         *scenarios.Scenario
+	baseScenario *scenarios.Scenario
 	source       []byte
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 }
 
 // newFaultSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
-func newSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*search, error) {
+func newFaultSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*faultSearch, error) {
 	if opt.Tries < 1 {
 		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
 	}
@@ -96,19 +96,19 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecover {
 		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecover)}
 	}
-	part, err := shardOf(opt.shard)
+	part, err := resolveShard(opt.shard)
 	if err != nil {
 		return nil, err
 	}
 	if opt.target != "" {
-		opt.set = append(opt.set, "target.kind="+opt.target)
+		opt.overrides = append(opt.overrides, "target.kind="+opt.target)
 	}
 	if opt.nodes > 0 {
-		opt.set = append(opt.set, fmt.Sprint("target.nodes=", opt.nodes))
+		opt.overrides = append(opt.overrides, fmt.Sprint("target.nodes=", opt.nodes))
 	}
-	base, source, err := scenarios.Load(file, opt.set)
+	base, source, err := scenarios.Load(file, opt.overrides)
 	if err != nil && file == scenarios.Hunted { // the default scenario's expectations do not suit every workload
-		base, source, err = scenarios.Load(file, append(slices.Clip(opt.set), "expect=[]"))
+		base, source, err = scenarios.Load(file, append(slices.Clip(opt.overrides), "expect=[]"))
 	}
 	if err != nil {
 		return nil, &usageError{err}
@@ -117,19 +117,19 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if err != nil {
 		return nil, &usageError{err}
 	}
-	live := newProgress(o, "")
-	s := &search{base: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
+	live := newProgressPrinter(o, "")
+	s := &faultSearch{baseScenario: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p),
 		Files:  possibleRelativePaths(base),
-		Status: live.status, Usage: hostUsage(), MaxClusters: maxClusters(p),
+		Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
-			live.done()
-			fmt.Fprintln(o.diag, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.diagWidth))
+			live.clearStatus()
+			fmt.Fprintln(o.errOut, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.errOutWidth))
 		},
 	}}
-	s.Testbed = huntTestbed{o, file, opt.set, &s.series}
+	s.Testbed = searchTestbed{o, file, opt.overrides, &s.series}
 	// Hash the Docker Compose files too, so that a search cannot resume with different services.
 	if c := base.Target.Compose; c != nil {
 		for _, name := range c.Files {
@@ -153,16 +153,16 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if err := runner.NeedRoot(command); err != nil {
 		return nil, err
 	}
-	s.hostSupports, err = hostFaultSupport(ctx)
+	s.hostSupports, err = newFaultSupportCheck(ctx)
 	return s, err
 }
 
 // isValidTimeline reports whether the scenario is valid with these faults and actions as its timeline.
-func (s *search) isValidTimeline(entries []hunt.Fault) bool {
+func (s *faultSearch) isValidTimeline(entries []hunt.Fault) bool {
 	return s.validateTimeline(entries) == nil
 }
 
-func (s *search) validateTimeline(entries []hunt.Fault) error {
+func (s *faultSearch) validateTimeline(entries []hunt.Fault) error {
 	c := s.Like
 	c.Before = time.Second
 	c.Faults = entries
@@ -199,12 +199,12 @@ func possibleRelativePaths(s *scenarios.Scenario) (files []string) {
 }
 
 // supportsFault reports whether both the host and the target support a fault.
-func (s *search) supportsFault(f hunt.Fault) bool {
+func (s *faultSearch) supportsFault(f hunt.Fault) bool {
 	return s.isValidTimeline([]hunt.Fault{f}) && s.hostSupports(f.Kind)
 }
 
 // printScenario prints the scenario of the generated run c, for --dry-run.
-func (s *search) printCase(o *output, c hunt.Case) error {
+func (s *faultSearch) printScenario(o *output, c hunt.Case) error {
 	source, err := s.Testbed.Source(c)
 	if err == nil {
 		_, err = o.out.Write(source)
@@ -220,8 +220,8 @@ type searchReport interface {
 
 // execute locks the output directory, calls search and prints the report. search returns the report and its number of
 // runs.
-func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
-	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
+func (s *faultSearch) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
+	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkOutputDir()); err != nil {
 		return &usageError{err}
 	}
 	lock, err := shard.Lock(s.Dir)
@@ -231,7 +231,7 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	defer lock.Close()
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
-		fmt.Fprintln(o.diag, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.diagWidth))
+		fmt.Fprintln(o.errOut, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.errOutWidth))
 	}
 	// remove the copies of the nodes' initial disks that a killed search may have left
 	if err := s.series.Close(); err != nil {
@@ -239,7 +239,7 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	}
 	r, runs, stopped := search()
 	if err := s.series.Close(); err != nil {
-		fmt.Fprintln(o.diag, "brownout: warning:", err)
+		fmt.Fprintln(o.errOut, "brownout: warning:", err)
 	}
 	if runs == 0 {
 		_ = os.Remove(lock.Name())
@@ -249,44 +249,44 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 		}
 	}
 	if stopped != nil {
-		fmt.Fprintf(o.diag, "brownout: the %s ended early: %v\n", s.Command, stopped)
+		fmt.Fprintf(o.errOut, "brownout: the %s ended early: %v\n", s.Command, stopped)
 	}
-	err = o.concludeSearch(r)
+	err = o.printSearchReport(r)
 	if _, verdict := errors.AsType[*silentError](err); ctx.Err() != nil && (err == nil || verdict) {
 		return context.Cause(ctx)
 	}
 	return err
 }
 
-// checkDir rejects an output directory that holds another command's results, or unrelated files that the search would
+// checkOutputDir rejects an output directory that holds another command's results, or unrelated files that the search would
 // overwrite.
-func (s *search) checkDir() error {
+func (s *faultSearch) checkOutputDir() error {
 	entries, err := os.ReadDir(s.Dir)
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return slices.Contains(names, e.Name()) })
 	}
-	for _, m := range mergers {
-		if m.command != s.Command && has(m.file) {
+	for _, m := range shardMergers {
+		if m.command != s.Command && has(m.markerFile) {
 			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, m.command)
 		}
 	}
 	for _, e := range entries {
-		if searchOutputName.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
+		if searchOutputNamePattern.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
 			return fmt.Errorf("%s holds %s, but no %s; choose another directory with --out", s.Dir, e.Name(), s.Command)
 		}
 	}
 	return err
 }
 
-var searchOutputName = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
+var searchOutputNamePattern = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
 // printSearchReport prints the report of a search. It returns a nonzero exit code as an error.
-func (o *output) concludeSearch(r searchReport) error {
+func (o *output) printSearchReport(r searchReport) error {
 	if !o.json {
 		var rows strings.Builder
 		r.WriteText(&rows)
 		fmt.Fprint(o.out, wrapRows(rows.String(), o.term.Width))
-	} else if err := o.print(r); err != nil {
+	} else if err := o.printJSON(r); err != nil {
 		return err
 	}
 	if v := r.Verdict(); v != run.Pass {
@@ -297,11 +297,11 @@ func (o *output) concludeSearch(r searchReport) error {
 
 // printResumeNote prints the number of earlier runs of a resumed search, and whether those runs have already found a
 // failure.
-func (s *search) printResumeNote(o *output, runs int, before hunt.Findings) {
+func (s *faultSearch) printResumeNote(o *output, runs int, before hunt.Findings) {
 	if runs > 0 {
-		fmt.Fprintf(o.diag, "resuming after run %d\n", runs)
+		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}
 	if len(before.Found) > 0 && !s.Collect {
-		fmt.Fprintf(o.diag, "%s already has a finding; add --collect to continue\n", s.Dir)
+		fmt.Fprintf(o.errOut, "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

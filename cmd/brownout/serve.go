@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-func serveCommand() *cobra.Command {
+func newServeCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
 		Use:   "serve [DIR]",
@@ -24,7 +24,7 @@ runs aligned at their first fault. New runs appear automatically.
 
 The server writes nothing and reads nothing outside the directory.`,
 		Example: "  brownout serve\n  brownout serve out --addr 127.0.0.1:8080",
-		Args:    usageArgs(cobra.MaximumNArgs(1)),
+		Args:    withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return serveRuns(cmd.Context(), append(args, run.StoreDir)[0], address)
 		},
@@ -56,6 +56,6 @@ func serveRuns(ctx context.Context, dir, address string) error {
 			l.Addr(), dir)
 	}
 	fmt.Fprintln(stdout, serve.Address(l))
-	onlyWatching.Store(true)
+	nothingToCleanUp.Store(true)
 	return s.Serve(ctx, l)
 }

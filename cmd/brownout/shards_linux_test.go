@@ -38,16 +38,16 @@ seed: 3
 
 // The test injects faults into the leaders of two of three shards. Each fault must hit its shard's leader, and only the
 // shards of the killed node may change leaders. Every shard must be linearizable and identical on all nodes.
-func TestFaultsHitShardLeadersAndShardsStayConsistent(t *testing.T) {
+func TestFaultsTargetShardLeadersAndShardsStayConsistent(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shardedScenario)
-	stdout, stderr, code := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
+	stdout, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
 	}
-	wantPass(t, res)
+	expectPass(t, res)
 	if code != res.Verdict.ExitCode() {
 		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, stderr)
 	}

@@ -13,7 +13,7 @@ import (
 	"brownout/scenarios"
 )
 
-func showCommand() *cobra.Command {
+func newShowCommand() *cobra.Command {
 	var details bool
 	cmd := &cobra.Command{
 		Use:   "show [RUN]",
@@ -22,14 +22,14 @@ func showCommand() *cobra.Command {
 run id or a prefix of one, a run directory, or a scenario file for its latest
 run. If RUN names a built-in scenario and no run, show prints that scenario.`,
 		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json",
-		Args:    usageArgs(cobra.MaximumNArgs(1)),
+		Args:    withUsageHint(cobra.MaximumNArgs(1)),
 	}
-	detailsFlag(cmd, &details)
-	return withOutput(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
+	addDetailsFlag(cmd, &details)
+	return withOutputFlag(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
 		name := append(args, "latest")[0]
 		_, err := run.Find(run.StoreDir, name)
 		if _, builtin := scenarios.Get(name); err != nil && builtin {
-			return printBuiltin(o, name)
+			return printBuiltinScenario(o, name)
 		}
 		dir, err := findRun(name)
 		if err != nil {

@@ -15,18 +15,18 @@ import (
 // duplicateSignalWindow is the time after the first signal in which further signals count as the same request.
 // Duplicates are common: timeout(1) signals its child and then its process group, and sudo relays the signals that it
 // receives.
-const duplicateWindow = time.Second
+const duplicateSignalWindow = time.Second
 
 // onlyKeepingNodesUp is set while the command does nothing but keep nodes running, so that an interrupt only has to
 // stop them.
-var keepingNodes atomic.Bool
+var onlyKeepingNodesUp atomic.Bool
 
 // onlyCheckingFiles is set by a command that only reads files, so that an interrupt has no faults to heal.
-var onlyChecking atomic.Bool
+var onlyCheckingFiles atomic.Bool
 
 // nothingToCleanUp is set by a command that has no faults to heal or results to save, such as a command that observes a
 // cluster until it is interrupted.
-var onlyWatching atomic.Bool
+var nothingToCleanUp atomic.Bool
 
 // An interruptError is the cause of a context that a signal has cancelled.
 type interruptError struct{ sig os.Signal }
@@ -64,11 +64,11 @@ func surviveClosedPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPI
 func announceInterrupt(sig os.Signal) {
 	doing := "healing faults and saving results"
 	switch {
-	case keepingNodes.Load():
+	case onlyKeepingNodesUp.Load():
 		doing = "stopping the nodes"
-	case onlyChecking.Load():
+	case onlyCheckingFiles.Load():
 		doing = "exiting without a verdict"
-	case onlyWatching.Load():
+	case nothingToCleanUp.Load():
 		doing = "exiting"
 	}
 	if v := activeView.Load(); v != nil {
@@ -77,12 +77,12 @@ func announceInterrupt(sig os.Signal) {
 	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
 }
 
-// awaitAbort returns at the first signal that arrives after duplicateWindow. SIGHUP never counts, because it only means
+// awaitAbort returns at the first signal that arrives after duplicateSignalWindow. SIGHUP never counts, because it only means
 // that the terminal has closed.
 func awaitAbort(signals <-chan os.Signal) {
 	first := time.Now()
 	for sig := range signals {
-		if sig != syscall.SIGHUP && time.Since(first) >= duplicateWindow {
+		if sig != syscall.SIGHUP && time.Since(first) >= duplicateSignalWindow {
 			return
 		}
 	}

@@ -24,7 +24,7 @@ timeline:
   baseline: 200ms
   faults: [{at: 0s, for: 5m, net.delay: {from: n1, add: 5ms, provider: wire}}]
 `)
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -37,7 +37,7 @@ NodeName=w2 NodeHostname=localhost NodeAddr=127.0.0.1 Port=26819 CPUs=2
 PartitionName=all Nodes=w1,w2 Default=YES State=UP
 `
 
-const slurmSweep = `version: 1
+const slurmSweepScenario = `version: 1
 name: leader-disk
 workload: {load: {rate: 200/s}}
 timeline:
@@ -55,7 +55,7 @@ repeats: 4
 
 // The test runs "brownout sweep" as a job array on a real Slurm cluster, using docs/sweep/slurm.sh. Run it with "make
 // slurmtest".
-func TestSlurm(t *testing.T) {
+func TestSlurmJobArrayRunsParameterSweepWhoseResultsMerge(t *testing.T) {
 	if os.Getenv("BROWNOUT_SLURM") == "" {
 		t.Skip("takes a minute or two: make slurmtest")
 	}
@@ -80,7 +80,7 @@ func TestSlurm(t *testing.T) {
 		}
 	}
 	for name, text := range map[string]string{
-		"slurm.conf": fmt.Sprintf(slurmConf, dir), "job/sweep.yaml": slurmSweep,
+		"slurm.conf": fmt.Sprintf(slurmConf, dir), "job/sweep.yaml": slurmSweepScenario,
 		"munge.key": strings.Repeat("no secret: all is on loopback; ", 8),
 	} {
 		if err := os.WriteFile(path(name), []byte(text), 0o600); err != nil {

@@ -10,47 +10,47 @@ import (
 )
 
 var (
-	needPostgres = needs.Program("/usr/lib/postgresql/15/bin/postgres")
-	needsMariaDB = []needs.Need{
+	needsPostgres = needs.Program("/usr/lib/postgresql/15/bin/postgres")
+	needsMariaDB  = []needs.Need{
 		needs.ProgramVersion("/usr/sbin/mariadbd", "10.11"),
 		needs.Program("mariadb-install-db"), needs.Program("mariadb"),
 	}
 )
 
 // An sqlTestCase is a scenario from docs/examples, and the verdict that one of its checks must have.
-type sqlRun struct {
+type sqlTestCase struct {
 	name, example string
 	needs         []needs.Need
-	set           []string
-	check         string
+	overrides     []string
+	checkName     string
 	want          run.Verdict
 }
 
-func (r sqlRun) test(t *testing.T) {
+func (r sqlTestCase) test(t *testing.T) {
 	needs.Host(t, append(r.needs, needs.Root)...)
 	file, err := filepath.Abs("../../docs/examples/" + r.example + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, _ := runForResult(t, file, r.set...)
+	res, _ := runForResult(t, file, r.overrides...)
 	if r.want == run.Pass {
-		wantPass(t, res)
+		expectPass(t, res)
 	}
 	for _, c := range res.Checks {
-		if c.Name == r.check && c.Verdict == r.want {
+		if c.Name == r.checkName && c.Verdict == r.want {
 			return
 		}
 	}
-	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.check, res.Verdict,
+	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.checkName, res.Verdict,
 		res.Why, res.Checks)
 }
 
 // The scenarios have no expectations, so each database is checked against the isolation level that it documents.
-func TestExternalSQLTransactions(t *testing.T) {
+func TestExternalSQLDatabasesSatisfyTheirDocumentedIsolationLevels(t *testing.T) {
 	t.Parallel()
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}
-	for _, r := range []sqlRun{
-		{"postgres", "postgresql/txn", []needs.Need{needPostgres}, short, "snapshot isolation", run.Pass},
+	for _, r := range []sqlTestCase{
+		{"postgres", "postgresql/txn", []needs.Need{needsPostgres}, short, "snapshot isolation", run.Pass},
 		{"mariadb", "mariadb/txn", needsMariaDB, short, "serializable", run.Pass},
 	} {
 		t.Run(r.name, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestExternalSQLTransactions(t *testing.T) {
 
 // The test varies the isolation level and the durability settings of the example databases, and checks that each
 // verdict matches the known behaviour of that configuration.
-func TestExternalSQLGroundTruth(t *testing.T) {
+func TestExternalSQLGroundTruthMatchesVerdictForEachIsolationLevel(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes minutes; run make bugs")
 	}
@@ -71,11 +71,11 @@ func TestExternalSQLGroundTruth(t *testing.T) {
 		snapshot, serializable = "snapshot isolation", "serializable"
 		asyncCommit            = "target.command=postgres -c listen_addresses=* -c synchronous_commit=off"
 	)
-	postgres := []needs.Need{needPostgres}
+	postgres := []needs.Need{needsPostgres}
 	levels := func(asked, judged string) []string {
 		return []string{"workload.isolation=" + asked, "expect=[" + judged + "]"}
 	}
-	for _, r := range []sqlRun{
+	for _, r := range []sqlTestCase{
 		{"read committed", single, postgres, levels("read committed", snapshot), snapshot, run.Violation},
 		{"repeatable read", single, postgres, levels("repeatable read", serializable), serializable, run.Violation},
 		{"serializable", single, postgres, levels(serializable, serializable), serializable, run.Pass},

@@ -57,7 +57,7 @@ func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, mildFaultScenario)
-	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	errPipe, err := cmd.StderrPipe()

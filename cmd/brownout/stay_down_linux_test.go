@@ -19,12 +19,12 @@ timeline:
   faults: [{at: 0s, for: 1s, process.kill: {on: follower, restart: never}}]
   recovery: 500ms
 `)
-	stdout, stderr, _ := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
+	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
 	}
-	wantPass(t, res)
+	expectPass(t, res)
 	if res.Verdict == run.Pass && (res.Replicas.Verdict != "ok" || len(res.Replicas.States) != 2) {
 		t.Errorf("replicas: %+v, want two equal ones", res.Replicas)
 	}

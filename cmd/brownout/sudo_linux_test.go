@@ -22,7 +22,7 @@ timeline: {baseline: 500ms}
 expect: [p50(put) in baseline < 1us]
 `)
 	for _, line := range []string{"test --out a/b -junit c/j.xml", "export latest --out d", "report scenario.yaml"} {
-		cmd := cliCommand(t.Context(), dir, strings.Fields(line)...)
+		cmd := newCLICommand(t.Context(), dir, strings.Fields(line)...)
 		cmd.Env = append(cmd.Environ(), "SUDO_UID=65534", "SUDO_GID=65533")
 		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() == exitUsage {
 			t.Fatalf("%s: %v\n%s", line, err, out)

@@ -22,15 +22,15 @@ import (
 
 type sweepOptions struct {
 	output        string
-	out           string
-	set           []string
+	outDir        string
+	overrides     []string
 	dryRun        bool
 	maxRuns       int
 	shard         string
 	allowBusyHost bool
 }
 
-func sweepCommand() *cobra.Command {
+func newSweepCommand() *cobra.Command {
 	var opt sweepOptions
 	cmd := &cobra.Command{
 		Use:   "sweep FILE",
@@ -41,18 +41,18 @@ Run the same command again to resume an interrupted sweep.
 
 Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 otherwise.`,
 		Example: "  brownout sweep disk.yaml --dry-run\n  sudo brownout sweep disk.yaml\n  sudo brownout sweep disk.yaml --shard 2/4",
-		Args:    usageArgs(cobra.ExactArgs(1)),
+		Args:    withUsageHint(cobra.ExactArgs(1)),
 		RunE:    func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringVar(&opt.out, "out", "", "output directory (default sweeps/NAME)")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field that does not vary: PATH=VALUE")
+	f.StringVar(&opt.outDir, "out", "", "output directory (default sweeps/NAME)")
+	f.StringArrayVar(&opt.overrides, "set", nil, "override a field that does not vary: PATH=VALUE")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
 		"keep trials during which other processes used more than 30 % of the host's CPUs")
-	shardFlag(cmd, &opt.shard)
+	addShardFlag(cmd, &opt.shard)
 	return cmd
 }
 
@@ -62,11 +62,11 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	shard, err := shardOf(opt.shard)
+	shard, err := resolveShard(opt.shard)
 	if err != nil {
 		return err
 	}
-	sw, err := scenarios.LoadSweepUpTo(file, opt.set, opt.maxRuns)
+	sw, err := scenarios.LoadSweepUpTo(file, opt.overrides, opt.maxRuns)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -74,9 +74,9 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	dir := cmp.Or(opt.out, shard.Dir(filepath.Join("sweeps", sw.Name)))
+	dir := cmp.Or(opt.outDir, shard.Dir(filepath.Join("sweeps", sw.Name)))
 	if opt.dryRun && o.json {
-		return o.print(d.Outline(nil))
+		return o.printJSON(d.Outline(nil))
 	}
 	if opt.dryRun {
 		return d.Describe(o.out, nil)
@@ -84,7 +84,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err := runner.NeedRoot("sweep"); err != nil {
 		return err
 	}
-	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.set, Version: version, Shard: shard}
+	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.overrides, Version: version, Shard: shard}
 	store, err := sweep.Open(dir, state, sw.Source)
 	if err != nil {
 		return &usageError{err}
@@ -94,7 +94,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(o.diag, d.Estimate(before))
+	fmt.Fprintln(o.errOut, d.Estimate(before))
 	began := time.Now()
 	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
@@ -104,21 +104,21 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}, version)
 	if err != nil {
 		if len(trials) > 0 {
-			fmt.Fprintf(o.diag, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
+			fmt.Fprintf(o.errOut, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
 		}
 		return err
 	}
-	fmt.Fprintf(o.diag, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
+	fmt.Fprintf(o.errOut, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
 	return concludeSweep(o, d, trials, dir)
 }
 
 // measureSweepRun executes one run of a parameter sweep, and returns its measurements (trials).
 func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
-	live := newProgress(o, j.Name)
+	live := newProgressPrinter(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, Locate: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Status: live.load, Ended: live.done, Warn: func(err error) { fmt.Fprintln(o.diag, "brownout:", err) },
+		Status: live.showLoad, Ended: live.clearStatus, Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
 	})
 	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
@@ -128,7 +128,7 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 		return nil, err
 	}
 	for _, v := range trials {
-		fmt.Fprintln(o.diag, escape.Line(d.Line(v)))
+		fmt.Fprintln(o.errOut, escape.Line(d.Line(v)))
 	}
 	return trials, nil
 }
@@ -141,7 +141,7 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	}
 	r := d.Results(trials, dir)
 	if o.json {
-		if err := o.print(r); err != nil {
+		if err := o.printJSON(r); err != nil {
 			return err
 		}
 	} else {
@@ -166,10 +166,10 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	switch {
 	case len(r.Violations) > 0:
 		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.diag, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
+		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
 		return &silentError{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.diag, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
+		fmt.Fprintf(o.errOut, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
 		return &silentError{run.Inconclusive.ExitCode()}
 	}
 	return nil

@@ -12,16 +12,16 @@ import (
 	"brownout/internal/target/install"
 )
 
-func targetCommand() *cobra.Command {
+func newTargetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "target",
 		Short: "Build stores to test, such as etcd",
 	}
-	cmd.AddCommand(targetBuildCommand())
+	cmd.AddCommand(newTargetBuildCommand())
 	return cmd
 }
 
-func targetBuildCommand() *cobra.Command {
+func newTargetBuildCommand() *cobra.Command {
 	var list bool
 	cmd := &cobra.Command{
 		Use:   "build NAME[@VERSION]",
@@ -33,7 +33,7 @@ or "latest", the default. The binary is stored in brownout/targets in the user's
 cache directory, or in $` + install.DirEnv + `. Building needs no root; runs
 under sudo find the binaries that the invoking user built.`,
 		Example: "  brownout target build etcd@3.6\n  sudo brownout run quickstart --target etcd",
-		Args: usageArgs(func(cmd *cobra.Command, args []string) error {
+		Args: withUsageHint(func(cmd *cobra.Command, args []string) error {
 			if list {
 				return cobra.NoArgs(cmd, args)
 			}
@@ -41,7 +41,7 @@ under sudo find the binaries that the invoking user built.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&list, "list", false, "list the tested and the built versions")
-	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
+	return withOutputFlag(cmd, "", func(ctx context.Context, o *output, args []string) error {
 		if list {
 			return listTargets(o)
 		}
@@ -58,13 +58,13 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 	if err != nil {
 		return err
 	}
-	onlyWatching.Store(true)
-	p, err := r.Build(ctx, version, o.diag)
+	nothingToCleanUp.Store(true)
+	p, err := r.Build(ctx, version, o.errOut)
 	if err != nil {
 		return err
 	}
 	if o.json {
-		return o.print(p)
+		return o.printJSON(p)
 	}
 	_, err = fmt.Fprintf(o.out, "%s %s is %s\n", p.Name, p.Version, p.Path)
 	return err
@@ -85,7 +85,7 @@ func listTargets(o *output) error {
 		}
 	}
 	if o.json {
-		return o.print(rows)
+		return o.printJSON(rows)
 	}
 	for _, r := range rows {
 		fmt.Fprintf(o.out, "%-8s known to work: %s\n", r.Name, strings.Join(r.Known, ", "))

@@ -30,18 +30,18 @@ import (
 
 type testOptions struct {
 	runOptions
-	run, skip string
-	failfast  bool
-	shuffle   string
-	timeout   time.Duration
-	junit     string
-	retries   int
-	verbose   bool
-	github    bool
-	shard     string
+	runPattern, skipPattern string
+	failfast                bool
+	shuffle                 string
+	timeout                 time.Duration
+	junit                   string
+	retries                 int
+	verbose                 bool
+	github                  bool
+	shard                   string
 }
 
-func testCommand() *cobra.Command {
+func newTestCommand() *cobra.Command {
 	opt := testOptions{runOptions: runOptions{onViolation: "stop"}}
 	cmd := &cobra.Command{
 		Use:   "test [PATTERN...]",
@@ -59,9 +59,9 @@ that of the worst run.`,
   sudo brownout test ./... -run 'leader$' -count 3 -failfast
   sudo brownout test 'net-*' -shuffle on -junit junit.xml
   sudo brownout test ./... --shard 2/4 --out shard-2`,
-		Args: usageArgs(cobra.ArbitraryArgs),
+		Args: withUsageHint(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.noteFlags(cmd)
+			opt.recordChangedFlags(cmd)
 			if !cmd.Flags().Changed("github") {
 				opt.github = os.Getenv("GITHUB_ACTIONS") == "true"
 			}
@@ -69,8 +69,8 @@ that of the worst run.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opt.run, "run", "", "regular expression for the names of the scenarios to run")
-	f.StringVar(&opt.skip, "skip", "", "regular expression for the names of the scenarios to skip")
+	f.StringVar(&opt.runPattern, "run", "", "regular expression for the names of the scenarios to run")
+	f.StringVar(&opt.skipPattern, "skip", "", "regular expression for the names of the scenarios to skip")
 	f.IntVar(&opt.repeat, "count", 1, "number of runs per scenario")
 	f.BoolVar(&opt.failfast, "failfast", false, "stop after the first failure or violation")
 	f.StringVar(&opt.shuffle, "shuffle", "off", "random run order: off, on, or the seed that an earlier run printed")
@@ -82,10 +82,10 @@ that of the worst run.`,
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
-	f.StringVar(&opt.out, "out", "", "directory for the runs and the combined reports (default: runs)")
+	f.StringVar(&opt.outDir, "out", "", "directory for the runs and the combined reports (default: runs)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate every scenario of the suite and exit (no root)")
-	shardFlag(cmd, &opt.shard)
-	overrideFlags(cmd, &opt.runOptions)
+	addShardFlag(cmd, &opt.shard)
+	addOverrideFlags(cmd, &opt.runOptions)
 	return cmd
 }
 
@@ -122,7 +122,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if err != nil {
 		return err
 	}
-	part, err := shardOf(opt.shard)
+	part, err := resolveShard(opt.shard)
 	if err != nil {
 		return err
 	}
@@ -130,14 +130,14 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	total := len(all)
 	if part.Of > 1 {
 		all = runsOfShard(all, part)
-		opt.out = cmp.Or(opt.out, part.Dir(run.StoreDir))
-		fmt.Fprintf(o.diag, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
+		opt.outDir = cmp.Or(opt.outDir, part.Dir(run.StoreDir))
+		fmt.Fprintf(o.errOut, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.outDir)
 	}
 	if opt.dryRun {
-		return opt.listValid(o, all)
+		return opt.printValidScenarios(o, all)
 	}
 	// Create the report directories first, so that an error appears before the runs.
-	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} {
+	for _, folder := range []string{opt.outDir, filepath.Dir(opt.junit)} {
 		if folder != "" {
 			if err := owner.MkdirAll(folder, 0o755); err != nil {
 				return &usageError{fmt.Errorf("create the report directory: %w", err)}
@@ -146,7 +146,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	t := &suiteReporter{o: o, opt: opt, out: o.out, scenarios: all, shard: part}
 	if o.json {
-		t.out = o.diag // keep stdout for the JSON result of each run
+		t.out = o.errOut // keep stdout for the JSON result of each run
 	}
 	if opt.shuffle != "off" {
 		order, err := parseShuffleSeed(opt.shuffle)
@@ -154,7 +154,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			return err
 		}
 		fmt.Fprintln(t.out, "-shuffle", order)
-		shuffle(all, order)
+		shuffleRuns(all, order)
 	}
 	if opt.timeout > 0 {
 		var cancel context.CancelFunc
@@ -167,24 +167,24 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	began := time.Now()
 	// save the state first, so that the results of a killed command do not look complete to "brownout merge"
-	if opt.out != "" {
-		if err := suite.Save(opt.out, id, nil, len(all)); err != nil {
+	if opt.outDir != "" {
+		if err := suite.Save(opt.outDir, id, nil, len(all)); err != nil {
 			return &usageError{err}
 		}
 	}
 	runs := suite.Runner{
-		Out: opt.out, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, Begin: t.begin, Ended: t.ended,
+		Out: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, Begin: t.beginRun, Ended: t.reportOutcome,
 	}
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
-	if opt.out != "" {
-		t.saveErr = suite.Save(opt.out, id, done, missing)
+	if opt.outDir != "" {
+		t.saveErr = suite.Save(opt.outDir, id, done, missing)
 	}
 	return t.conclude(done, missing, time.Since(began))
 }
 
 // printValidScenarios prints the result of a dry run: a line for each scenario or, with -o json, its execution plan.
-func (opt testOptions) listValid(o *output, all []loadedScenario) error {
+func (opt testOptions) printValidScenarios(o *output, all []loadedScenario) error {
 	if _, err := parseShuffleSeed(opt.shuffle); err != nil && opt.shuffle != "off" {
 		return err
 	}
@@ -195,7 +195,7 @@ func (opt testOptions) listValid(o *output, all []loadedScenario) error {
 		}
 	}
 	if o.json {
-		return dryRun(o, distinct, true)
+		return printPlans(o, distinct, true)
 	}
 	for _, l := range distinct {
 		fmt.Fprintf(o.out, "valid  %s  %s\n", l.plan.Scenario, escape.Line(l.plan.File))
@@ -203,7 +203,7 @@ func (opt testOptions) listValid(o *output, all []loadedScenario) error {
 			warnOnce([]string{err.Error()})
 		}
 	}
-	fmt.Fprintf(o.diag, "%d valid; nothing was run\n", len(distinct))
+	fmt.Fprintf(o.errOut, "%d valid; nothing was run\n", len(distinct))
 	return nil
 }
 
@@ -232,11 +232,11 @@ func (opt testOptions) selectScenarios(patterns []string) ([]loadedScenario, err
 	if opt.repeat < 1 {
 		return nil, &usageError{fmt.Errorf("-count %d: want 1 or more", opt.repeat)}
 	}
-	only, err := regexp.Compile(opt.run)
+	only, err := regexp.Compile(opt.runPattern)
 	if err != nil {
 		return nil, &usageError{fmt.Errorf("-run: %w", err)}
 	}
-	without, err := regexp.Compile(opt.skip)
+	without, err := regexp.Compile(opt.skipPattern)
 	if err != nil {
 		return nil, &usageError{fmt.Errorf("-skip: %w", err)}
 	}
@@ -256,7 +256,7 @@ func (opt testOptions) selectScenarios(patterns []string) ([]loadedScenario, err
 		sc, _, err := scenarios.Load(file, nil) // load without --set, which need not be valid for skipped scenarios
 		if err != nil {
 			errs = append(errs, err)
-		} else if only.MatchString(sc.Name) && (opt.skip == "" || !without.MatchString(sc.Name)) {
+		} else if only.MatchString(sc.Name) && (opt.skipPattern == "" || !without.MatchString(sc.Name)) {
 			chosen = append(chosen, file)
 		}
 	}
@@ -266,7 +266,7 @@ func (opt testOptions) selectScenarios(patterns []string) ([]loadedScenario, err
 	if len(chosen) == 0 {
 		return nil, &usageError{fmt.Errorf("no scenario to run: -run and -skip exclude all %d", len(found))}
 	}
-	return loadAll(chosen, opt.runOptions)
+	return loadAllScenarios(chosen, opt.runOptions)
 }
 
 // parseShuffleSeed returns the seed for a value of -shuffle. For "on", it returns a different seed each time.
@@ -281,9 +281,9 @@ func parseShuffleSeed(word string) (uint64, error) {
 	return order, nil
 }
 
-// shuffle reorders runs in a random order that depends only on the seed.
-func shuffle(all []loadedScenario, order uint64) {
-	seed.Stream(order, "order of runs").Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
+// shuffleRuns reorders runs in a random order that depends only on the seed.
+func shuffleRuns(all []loadedScenario, shuffleSeed uint64) {
+	seed.Stream(shuffleSeed, "order of runs").Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
 }
 
 // A suiteReporter reports the runs of "brownout test" in the style of go test.
@@ -298,9 +298,9 @@ type suiteReporter struct {
 }
 
 // beginRun returns the options for a run that is about to start.
-func (t *suiteReporter) begin(job suite.Job) runner.Options {
+func (t *suiteReporter) beginRun(job suite.Job) runner.Options {
 	l := t.scenarios[job.Index]
-	opt := runnerOptions(t.o, l, job.Dir, job.ID, l.plan.Scenario, false)
+	opt := newRunnerOptions(t.o, l, job.Dir, job.ID, l.plan.Scenario, false)
 	t.o.term.Details = t.opt.verbose
 	if !t.opt.verbose {
 		opt.Event = nil
@@ -312,7 +312,7 @@ func (t *suiteReporter) begin(job suite.Job) runner.Options {
 }
 
 // reportOutcome prints the outcome of a run that has ended.
-func (t *suiteReporter) ended(outcome text.Outcome) {
+func (t *suiteReporter) reportOutcome(outcome text.Outcome) {
 	fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
 	if t.opt.github && !outcome.Again {
 		_ = text.GitHub(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
@@ -374,7 +374,7 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
 	// the command must not exit with 0 if a report is missing, even if all runs passed
 	if reportErr := t.writeReports(done); reportErr != nil {
-		fmt.Fprintln(t.o.diag, "brownout: write the combined reports:", reportErr)
+		fmt.Fprintln(t.o.errOut, "brownout: write the combined reports:", reportErr)
 		return cmp.Or(err, error(&silentError{exitUsage}))
 	}
 	return err
@@ -383,8 +383,8 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 // writeReports writes the requested combined reports of all runs.
 func (t *suiteReporter) writeReports(done []text.Outcome) error {
 	errs := []error{t.saveErr}
-	if t.opt.out != "" {
-		errs = append(errs, text.Folder(t.opt.out, done))
+	if t.opt.outDir != "" {
+		errs = append(errs, text.Folder(t.opt.outDir, done))
 	}
 	if t.opt.junit != "" {
 		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC,

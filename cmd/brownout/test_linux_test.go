@@ -17,10 +17,10 @@ import (
 
 // The test runs two scenarios. One of them expects a higher latency than the store has, so a busy host cannot explain
 // its failure.
-func TestSuiteReportsEachRunAndExitsWithWorstCode(t *testing.T) {
+func TestScenarioSuiteReportsEachRunAndExitsWithWorstCode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir := t.TempDir()
 	for name, minLatency := range map[string]string{"held": "1us", "missed": "10s"} {
 		text := fmt.Sprintf(`version: 1
@@ -35,7 +35,7 @@ expect:
 			t.Fatal(err)
 		}
 	}
-	cmd := cliCommand(t.Context(), dir, "test", "-count=1", "-junit", "all/junit.xml", "--out", "out")
+	cmd := newCLICommand(t.Context(), dir, "test", "-count=1", "-junit", "all/junit.xml", "--out", "out")
 	cmd.Env = append(cmd.Env, "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=page.md", "GITHUB_WORKSPACE="+dir)
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
@@ -86,7 +86,7 @@ expect:
 			t.Errorf("%s has %d suites, want 2; %v", file, len(all.Suites), err)
 		}
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestExpandSingleDashFlags(t *testing.T) {
+func TestSingleDashLongFlagsAreExpandedOnlyForTestCommand(t *testing.T) {
 	for _, tt := range []struct{ given, want string }{
 		{"test -run x -count=2 -failfast ./...", "test --run x --count=2 --failfast ./..."},
 		{"test --run x -v -o json", "test --run x -v -o json"},
@@ -22,13 +22,13 @@ func TestExpandSingleDashFlags(t *testing.T) {
 		{"run -out o", "run -out o"},
 		{"", ""},
 	} {
-		if got := strings.Join(expandSingleDashFlags(rootCommand(), strings.Fields(tt.given)), " "); got != tt.want {
+		if got := strings.Join(expandSingleDashFlags(newRootCommand(), strings.Fields(tt.given)), " "); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.given, got, tt.want)
 		}
 	}
 }
 
-func TestSelectScenarios(t *testing.T) {
+func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		opt  testOptions
@@ -36,12 +36,12 @@ func TestSelectScenarios(t *testing.T) {
 		err  string
 	}{
 		{"all", testOptions{}, "kill-follower kill-leader", ""},
-		{"some", testOptions{run: "leader$"}, "kill-leader", ""},
-		{"not some", testOptions{skip: "leader"}, "kill-follower", ""},
-		{"none", testOptions{run: "disk"}, "", "exclude all 2"},
-		{"no regular expression", testOptions{run: "("}, "", "-run: error parsing regexp"},
-		{"an override that does not fit", testOptions{runOptions: runOptions{set: []string{"workload.laod=1/s"}}}, "", "laod"},
-		{"again", testOptions{run: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
+		{"some", testOptions{runPattern: "leader$"}, "kill-leader", ""},
+		{"not some", testOptions{skipPattern: "leader"}, "kill-follower", ""},
+		{"none", testOptions{runPattern: "disk"}, "", "exclude all 2"},
+		{"no regular expression", testOptions{runPattern: "("}, "", "-run: error parsing regexp"},
+		{"an override that does not fit", testOptions{runOptions: runOptions{overrides: []string{"workload.laod=1/s"}}}, "", "laod"},
+		{"again", testOptions{runPattern: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
 		{"never", testOptions{runOptions: runOptions{repeat: -1}}, "", "-count -1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -72,7 +72,7 @@ func TestShuffleOrderDependsOnlyOnSeed(t *testing.T) {
 		for _, name := range strings.Fields("a b c d e f g h i j") {
 			all = append(all, loadedScenario{plan: &plan.Plan{Scenario: name}})
 		}
-		shuffle(all, seed)
+		shuffleRuns(all, seed)
 		return scenarioNames(all)
 	}
 	if !slices.Equal(order(7), order(7)) || slices.Equal(order(7), order(8)) {
@@ -89,7 +89,7 @@ func TestShuffleOrderDependsOnlyOnSeed(t *testing.T) {
 	}
 }
 
-func TestFormatOutcome(t *testing.T) {
+func TestFormatOutcomePrintsStatusDurationAndReasonOfARun(t *testing.T) {
 	missed := run.Result{
 		Schema: run.ResultSchema, Verdict: run.Fail, Why: "p99 < 1ms: 3ms",
 		Expectations: []run.Expectation{

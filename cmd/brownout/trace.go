@@ -18,13 +18,13 @@ type traceOptions struct {
 	output       string
 	collectorURL string
 	median       bool
-	pick         trace.Pick
-	live         string
+	selection    trace.Pick
+	liveCommand  string
 	cluster      string
 }
 
-func traceCommand() *cobra.Command {
-	opt := traceOptions{pick: trace.Pick{Op: -1}}
+func newTraceCommand() *cobra.Command {
+	opt := traceOptions{selection: trace.Pick{Op: -1}}
 	cmd := &cobra.Command{
 		Use:   "trace [RUN]",
 		Short: "Break down request latency by Raft stage",
@@ -40,28 +40,28 @@ the time an operation was due until its response, so they add up to its latency.
 --to URL sends the trace to an OpenTelemetry collector: http://localhost:4318.`,
 		Example: `  brownout trace --slowest 3 --during disk.delay
   brownout trace --live "SET key1 value1"`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("live") {
-				if len(args) > 0 || opt.median || opt.pick != (trace.Pick{Op: -1}) {
+				if len(args) > 0 || opt.median || opt.selection != (trace.Pick{Op: -1}) {
 					return &usageError{errors.New(
 						"--live traces one new command: remove RUN and the flags that select operations")}
 				}
-				return traceLive(cmd.Context(), opt.cluster, opt.live, opt)
+				return traceLive(cmd.Context(), opt.cluster, opt.liveCommand, opt)
 			}
 			return traceRun(cmd.Context(), append(args, "latest")[0], opt)
 		},
 	}
 	f := cmd.Flags()
-	clusterFlag(cmd, &opt.cluster)
-	f.StringVar(&opt.live, "live", "", `command to send to a running cluster and trace: "SET key1 value1" (root)`)
+	addClusterFlag(cmd, &opt.cluster)
+	f.StringVar(&opt.liveCommand, "live", "", `command to send to a running cluster and trace: "SET key1 value1" (root)`)
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text, json, perfetto or otlp")
 	f.StringVar(&opt.collectorURL, "to", "", "URL of an OpenTelemetry collector (OTLP/HTTP) to send the trace to")
-	f.Int64Var(&opt.pick.Op, "op", -1, "id of the operation to trace")
-	f.IntVar(&opt.pick.Slowest, "slowest", 0, "number of slowest operations to trace")
+	f.Int64Var(&opt.selection.Op, "op", -1, "id of the operation to trace")
+	f.IntVar(&opt.selection.Slowest, "slowest", 0, "number of slowest operations to trace")
 	f.BoolVar(&opt.median, "median", false, "trace the operation with the median latency")
-	f.StringVar(&opt.pick.Kind, "kind", "", "operation kind to select: put, get, cas, append or delete")
-	f.StringVar(&opt.pick.Phase, "during", "", "phase or fault to select operations from: baseline, f1, disk.delay")
+	f.StringVar(&opt.selection.Kind, "kind", "", "operation kind to select: put, get, cas, append or delete")
+	f.StringVar(&opt.selection.Phase, "during", "", "phase or fault to select operations from: baseline, f1, disk.delay")
 	return cmd
 }
 
@@ -73,35 +73,35 @@ func (opt traceOptions) newOutput() (*output, error) {
 	return newOutput(opt.output)
 }
 
-func traceRun(ctx context.Context, word string, opt traceOptions) error {
+func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 	o, err := opt.newOutput()
 	if err != nil {
 		return err
 	}
-	dir, err := findRun(word)
+	dir, err := findRun(runRef)
 	if err != nil {
 		return &usageError{err}
 	}
-	overview := opt.pick == trace.Pick{Op: -1} && !opt.median && opt.collectorURL == ""
+	overview := opt.selection == trace.Pick{Op: -1} && !opt.median && opt.collectorURL == ""
 	record, done, err := runner.Record(dir)
 	if err != nil {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}
 	defer done()
-	notes, err := trace.Read(record, opt.pick, overview)
+	notes, err := trace.Read(record, opt.selection, overview)
 	if errors.Is(err, trace.ErrNoNotes) {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
-	traces := notes.Select(opt.pick)
+	traces := notes.Select(opt.selection)
 	if len(traces) == 0 {
 		return &usageError{fmt.Errorf("%s: the nodes recorded no trace of the selected operations", dir)}
 	}
 	switch {
 	case overview && opt.output == "json":
-		return o.print(struct {
+		return o.printJSON(struct {
 			Summary []trace.Summary `json:"summary"`
 			Median  *trace.Story    `json:"median"`
 		}{notes.Summarize(), traces[0]})
@@ -110,17 +110,17 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 			return err
 		}
 	}
-	return opt.print(ctx, o, dir, notes, traces)
+	return opt.printTraces(ctx, o, dir, notes, traces)
 }
 
-// print prints or sends the traces of operations in the requested format.
-func (opt traceOptions) print(
+// printTraces prints or sends the traces of operations in the requested format.
+func (opt traceOptions) printTraces(
 	ctx context.Context, o *output, dir string, notes *trace.Notes, traces []*trace.Story,
 ) error {
 	if opt.collectorURL != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
 		if rough {
-			fmt.Fprintln(o.diag, "this run has no exact start time (older version): spans may be a few 100 ms early")
+			fmt.Fprintln(o.errOut, "this run has no exact start time (older version): spans may be a few 100 ms early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
 			for part := range slices.Chunk(traces, otlp.Batch) {
@@ -132,13 +132,13 @@ func (opt traceOptions) print(
 		if opt.collectorURL == "" {
 			return otlp.Write(o.out, parts)
 		}
-		return otlp.Send(ctx, o.diag, opt.collectorURL, parts)
+		return otlp.Send(ctx, o.errOut, opt.collectorURL, parts)
 	}
 	switch {
 	case opt.output == "perfetto":
-		return o.print(trace.NewPerfetto(traces))
+		return o.printJSON(trace.NewPerfetto(traces))
 	case o.json:
-		return o.print(traces)
+		return o.printJSON(traces)
 	}
 	for i, s := range traces {
 		if i > 0 {
@@ -149,7 +149,7 @@ func (opt traceOptions) print(
 		}
 	}
 	if n := notes.Lost(); n > 0 {
-		fmt.Fprintf(o.diag, "\n%d stage records were lost: the trace buffer overflowed\n", n)
+		fmt.Fprintf(o.errOut, "\n%d stage records were lost: the trace buffer overflowed\n", n)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err != nil {
 		return &usageError{err}
 	}
-	if err := needRoot("trace --live"); err != nil {
+	if err := requireRoot("trace --live"); err != nil {
 		return err
 	}
 	r, err := livecluster.Connect(name)
@@ -52,17 +52,17 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	for _, f := range active {
 		events = append(events, run.Event{Fault: f.ID, Kind: f.Kind, Nodes: f.Nodes})
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout,
+	requestCtx, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout,
 		fmt.Errorf("no response within %v", liveCommandTimeout))
 	defer cancel()
-	answer, node, err := livecluster.Ask(bounded, info, words)
+	answer, node, err := livecluster.Ask(requestCtx, info, words)
 	if err != nil {
 		return err
 	}
 	if answer.Error {
 		return fmt.Errorf("%s answered %s", node, answer.Text)
 	}
-	fmt.Fprintf(o.diag, "%s: %s\n\n", node, answer.Text)
+	fmt.Fprintf(o.errOut, "%s: %s\n\n", node, answer.Text)
 	op.Node = node
 	op.Due = answer.Call
 	op.Call = answer.Call
@@ -71,7 +71,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err != nil {
 		return err
 	}
-	return opt.print(ctx, o, info.Dir, notes, []*trace.Story{story})
+	return opt.printTraces(ctx, o, info.Dir, notes, []*trace.Story{story})
 }
 
 // awaitTraceRecords polls the nodes' trace records until the trace of op is complete, or traceRecordsTimeout has

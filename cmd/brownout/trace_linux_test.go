@@ -17,18 +17,18 @@ import (
 // in that range.
 func checkTraceExports(t *testing.T, dir, name string, begun, ended time.Time) {
 	t.Helper()
-	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")
+	stdout, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")
 	if err := tracetest.Nested([]byte(stdout)); err != nil || code != 0 {
 		t.Errorf("trace -o perfetto: exit %d, %v\n%s", code, err, stderr)
 	}
 	var stories []struct {
 		Stages []trace.Stage
 	}
-	stdout, _, _ = brownoutIn(t, dir, "trace", name, "--slowest", "1", "-o", "json")
+	stdout, _, _ = runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "-o", "json")
 	if err := json.Unmarshal([]byte(stdout), &stories); err != nil || len(stories) != 1 {
 		t.Fatalf("%d stories, %v", len(stories), err)
 	}
-	stdout, stderr, code = brownoutIn(t, dir, "trace", name, "--slowest", "1", "-o", "otlp")
+	stdout, stderr, code = runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "-o", "otlp")
 	requests, err := tracetest.Within([]byte(stdout))
 	if err != nil || len(requests) != 1 || code != 0 || stderr != "" {
 		t.Fatalf("trace -o otlp: exit %d, %d requests, %v\n%s", code, len(requests), err, stderr)

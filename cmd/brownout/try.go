@@ -16,7 +16,7 @@ import (
 	"brownout/internal/report/text"
 )
 
-func tryCommand() *cobra.Command {
+func newTryCommand() *cobra.Command {
 	var opt upOptions
 	cmd := &cobra.Command{
 		Use:   "try FILE|NAME",
@@ -29,13 +29,13 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 		Example: `  brownout try scenario.yaml
   brownout try scenario.yaml --set target.start_timeout=5s
   brownout try scenario.yaml --out logs          # keep the nodes' logs and data`,
-		Args: usageArgs(cobra.ExactArgs(1)),
+		Args: withUsageHint(cobra.ExactArgs(1)),
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
-	f.StringVar(&opt.out, "out", "", "directory in which to keep logs and data (default: they are deleted)")
-	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
-		return try(ctx, o, args[0], opt)
+	f.StringArrayVar(&opt.overrides, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
+	f.StringVar(&opt.outDir, "out", "", "directory in which to keep logs and data (default: they are deleted)")
+	return withOutputFlag(cmd, "", func(ctx context.Context, o *output, args []string) error {
+		return runTry(ctx, o, args[0], opt)
 	})
 }
 

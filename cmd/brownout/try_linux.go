@@ -16,17 +16,17 @@ import (
 
 // runTry implements "brownout try". It starts the cluster of the scenario in file, prints each step and stops the
 // cluster.
-func try(ctx context.Context, o *output, file string, opt upOptions) (err error) {
+func runTry(ctx context.Context, o *output, file string, opt upOptions) (err error) {
 	opt.sendsLoad = true
-	p, source, err := clusterPlan(file, opt)
+	p, source, err := loadClusterPlan(file, opt)
 	if err != nil {
 		return &usageError{err}
 	}
-	if err := needRoot("try"); err != nil {
+	if err := requireRoot("try"); err != nil {
 		return err
 	}
 	id := runner.NewID("try")
-	dir := opt.out
+	dir := opt.outDir
 	if dir == "" { // use a directory below ./runs, so that "brownout clean" finds the cleanup journal after kill -9
 		dir = filepath.Join(run.StoreDir, id)
 		if _, err := os.Stat(run.StoreDir); err != nil {
@@ -37,18 +37,18 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	keepingNodes.Store(true)
-	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.diag}
+	onlyKeepingNodesUp.Store(true)
+	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.errOut}
 	tried, err := livecluster.Try(ctx, so, func(s livecluster.Step) {
 		if !o.json {
 			printStep(o.out, s)
 		}
 	})
 	if err := owner.Release(dir); err != nil {
-		fmt.Fprintln(o.diag, "brownout: warning:", err)
+		fmt.Fprintln(o.errOut, "brownout: warning:", err)
 	}
 	if o.json {
-		if err := o.print(tried); err != nil {
+		if err := o.printJSON(tried); err != nil {
 			return err
 		}
 	}
@@ -56,11 +56,11 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err == nil:
-		fmt.Fprintln(o.diag, "ok: the cluster started and was stopped again")
+		fmt.Fprintln(o.errOut, "ok: the cluster started and was stopped again")
 		return nil
 	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
 		return scenarios.Locate(err, p, source)
 	}
-	printFailure(o.diag, tried)
+	printFailure(o.errOut, tried)
 	return &silentError{run.Inconclusive.ExitCode()}
 }

@@ -22,7 +22,7 @@ while read -r line; do
 done
 `
 
-func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
+func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	hostNet, err := os.Readlink("/proc/self/ns/net")
@@ -49,7 +49,7 @@ func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			stdout, stderr, code := brownoutIn(t, dir, "try", "s.yaml", "--set", tt.set, "-o", "json")
+			stdout, stderr, code := runBrownoutIn(t, dir, "try", "s.yaml", "--set", tt.set, "-o", "json")
 			var tried livecluster.Tried
 			if err := json.Unmarshal([]byte(stdout), &tried); err != nil || code != tt.code || tried.OK != (code == 0) {
 				t.Fatalf("exit code %d, %v\n%s%s", code, err, stdout, stderr)

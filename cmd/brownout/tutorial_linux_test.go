@@ -28,7 +28,7 @@ func shellCommandsInDoc(t *testing.T, name string) (commands []string) {
 	return commands
 }
 
-var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
+var shellWordPattern = regexp.MustCompile(`'[^']*'|\S+`)
 
 // brownoutArgs splits a brownout command as a shell would.
 func brownoutArgs(t *testing.T, command string) (args []string) {
@@ -37,7 +37,7 @@ func brownoutArgs(t *testing.T, command string) (args []string) {
 	if !ok {
 		t.Fatalf("%q is no brownout command", command)
 	}
-	for _, word := range shellWord.FindAllString(rest, -1) {
+	for _, word := range shellWordPattern.FindAllString(rest, -1) {
 		args = append(args, strings.Trim(word, "'"))
 	}
 	return args
@@ -55,20 +55,20 @@ func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 
 // The test runs the tutorial's commands in an empty directory. The tutorial's first run must pass, and its second run
 // must miss an expectation.
-func TestExclusiveTutorial(t *testing.T) {
+func TestExclusiveTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir := t.TempDir()
 	begun := time.Now()
 	var results []run.Result
 	for _, command := range shellCommandsInDoc(t, tutorialPath) {
 		args := brownoutArgs(t, command)
 		if strings.HasPrefix(command, "sudo ") {
-			results = append(results, tutorialRun(t, dir, args))
+			results = append(results, runTutorialScenario(t, dir, args))
 			continue
 		}
-		stdout, stderr, code := brownoutIn(t, dir, args...)
+		stdout, stderr, code := runBrownoutIn(t, dir, args...)
 		if code != 0 || stdout == "" {
 			t.Fatalf("%s: exit %d\n%s%s", command, code, stdout, stderr)
 		}
@@ -76,14 +76,14 @@ func TestExclusiveTutorial(t *testing.T) {
 	if len(results) != 2 {
 		t.Fatalf("%d runs, want 2", len(results))
 	}
-	wantPass(t, results[0])
+	expectPass(t, results[0])
 	slow := results[1]
 	if slow.Verdict == run.Inconclusive {
-		wantPass(t, slow) // this accepts an inconclusive run only with evidence of a busy host
+		expectPass(t, slow) // this accepts an inconclusive run only with evidence of a busy host
 	} else if slow.Reason != run.Missed {
 		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 	const latest = "./runs/latest"
@@ -95,9 +95,9 @@ func TestExclusiveTutorial(t *testing.T) {
 	checkTraceExports(t, dir, latest, begun, time.Now())
 }
 
-// tutorialRun executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that "brownout
+// runTutorialScenario executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that "brownout
 // check" reproduces the verdict.
-func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
+func runTutorialScenario(t *testing.T, dir string, args []string) (res run.Result) {
 	t.Helper()
 	for _, set := range []string{
 		"timeline.warmup=500ms", "timeline.baseline=1s", "timeline.faults[0].for=2s", "timeline.recovery=1s",
@@ -105,7 +105,7 @@ func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 	} {
 		args = append(args, "--set", set)
 	}
-	stdout, stderr, code := brownoutIn(t, dir, append(args, "-o", "json")...)
+	stdout, stderr, code := runBrownoutIn(t, dir, append(args, "-o", "json")...)
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
 	}
@@ -115,10 +115,10 @@ func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 300 {
 		t.Errorf("consistency = %s over %d ops", res.Consistency.Verdict, res.Consistency.Ops)
 	}
-	if len(res.Faults) != 1 || !tookEffect(res.Faults[0]) || res.Faults[0].Healed != run.HealedYes {
+	if len(res.Faults) != 1 || !faultTookEffect(res.Faults[0]) || res.Faults[0].Healed != run.HealedYes {
 		t.Errorf("faults = %+v", res.Faults)
 	}
-	again, _, codeAgain := brownoutIn(t, dir, "check", "latest", "-o", "json")
+	again, _, codeAgain := runBrownoutIn(t, dir, "check", "latest", "-o", "json")
 	var c run.Consistency
 	if err := json.Unmarshal([]byte(again), &c); err != nil || codeAgain != code || c.Ops != res.Consistency.Ops {
 		t.Errorf("check: exit %d, %v, %+v; want exit %d and the same consistency", codeAgain, err, c, code)
@@ -128,22 +128,22 @@ func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 
 // The test generates the sample output in the tutorial and the README: the starter scenario's plan, and the results
 // that "make screenshots" stored.
-func TestGeneratedTutorial(t *testing.T) {
+func TestGeneratedTutorialOutputIsUpToDate(t *testing.T) {
 	dir := t.TempDir()
-	brownoutIn(t, dir, "init")
-	plan, stderr, code := brownoutIn(t, dir, "run", "scenario.yaml", "--dry-run", "-o", "text")
+	runBrownoutIn(t, dir, "init")
+	plan, stderr, code := runBrownoutIn(t, dir, "run", "scenario.yaml", "--dry-run", "-o", "text")
 	if code != 0 {
 		t.Fatalf("dry run: exit %d\n%s", code, stderr)
 	}
 	doctest.Generated(t, "../../"+tutorialPath, "plan", doctest.Fenced("text", plan))
-	pass := storedResult(t, "pass")
+	pass := formatStoredResult(t, "pass")
 	doctest.Generated(t, "../../README.md", "result", pass)
 	doctest.Generated(t, "../../"+tutorialPath, "result", pass)
-	doctest.Generated(t, "../../"+tutorialPath, "failure", storedResult(t, "fail"))
+	doctest.Generated(t, "../../"+tutorialPath, "failure", formatStoredResult(t, "fail"))
 }
 
-// storedResult formats a stored result for 80 columns, without the lines that name the run's directory.
-func storedResult(t *testing.T, name string) string {
+// formatStoredResult formats a stored result for 80 columns, without the lines that name the run's directory.
+func formatStoredResult(t *testing.T, name string) string {
 	t.Helper()
 	res, err := run.ReadResult(os.DirFS("testdata/tutorial/" + name))
 	if err != nil {

@@ -10,20 +10,20 @@ import (
 )
 
 type upOptions struct {
-	output     string
-	target     string
-	nodes      int
-	nodesSet   bool
-	set        []string
-	out        string
-	foreground bool
-	wait       time.Duration
-	measure    bool
+	output           string
+	target           string
+	nodes            int
+	nodesSet         bool
+	overrides        []string
+	outDir           string
+	foreground       bool
+	readyTimeout     time.Duration
+	collectTelemetry bool
 
 	sendsLoad bool // whether the workload's operations will be sent, which only "brownout try" does
 }
 
-func upCommand() *cobra.Command {
+func newUpCommand() *cobra.Command {
 	var opt upOptions
 	cmd := &cobra.Command{
 		Use:   "up [FILE|NAME]",
@@ -42,14 +42,14 @@ your own requests from "brownout enter client" instead. --measure=false turns al
   brownout enter client -- redis-cli -h n1       # a command in the clients' network
   brownout fault add disk.delay on=n1 add=20ms   # inject a fault
   brownout diagnose --live                       # current slowdowns and their causes`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file := ""
 			opt.nodesSet = cmd.Flags().Changed("nodes")
 			if len(args) == 1 {
 				file = args[0]
 			}
-			return up(cmd.Context(), file, opt)
+			return runUp(cmd.Context(), file, opt)
 		},
 	}
 	f := cmd.Flags()
@@ -57,15 +57,15 @@ your own requests from "brownout enter client" instead. --measure=false turns al
 	f.StringVar(&opt.target, "target", "", "target kind: "+strings.Join(target.Names(), ", ")+
 		" (default: the scenario's, or kvserver)")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes (default 3, or the scenario's)")
-	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
-	f.StringVar(&opt.out, "out", "", "directory for logs and data (default runs/ID)")
+	f.StringArrayVar(&opt.overrides, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
+	f.StringVar(&opt.outDir, "out", "", "directory for logs and data (default runs/ID)")
 	f.BoolVar(&opt.foreground, "foreground", false, "stay in the foreground until Ctrl-C")
-	f.DurationVar(&opt.wait, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout, or 30s)")
-	f.BoolVar(&opt.measure, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")
+	f.DurationVar(&opt.readyTimeout, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout, or 30s)")
+	f.BoolVar(&opt.collectTelemetry, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")
 	return cmd
 }
 
-// clusterFlag adds the --cluster flag, which selects one of several running clusters.
-func clusterFlag(cmd *cobra.Command, name *string) {
+// addClusterFlag adds the --cluster flag, which selects one of several running clusters.
+func addClusterFlag(cmd *cobra.Command, name *string) {
 	cmd.Flags().StringVarP(name, "cluster", "c", "", "cluster id (required only if several are up)")
 }

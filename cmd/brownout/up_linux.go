@@ -17,20 +17,20 @@ import (
 )
 
 // runUp implements "brownout up", which starts a cluster and leaves it running.
-func up(ctx context.Context, file string, opt upOptions) error {
+func runUp(ctx context.Context, file string, opt upOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
 	}
-	if err := needRoot("up"); err != nil {
+	if err := requireRoot("up"); err != nil {
 		return err
 	}
-	p, _, err := clusterPlan(file, opt)
+	p, _, err := loadClusterPlan(file, opt)
 	if err != nil {
 		return &usageError{err}
 	}
 	id := runner.NewID("up")
-	dir := opt.out
+	dir := opt.outDir
 	if dir == "" {
 		dir = filepath.Join(run.StoreDir, id)
 	}
@@ -38,23 +38,23 @@ func up(ctx context.Context, file string, opt upOptions) error {
 		return err
 	}
 	so := livecluster.StartOptions{
-		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.wait, Blind: !opt.measure,
-		Progress: o.diag,
+		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.readyTimeout, Blind: !opt.collectTelemetry,
+		Progress: o.errOut,
 	}
 	if opt.foreground {
-		return reportStartFailure(livecluster.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }),
+		return reportStartFailure(livecluster.ServeForeground(ctx, so, func() { _ = printClusterInfo(ctx, o, so.Short) }),
 			dir)
 	}
 	if err := livecluster.StartServer(ctx, so); err != nil {
 		return reportStartFailure(err, dir)
 	}
-	return describeUp(ctx, o, so.Short)
+	return printClusterInfo(ctx, o, so.Short)
 }
 
 // loadClusterPlan returns the plan for the cluster of a scenario, or for the default cluster if file is "", with the
 // overrides from the flags. It also returns the scenario's source text.
-func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
-	set := opt.set
+func loadClusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
+	set := opt.overrides
 	if opt.target != "" {
 		set = append(set, "target.kind="+opt.target)
 	}
@@ -96,7 +96,7 @@ func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
 	ids, _ := livecluster.Running() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
-		row := runRow{Run: id, Scenario: upVerdict, Verdict: upVerdict, Why: "belongs to another user"}
+		row := runRow{Run: id, Scenario: runningClusterStatus, Verdict: runningClusterStatus, Why: "belongs to another user"}
 		if r, err := livecluster.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
 				row.Run = filepath.Base(info.Dir)
@@ -110,7 +110,7 @@ func runningClusters(ctx context.Context) []runRow {
 }
 
 // printClusterInfo prints the nodes of a long-running cluster and examples of commands for it.
-func describeUp(ctx context.Context, o *output, id string) error {
+func printClusterInfo(ctx context.Context, o *output, id string) error {
 	r, err := livecluster.Connect(id)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func describeUp(ctx context.Context, o *output, id string) error {
 		return err
 	}
 	if o.json {
-		return o.print(info)
+		return o.printJSON(info)
 	}
 	leader := info.Nodes[0].Name
 	width := 4
@@ -148,9 +148,9 @@ func describeUp(ctx context.Context, o *output, id string) error {
 	clusterArg := ""
 	if ids, err := livecluster.Running(); err == nil && len(ids) > 1 {
 		clusterArg = " -c " + info.ID
-		fmt.Fprintf(o.diag, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
+		fmt.Fprintf(o.errOut, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
-	fmt.Fprintf(o.diag, `
+	fmt.Fprintf(o.errOut, `
 Cluster %s is up; logs and data in %s
   brownout enter%s client -- %s
   brownout enter%[3]s %[5]s

@@ -26,68 +26,68 @@ type runningCluster struct {
 func startCluster(t *testing.T, args ...string) runningCluster {
 	t.Helper()
 	c := runningCluster{dir: t.TempDir()}
-	stdout, stderr, code := brownoutIn(t, c.dir, append([]string{"up", "-o", "json"}, args...)...)
+	stdout, stderr, code := runBrownoutIn(t, c.dir, append([]string{"up", "-o", "json"}, args...)...)
 	if err := json.Unmarshal([]byte(stdout), &c); err != nil || code != 0 || c.ID == "" {
 		t.Fatalf("up: exit %d, %v\n%s%s", code, err, stdout, stderr)
 	}
-	t.Cleanup(func() { _ = cliCommand(context.Background(), c.dir, "down", "-c", c.ID).Run() })
+	t.Cleanup(func() { _ = newCLICommand(context.Background(), c.dir, "down", "-c", c.ID).Run() })
 	return c
 }
 
 // runBrownout runs a brownout command on this cluster. It passes the cluster's id, because other tests and the user may
 // have clusters of their own.
-func (c runningCluster) brownout(t *testing.T, args ...string) (stdout, stderr string, code int) {
+func (c runningCluster) runBrownout(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	endOfFlags := slices.Index(args, "--")
 	if endOfFlags < 0 {
 		endOfFlags = len(args)
 	}
-	return brownoutIn(t, c.dir, slices.Insert(args, endOfFlags, "-c", c.ID)...)
+	return runBrownoutIn(t, c.dir, slices.Insert(args, endOfFlags, "-c", c.ID)...)
 }
 
-func TestUpClusterServesCommandsUntilDown(t *testing.T) {
+func TestBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	c := startCluster(t)
 	if len(c.Nodes) != 3 {
 		t.Fatalf("nodes %v, want 3", c.Nodes)
 	}
-	id, stderr, code := c.brownout(t, "fault", "add", "net.delay", "from=leader", "to=followers", "add=5ms")
+	id, stderr, code := c.runBrownout(t, "fault", "add", "net.delay", "from=leader", "to=followers", "add=5ms")
 	if code != 0 {
 		t.Errorf("fault add: exit %d %s", code, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "fault", "ls"); code != 0 || !strings.Contains(out, "net.delay") {
+	if out, stderr, code := c.runBrownout(t, "fault", "ls"); code != 0 || !strings.Contains(out, "net.delay") {
 		t.Errorf("fault ls: exit %d %q %s", code, out, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "trace", "--live", "SET key1 'value 1'"); code != 0 ||
+	if out, stderr, code := c.runBrownout(t, "trace", "--live", "SET key1 'value 1'"); code != 0 ||
 		!strings.Contains(out, "2 of 3 nodes had the entry, which is a quorum") || !strings.Contains(out,
 		"during h1 net.delay") || strings.Contains(out, "is not covered by any trace record") {
 		t.Errorf("trace --live: exit %d\n%s%s", code, out, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "trace", "--live", "GET key1", "-o", "json"); code != 0 ||
+	if out, stderr, code := c.runBrownout(t, "trace", "--live", "GET key1", "-o", "json"); code != 0 ||
 		!strings.Contains(out, "confirm leadership") || !strings.Contains(stderr, `"value 1"`) {
 		t.Errorf("trace --live of a read: exit %d\n%s%s", code, out, stderr)
 	}
-	if _, stderr, code := c.brownout(t, "trace", "--live", "PING"); code != 2 ||
+	if _, stderr, code := c.runBrownout(t, "trace", "--live", "PING"); code != 2 ||
 		!strings.Contains(stderr, "CAS key old new") {
 		t.Errorf("trace --live PING: exit %d %s", code, stderr)
 	}
-	if _, stderr, code := c.brownout(t, "fault", "rm", strings.TrimSpace(id)); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "fault", "rm", strings.TrimSpace(id)); code != 0 {
 		t.Errorf("fault rm: exit %d %s", code, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "enter", "n2", "--", "/bin/hostname"); code != 0 ||
+	if out, stderr, code := c.runBrownout(t, "enter", "n2", "--", "/bin/hostname"); code != 0 ||
 		strings.TrimSpace(out) != "n2" {
 		t.Errorf("enter n2: exit %d %q %s", code, out, stderr)
 	}
-	if _, _, code := c.brownout(t, "enter", "n2", "--", "/bin/sh", "-c", "exit 7"); code != 7 {
+	if _, _, code := c.runBrownout(t, "enter", "n2", "--", "/bin/sh", "-c", "exit 7"); code != 7 {
 		t.Errorf("enter passes on exit %d, want 7", code)
 	}
 	checkLiveDiagnosis(t, c)
-	if _, stderr, code := c.brownout(t, "down"); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }
@@ -96,7 +96,7 @@ func TestUpClusterServesCommandsUntilDown(t *testing.T) {
 // cause.
 func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 	t.Helper()
-	cmd := cliCommand(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
+	cmd := newCLICommand(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut
 	out, err := cmd.StdoutPipe()
@@ -121,7 +121,7 @@ func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 		}
 	}
 	await("none", func(d run.Diagnosis) bool { return d.Answer == run.None })
-	if _, stderr, code := c.brownout(t, "fault", "add", "disk.delay", "on=leader", "op=fsync", "add=20ms"); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "fault", "add", "disk.delay", "on=leader", "op=fsync", "add=20ms"); code != 0 {
 		t.Errorf("fault add: exit %d %s", code, stderr)
 	}
 	await("disk on the leader", func(d run.Diagnosis) bool {
@@ -135,19 +135,19 @@ func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 
 // The commands enter, probe and pcap must accept the name "cache", the cache server that the store writes through to,
 // in place of a node.
-func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
+func TestEnterProbeAndPcapCommandsAcceptCacheServerAsNode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	c := startCluster(t, "downstream-slow")
-	if out, stderr, code := c.brownout(t, "enter", "cache", "--", "/bin/hostname"); code != 0 ||
+	if out, stderr, code := c.runBrownout(t, "enter", "cache", "--", "/bin/hostname"); code != 0 ||
 		strings.TrimSpace(out) != "cache" {
 		t.Errorf("enter cache: exit %d %q %s", code, out, stderr)
 	}
-	if _, stderr, code := c.brownout(t, "fault", "add", "net.delay", "from=n2", "to=cache", "add=20ms"); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "fault", "add", "net.delay", "from=n2", "to=cache", "add=20ms"); code != 0 {
 		t.Errorf("fault add: exit %d %s", code, stderr)
 	}
-	out, stderr, code := c.brownout(t, "probe", "n2", "cache", "--for", "500ms", "--goodput", "0s", "-o", "json")
+	out, stderr, code := c.runBrownout(t, "probe", "n2", "cache", "--for", "500ms", "--goodput", "0s", "-o", "json")
 	var paths []struct {
 		From string `json:"from"`
 		To   string `json:"to"`
@@ -168,7 +168,7 @@ func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
 		}
 	}
 	file := filepath.Join(c.dir, "x.pcapng")
-	capture := cliCommand(t.Context(), c.dir, "pcap", "-c", c.ID, "n2-cache", "-o", file, "--for", "2s")
+	capture := newCLICommand(t.Context(), c.dir, "pcap", "-c", c.ID, "n2-cache", "-o", file, "--for", "2s")
 	var errOut strings.Builder
 	capture.Stderr = &errOut
 	if err := capture.Start(); err != nil {
@@ -177,21 +177,21 @@ func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
 	captured := make(chan error, 1)
 	go func() { captured <- capture.Wait() }()
 	for len(captured) == 0 {
-		if _, stderr, code := c.brownout(t, "probe", "cache", "n2", "--for", "1s", "--goodput", "0s"); code != 0 {
+		if _, stderr, code := c.runBrownout(t, "probe", "cache", "n2", "--for", "1s", "--goodput", "0s"); code != 0 {
 			t.Fatalf("probe cache n2: exit %d %s", code, stderr)
 		}
 	}
 	if err := <-captured; err != nil || strings.HasPrefix(errOut.String(), "0 frames") {
 		t.Errorf("pcap n2-cache: %v %s", err, errOut.String())
 	}
-	if _, stderr, code := c.brownout(t, "probe", "n2", "cash"); code != 2 ||
+	if _, stderr, code := c.runBrownout(t, "probe", "n2", "cash"); code != 2 ||
 		!strings.Contains(stderr, "n1, n2, n3, cache and client") {
 		t.Errorf("probe n2 cash: exit %d %s", code, stderr)
 	}
-	if _, stderr, code := c.brownout(t, "down"); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

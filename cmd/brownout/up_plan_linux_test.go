@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestClusterPlan(t *testing.T) {
+func TestLoadClusterPlanAppliesDefaultsAndOverrides(t *testing.T) {
 	_, bare := writeScenario(t, "version: 1\nname: bare\ntarget: {nodes: 5}\n")
 	for _, tt := range []struct {
 		file string
@@ -18,9 +18,9 @@ func TestClusterPlan(t *testing.T) {
 		{"", upOptions{target: "etdc"}, "etcd"},
 		{bare, upOptions{}, "5 kvserver"},
 		{bare, upOptions{target: "nats"}, "5 nats"},
-		{"quickstart", upOptions{set: []string{"target.nodes=7"}}, "7 kvserver"},
+		{"quickstart", upOptions{overrides: []string{"target.nodes=7"}}, "7 kvserver"},
 	} {
-		p, _, err := clusterPlan(tt.file, tt.opt)
+		p, _, err := loadClusterPlan(tt.file, tt.opt)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(p.Target.Nodes, " ", p.Target.Kind)

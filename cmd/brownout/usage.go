@@ -50,13 +50,13 @@ type rewordedError struct {
 func (r *rewordedError) Error() string { return r.msg }
 func (r *rewordedError) Unwrap() error { return r.cause }
 
-// withNextStep appends a suggestion for the next command to a command's error, unless the error already has one.
-func withNextStep(cmd *cobra.Command, args []string, err error) error {
+// withNextStepHint appends a suggestion for the next command to a command's error, unless the error already has one.
+func withNextStepHint(cmd *cobra.Command, args []string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if !cmd.HasParent() && len(args) > 0 && strings.HasPrefix(err.Error(), "unknown command") {
-		return unknownCommand(cmd, args)
+		return unknownCommandError(cmd, args)
 	}
 	msg := err.Error()
 	scenarioErr, inScenario := errors.AsType[*scenarios.Error](err)
@@ -85,13 +85,13 @@ func commandNames(parent *cobra.Command) (names []string) {
 	return names
 }
 
-var failedSyscall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
+var failedSyscallPattern = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
 	`(no such file or directory|not a directory|is a directory|permission denied|read-only file system)`)
 
 // plainErrorMessage returns an error's message without the names of the system calls that failed.
 func plainErrorMessage(err error) string {
-	return failedSyscall.ReplaceAllStringFunc(err.Error(), func(call string) string {
-		m := failedSyscall.FindStringSubmatch(call)
+	return failedSyscallPattern.ReplaceAllStringFunc(err.Error(), func(call string) string {
+		m := failedSyscallPattern.FindStringSubmatch(call)
 		switch {
 		case m[2] == "permission denied" && os.Geteuid() != 0:
 			m[2] += " for this user; use sudo, or another path"
@@ -123,7 +123,7 @@ var commandSuggestions = map[string]string{
 
 // unknownCommandError returns the error for args, whose first word is not a subcommand of parent. It suggests what the
 // user may have meant.
-func unknownCommand(parent *cobra.Command, args []string) error {
+func unknownCommandError(parent *cobra.Command, args []string) error {
 	word := args[0]
 	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
 	if strings.HasPrefix(word, "-") && at > 0 {
@@ -170,13 +170,13 @@ func exampleScenario() string {
 
 // withUsageHint wraps a validator of positional arguments, so that a wrong number of arguments yields a usage error
 // with an example.
-func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
+func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {
 			return nil
 		}
 		if cmd.HasSubCommands() {
-			return unknownCommand(cmd, args)
+			return unknownCommandError(cmd, args)
 		}
 		path := strings.Fields(cmd.CommandPath())[1:]
 		for n := len(args) - 1; n >= 0; n-- {

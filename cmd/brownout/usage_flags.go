@@ -15,7 +15,7 @@ import (
 
 // loadToolFlags maps the flag names of other load testing tools to the equivalent scenario field. example is a sample
 // value, and unit is appended to a value that is a bare number.
-var fieldFlags = []struct{ flags, path, example, unit string }{
+var loadToolFlags = []struct{ flags, path, example, unit string }{
 	{"rate rps qps tps", "workload.load.rate", "100/s", "/s"},
 	{"clients vus users concurrency connections threads", "workload.load.clients", "16", ""},
 	{"duration time baseline", "timeline.baseline", "30s", "s"},
@@ -44,8 +44,8 @@ var flagTypeDescriptions = map[string]string{
 	"intSlice": "whole numbers", "duration": "a duration with a unit, such as 30s", "bool": "true or false",
 }
 
-// flagError rewords an error of the flag parser. args is the whole command line.
-func flagError(cmd *cobra.Command, args []string, err error) error {
+// rewordFlagError rewords an error of the flag parser. args is the whole command line.
+func rewordFlagError(cmd *cobra.Command, args []string, err error) error {
 	help := cmd.CommandPath() + " --help"
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		_, usage := pflag.UnquoteUsage(e.GetFlag())
@@ -72,15 +72,15 @@ func flagError(cmd *cobra.Command, args []string, err error) error {
 		return usageErrorWithHint(err.Error(), help)
 	}
 	flag, _, _ := strings.Cut(args[at], "=")
-	if rest := correctFlag(cmd, args[at], args[at+1:]); rest != nil {
+	if rest := suggestFlagCorrection(cmd, args[at], args[at+1:]); rest != nil {
 		help = correctedCommand(slices.Concat(args[:at], rest))
 	}
 	return usageErrorWithHint("unknown flag: "+flag, help)
 }
 
-// correctFlag returns a suggested replacement for an unknown flag and the arguments after it, or nil if it has no
+// suggestFlagCorrection returns a suggested replacement for an unknown flag and the arguments after it, or nil if it has no
 // suggestion.
-func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
+func suggestFlagCorrection(cmd *cobra.Command, arg string, after []string) []string {
 	name, value, attached := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	renamed := func(flag string) []string {
 		if attached {
@@ -104,7 +104,7 @@ func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 	if isYAML(value) && slices.Contains([]string{"f", "c", "file", "config", "scenario"}, name) {
 		return append([]string{value}, rest...)
 	}
-	if set := asOverride(name, value); set != "" && cmd.Flag("set") != nil {
+	if set := overrideForFlag(name, value); set != "" && cmd.Flag("set") != nil {
 		return append([]string{"--set", set}, rest...)
 	}
 	var names []string
@@ -117,8 +117,8 @@ func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 
 // overrideForFlag returns the --set value that is equivalent to a flag of another load testing tool, or "" if there is
 // none.
-func asOverride(flag, value string) string {
-	for _, f := range fieldFlags {
+func overrideForFlag(flag, value string) string {
+	for _, f := range loadToolFlags {
 		if !slices.Contains(strings.Fields(f.flags), flag) {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 
 func TestSuggestedCommandsExist(t *testing.T) {
 	for word, line := range commandSuggestions {
-		cmd, args, err := rootCommand().Find(strings.Fields(line))
+		cmd, args, err := newRootCommand().Find(strings.Fields(line))
 		if err == nil {
 			cmd.InitDefaultHelpFlag()
 			err = cmd.ParseFlags(args)
@@ -23,8 +23,8 @@ func TestSuggestedCommandsExist(t *testing.T) {
 	}
 }
 
-func TestSuggestedOverridesAndScenariosLoad(t *testing.T) {
-	for _, f := range fieldFlags {
+func TestSuggestedFieldOverridesAndFeaturedScenariosAreValid(t *testing.T) {
+	for _, f := range loadToolFlags {
 		if _, _, err := scenarios.Load("quickstart", []string{f.path + "=" + f.example}); err != nil {
 			t.Error(err)
 		}

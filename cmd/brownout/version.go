@@ -8,15 +8,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func versionCommand() *cobra.Command {
+func newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  usageArgs(cobra.NoArgs),
+		Args:  withUsageHint(cobra.NoArgs),
 	}
-	return withOutput(cmd, "", func(_ context.Context, o *output, _ []string) error {
+	return withOutputFlag(cmd, "", func(_ context.Context, o *output, _ []string) error {
 		if o.json {
-			return o.print(map[string]string{
+			return o.printJSON(map[string]string{
 				"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
 			})
 		}

@@ -24,41 +24,41 @@ const (
 )
 
 // activeView is the full-screen display that currently controls the terminal, or nil.
-var activeView atomic.Pointer[view]
+var activeView atomic.Pointer[liveView]
 
 // A liveView is the full-screen display of a run in progress. While it is open, the usual progress lines are buffered.
 // They are printed when it closes, so the terminal ends up with the same lines as without the display.
 //
 // The run only updates the model, and never blocks on the terminal.
-type view struct {
-	model     *tui.Model
-	lines     *progress
-	program   *tea.Program
-	heal      chan struct{}
-	hold      chan struct{} // each value asks the run to extend its current phase, or to end that extension
-	startOnce sync.Once
-	ended     chan struct{} // closed when the terminal has been restored
+type liveView struct {
+	model            *tui.Model
+	progress         *progressPrinter
+	program          *tea.Program
+	healRequests     chan struct{}
+	holdRequests     chan struct{} // each value asks the run to extend its current phase, or to end that extension
+	startOnce        sync.Once
+	terminalRestored chan struct{} // closed when the terminal has been restored
 }
 
 // newLiveView returns the full-screen display for a run. It reads keys from the terminal in and draws on out.
-func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *view {
-	v := &view{
-		model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1),
-		ended: make(chan struct{}),
+func newLiveView(p *plan.Plan, label string, lines *progressPrinter, in, out *os.File) *liveView {
+	v := &liveView{
+		model: tui.New(p, label), progress: lines, healRequests: make(chan struct{}, 1), holdRequests: make(chan struct{}, 1),
+		terminalRestored: make(chan struct{}),
 	}
-	v.program = tea.NewProgram(&teaModel{view: v},
+	v.program = tea.NewProgram(&teaModel{liveView: v},
 		tea.WithInput(in), tea.WithOutput(out), tea.WithoutSignalHandler(), tea.WithFPS(int(time.Second/maxKeyLatency)))
 	return v
 }
 
 // attach wraps the callbacks in o, so that the display is shown from the run's first event until the run ends.
-func (v *view) attach(o *runner.Options) {
+func (v *liveView) attach(o *runner.Options) {
 	event := o.Event
 	status := o.Status
 	ended := o.Ended
 	o.Event = func(e run.Event) {
 		v.startOnce.Do(func() {
-			v.lines.hold()
+			v.progress.startBuffering()
 			activeView.Store(v)
 			go v.show()
 		})
@@ -70,27 +70,27 @@ func (v *view) attach(o *runner.Options) {
 		v.model.Load(p, time.Now())
 	}
 	o.Sample = v.model.Sample
-	o.Heal = v.heal
-	o.HoldPhase = v.hold
+	o.Heal = v.healRequests
+	o.HoldPhase = v.holdRequests
 	o.Ended = func() {
 		if activeView.Load() == v {
 			v.close()
-			<-v.ended // wait for the terminal to be restored, because more output follows
+			<-v.terminalRestored // wait for the terminal to be restored, because more output follows
 		}
 		ended()
 	}
 }
 
 // show controls the terminal until the display is closed or the user quits the run.
-func (v *view) show() {
+func (v *liveView) show() {
 	end, err := v.program.Run()
-	v.lines.release()
-	close(v.ended)
+	v.progress.stopBuffering()
+	close(v.terminalRestored)
 	activeView.CompareAndSwap(v, nil) // the next run's display may already be active
 	if err != nil {
-		fmt.Fprintln(v.lines.o.diag, "brownout: the live view failed:", err)
+		fmt.Fprintln(v.progress.o.errOut, "brownout: the live view failed:", err)
 	}
-	if w, ok := end.(*teaModel); ok && w.quit {
+	if w, ok := end.(*teaModel); ok && w.quitRequested {
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Signal(os.Interrupt) // raw mode suppresses the SIGINT that Ctrl-C normally sends
 		}
@@ -98,47 +98,47 @@ func (v *view) show() {
 }
 
 // close closes the display, and waits up to closeTimeout for the terminal to be restored.
-func (v *view) close() {
+func (v *liveView) close() {
 	go v.program.Quit()
 	select {
-	case <-v.ended:
+	case <-v.terminalRestored:
 	case <-time.After(closeTimeout): // the terminal accepts no more output, for example on a stalled connection
 	}
 }
 
 // A teaModel adapts a [liveView] to the Model interface of the terminal UI library Bubble Tea.
 type teaModel struct {
-	*view
-	width, height int
-	help, quit    bool
+	*liveView
+	width, height           int
+	showHelp, quitRequested bool
 }
 
 // A frameMsg signals that it is time to redraw.
 type frameMsg struct{}
 
-func nextFrame() tea.Cmd {
+func scheduleNextFrame() tea.Cmd {
 	return tea.Tick(frameInterval, func(time.Time) tea.Msg { return frameMsg{} })
 }
 
-func (w *teaModel) Init() tea.Cmd { return nextFrame() }
+func (w *teaModel) Init() tea.Cmd { return scheduleNextFrame() }
 
 func (w *teaModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case frameMsg:
-		return w, nextFrame()
+		return w, scheduleNextFrame()
 	case tea.WindowSizeMsg:
 		w.width, w.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
 		switch msg.String() {
 		case "q", "ctrl+c":
-			w.quit = true
+			w.quitRequested = true
 			return w, tea.Quit
 		case "h":
-			sendIfNotPending(w.heal)
+			sendIfNotPending(w.healRequests)
 		case "space", "p":
-			sendIfNotPending(w.hold)
+			sendIfNotPending(w.holdRequests)
 		case "?":
-			w.help = !w.help
+			w.showHelp = !w.showHelp
 		}
 	}
 	return w, nil
@@ -153,7 +153,7 @@ func sendIfNotPending(to chan<- struct{}) {
 
 func (w *teaModel) View() tea.View {
 	text := ""
-	if w.help {
+	if w.showHelp {
 		text = tui.Help(w.width, w.height)
 	} else {
 		text = w.model.Screen(w.width, w.height, time.Now())

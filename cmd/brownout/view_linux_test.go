@@ -31,18 +31,18 @@ const (
 	leaveAltScreen = "\x1b[?1049l"
 )
 
-var colourSequence = regexp.MustCompile(`\x1b\[([0-9]+;)*(3[0-8]|9[0-7])(;[0-9]+)*m`)
+var colourSequencePattern = regexp.MustCompile(`\x1b\[([0-9]+;)*(3[0-8]|9[0-7])(;[0-9]+)*m`)
 
 // A terminalUser acts as the user of a pseudo-terminal: it collects the output, and writing to it types keys.
 type terminalUser struct {
 	*os.File
-	mu      sync.Mutex
-	output  bytes.Buffer
-	changed chan struct{}
+	mu            sync.Mutex
+	output        bytes.Buffer
+	outputChanged chan struct{}
 }
 
 func newTerminalUser(master *os.File) *terminalUser {
-	s := &terminalUser{File: master, changed: make(chan struct{}, 1)}
+	s := &terminalUser{File: master, outputChanged: make(chan struct{}, 1)}
 	go func() {
 		buf := make([]byte, 64<<10)
 		for {
@@ -51,7 +51,7 @@ func newTerminalUser(master *os.File) *terminalUser {
 			s.output.Write(buf[:n])
 			s.mu.Unlock()
 			select {
-			case s.changed <- struct{}{}:
+			case s.outputChanged <- struct{}{}:
 			default:
 			}
 			if err != nil { // all programs have closed the slave end
@@ -68,8 +68,8 @@ func (s *terminalUser) text() string {
 	return s.output.String()
 }
 
-// await waits until text appears in the output after byte offset from. It returns the length of the output so far.
-func (s *terminalUser) await(t *testing.T, from int, text string) int {
+// awaitText waits until text appears in the output after byte offset from. It returns the length of the output so far.
+func (s *terminalUser) awaitText(t *testing.T, from int, text string) int {
 	t.Helper()
 	for timeout := time.After(waitTimeout); ; {
 		all := s.text()
@@ -77,7 +77,7 @@ func (s *terminalUser) await(t *testing.T, from int, text string) int {
 			return len(all)
 		}
 		select {
-		case <-s.changed:
+		case <-s.outputChanged:
 		case <-timeout:
 			t.Fatalf("%q did not come; the terminal got %q", text, all[from:])
 		}
@@ -103,7 +103,7 @@ func terminalModes(t *testing.T, terminal *os.File) *unix.Termios {
 
 // newAttachedView returns a full-screen display on the pseudo-terminal slave, and run options whose callbacks update
 // it.
-func newAttachedView(t *testing.T, slave *os.File) (*view, runner.Options) {
+func newAttachedView(t *testing.T, slave *os.File) (*liveView, runner.Options) {
 	t.Helper()
 	src, _ := scenarios.Get("quickstart")
 	sc, err := scenarios.Parse(src, "quickstart.yaml")
@@ -114,16 +114,16 @@ func newAttachedView(t *testing.T, slave *os.File) (*view, runner.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := newProgress(&output{diag: escape.NewWriter(slave), tty: true}, "")
-	v := newView(p, "", lines, slave, slave)
-	o := runner.Options{Event: lines.event, Status: lines.load, Ended: lines.done}
+	lines := newProgressPrinter(&output{errOut: escape.NewWriter(slave), canRedraw: true}, "")
+	v := newLiveView(p, "", lines, slave, slave)
+	o := runner.Options{Event: lines.printEvent, Status: lines.showLoad, Ended: lines.clearStatus}
 	v.attach(&o)
 	return v, o
 }
 
 // The test shows the full-screen display in 80 columns, resizes the terminal to 200 columns, and checks that the
 // terminal is restored at the end.
-func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
+func TestFullScreenDisplayHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 	for _, noColour := range []string{"", "1"} {
 		t.Run("NO_COLOR="+noColour, func(t *testing.T) {
 			t.Setenv("TERM", "xterm-256color")
@@ -135,14 +135,14 @@ func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 
 			o.Event(run.Event{Type: run.Note, Text: "a log with \x1b]0;a title\a and \x1b[31mcolour"})
 			o.Status(workload.Progress{OK: 12, Checked: 12})
-			at := person.await(t, 0, "? help")
+			at := person.awaitText(t, 0, "? help")
 			if strings.Contains(ansi.Strip(person.text()), "checked at the end") {
 				t.Error("24 lines show what only a large terminal has room for")
 			}
 			resizeTerminal(t, master, 200, 60)
 			// Send SIGWINCH explicitly, because the kernel sends it only to processes in the terminal's own session.
 			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH)
-			person.await(t, at, "checked at the end")
+			person.awaitText(t, at, "checked at the end")
 			fmt.Fprint(person, "h")
 			select {
 			case <-o.Heal:
@@ -158,7 +158,7 @@ func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 			o.Ended()
 
 			all := person.text()
-			at = person.await(t, max(strings.LastIndex(all, leaveAltScreen), 0), "a log with")
+			at = person.awaitText(t, max(strings.LastIndex(all, leaveAltScreen), 0), "a log with")
 			all = person.text()[:at]
 			if strings.Count(all, enterAltScreen) != 1 || strings.Count(all, leaveAltScreen) != 1 {
 				t.Errorf("the terminal was not taken and given back once: %q", all)
@@ -166,7 +166,7 @@ func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 			if strings.Contains(all, "a title\a") || strings.Contains(all, "\x1b[31mcolour") {
 				t.Error("a terminal would obey a log")
 			}
-			if got := colourSequence.FindString(all); (got == "") != (noColour != "") {
+			if got := colourSequencePattern.FindString(all); (got == "") != (noColour != "") {
 				t.Errorf("colours: %q", got)
 			}
 			if diff := cmp.Diff(before, terminalModes(t, slave)); diff != "" {
@@ -189,20 +189,20 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 	}
 	v.close() // the signal handler closes the display in the same way
 	select {
-	case <-v.ended:
+	case <-v.terminalRestored:
 		t.Error("the terminal took everything: this shows nothing")
 	default:
 	}
 	person := newTerminalUser(master)
 	o.Ended()
-	person.await(t, 0, "1999 1999")
+	person.awaitText(t, 0, "1999 1999")
 }
 
 // At a terminal, the key h must heal the active faults, and the key q must interrupt the run.
-func TestViewKeysHealFaultsAndInterruptRun(t *testing.T) {
+func TestKeyHHealsFaultsAndKeyQInterruptsRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
+	before := listHostResources(t)
 	dir, file := writeScenario(t, shortScenario)
 	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set",
 		"timeline.faults[0].for=60s")
@@ -220,7 +220,7 @@ func TestViewKeysHealFaultsAndInterruptRun(t *testing.T) {
 			t.Errorf("%q is not in what stays on the terminal:\n%s", want, after)
 		}
 	}
-	if left := awaitClean(t, before); len(left) > 0 {
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }
@@ -241,7 +241,7 @@ func awaitRunEvent(t *testing.T, dir string, what run.EventType) {
 
 // The test presses the space key to make the fault phase last longer than planned. The fault must stay active, the next
 // phase must start later, and the metrics must cover the actual phases.
-func TestViewSpaceKeyHoldsPhase(t *testing.T) {
+func TestSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shortScenario)
@@ -274,7 +274,7 @@ func TestViewSpaceKeyHoldsPhase(t *testing.T) {
 		t.Errorf("lengths of the phases: %v", lengths)
 	}
 	f := res.Faults[0]
-	if lasted := time.Duration(f.End - f.Start); !tookEffect(f) || lasted < held {
+	if lasted := time.Duration(f.End - f.Start); !faultTookEffect(f) || lasted < held {
 		t.Errorf("the fault was in force for %v, and the phase was held for %v: %+v", lasted, held, f)
 	}
 }
@@ -287,7 +287,7 @@ func TestPlainOutputHasNoEscapeSequences(t *testing.T) {
 		dir, file := writeScenario(t, shortScenario)
 		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set",
 			"timeline.baseline=5m")
-		person.await(t, 0, "── warmup\r\n")
+		person.awaitText(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C
 		if code := end(); code != exitInterrupted {
 			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, exitInterrupted, person.text())
@@ -303,7 +303,7 @@ func startOnTerminal(t *testing.T, dir, env string, args ...string) (person *ter
 	t.Helper()
 	slave, master := openPTY(t)
 	resizeTerminal(t, master, 100, 30)
-	cmd := cliCommand(t.Context(), dir, args...)
+	cmd := newCLICommand(t.Context(), dir, args...)
 	cmd.Env = append(cmd.Environ(), "CI=", "NO_COLOR=", env)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -315,7 +315,7 @@ func startOnTerminal(t *testing.T, dir, env string, args ...string) (person *ter
 		_ = cmd.Wait()
 		at := len(person.text())
 		_, _ = io.WriteString(slave, "the end")
-		person.await(t, max(at-100, 0), "the end")
+		person.awaitText(t, max(at-100, 0), "the end")
 		return cmd.ProcessState.ExitCode()
 	}
 }

@@ -20,14 +20,14 @@ import (
 
 // These are the size of the recorded terminal in character cells, and the size of one cell in pixels.
 const (
-	recordWidth, recordHeight = 96, 27
-	cellWidth, cellHeight     = 8.4, 17
+	recordingColumns, recordingRows = 96, 27
+	cellWidth, cellHeight           = 8.4, 17
 )
 
 // The test runs the quickstart scenario and records its full-screen display as an animated SVG:
 //
 //	BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordFullScreenDisplayAsSVG
-func TestRecordTheView(t *testing.T) {
+func TestRecordFullScreenDisplayAsSVG(t *testing.T) {
 	file := os.Getenv("BROWNOUT_RECORD")
 	if file == "" {
 		t.Skip("BROWNOUT_RECORD names no file to write")
@@ -46,7 +46,7 @@ func TestRecordTheView(t *testing.T) {
 		for {
 			select {
 			case now := <-tick.C:
-				all = append(all, m.Screen(recordWidth, recordHeight, now))
+				all = append(all, m.Screen(recordingColumns, recordingRows, now))
 			case <-ended:
 				frames <- all
 				return
@@ -76,7 +76,7 @@ var cssClasses = map[string]string{"1": "b", "2": "f", "31": "r", "32": "g", "33
 // animatedSVG draws the frames side by side, and animates them by shifting one frame at a time into view.
 func animatedSVG(frames []string) []byte {
 	var b bytes.Buffer
-	width, height := recordWidth*cellWidth+16, recordHeight*cellHeight+16
+	width, height := recordingColumns*cellWidth+16, recordingRows*cellHeight+16
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="DejaVu Sans Mono,Menlo,Consolas,monospace" font-size="14">
 <title>brownout run quickstart, as its live view shows it</title>
 <style>

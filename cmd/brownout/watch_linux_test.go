@@ -11,7 +11,7 @@ import (
 
 // The test runs the watch example of docs/write/workloads.md, with and without the planted bug that makes it skip
 // events.
-func TestExternalWatchWithAClientProgram(t *testing.T) {
+func TestExternalWatchExampleDetectsMissingEventOnlyWithPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Python)
 	scenario, err := filepath.Abs("../../docs/examples/watch/scenario.yaml")
@@ -22,7 +22,7 @@ func TestExternalWatchWithAClientProgram(t *testing.T) {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()
 			bug := "target.env.SKIP=" + skip
-			stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenario, "--set", bug, "-o", "json")
+			stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenario, "--set", bug, "-o", "json")
 			var res run.Result
 			if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Checks) != 2 {
 				t.Fatalf("checks %+v, error %v\n%s", res.Checks, err, stderr)

@@ -24,7 +24,7 @@ type whatifOptions struct {
 	whatif.Options
 }
 
-func whatifCommand() *cobra.Command {
+func newWhatifCommand() *cobra.Command {
 	var opt whatifOptions
 	cmd := &cobra.Command{
 		Use:   "whatif SCENARIO | whatif RUN",
@@ -40,7 +40,7 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 		Example: `  sudo brownout whatif scenario.yaml
   sudo brownout whatif steady --target etcd --set network.delay=5ms
   brownout whatif latest --metric 'p50(get)' -o json`,
-		Args: usageArgs(cobra.ExactArgs(1)),
+		Args: withUsageHint(cobra.ExactArgs(1)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&opt.Metric, "metric", "",
@@ -49,13 +49,13 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 		"id or kind of the fault to examine, or baseline (default: the longest fault)")
 	f.DurationVar(&opt.Length, "for", whatif.DefaultLength, "total length of the slices; there are at least 4 rounds")
 	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
-	overrideFlags(cmd, &opt.runOptions)
+	addOverrideFlags(cmd, &opt.runOptions)
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
-	f.StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
+	f.StringVar(&opt.outDir, "out", "", "run directory (default: runs/ID)")
 	f.BoolVar(&opt.details, "details", false, "print the measurements that verify each change")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the experiment without starting anything")
-	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
-		opt.noteFlags(cmd)
+	return withOutputFlag(cmd, "", func(ctx context.Context, o *output, args []string) error {
+		opt.recordChangedFlags(cmd)
 		l, err := loadScenario(args[0], opt.runOptions, 0)
 		if err == nil {
 			return opt.runExperiment(ctx, o, l)
@@ -96,15 +96,15 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
-	fmt.Fprintln(o.diag, "whatif:", whatif.Outline(w))
+	fmt.Fprintln(o.errOut, "whatif:", whatif.Outline(w))
 	id := runner.NewID(l.plan.Scenario)
-	dir := suite.RunDir(opt.out, id)
-	live := newProgress(o, "")
+	dir := suite.RunDir(opt.outDir, id)
+	live := newProgressPrinter(o, "")
 	outcome := runner.Run(ctx, runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: true, NoStacks: true,
-		Locate: scenarios.Locate, Status: live.load, Ended: func() { live.hold(); live.release() },
-		Warn:  func(err error) { fmt.Fprintln(o.diag, "brownout:", quoteLog(err.Error())) },
-		Event: func(e run.Event) { live.event(whatif.Progress(w, e)) },
+		Locate: scenarios.Locate, Status: live.showLoad, Ended: func() { live.startBuffering(); live.stopBuffering() },
+		Warn:  func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
+		Event: func(e run.Event) { live.printEvent(whatif.Progress(w, e)) },
 	})
 	if outcome.Result.Schema == "" {
 		return outcome.Err
@@ -128,7 +128,7 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	}
 	r.Dir = dir
 	if o.json {
-		err = errors.Join(err, o.print(r))
+		err = errors.Join(err, o.printJSON(r))
 	} else {
 		var rows strings.Builder
 		err = errors.Join(err, r.Text(&rows, opt.details))

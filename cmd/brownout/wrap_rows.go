@@ -11,9 +11,9 @@ import (
 // minColumnWidth is the minimum width of a wrapped column.
 const minColumnWidth = 20
 
-// columnGap matches the text that precedes a column: two or more spaces, or a ten-character heading and the spaces
+// columnGapPattern matches the text that precedes a column: two or more spaces, or a ten-character heading and the spaces
 // after it.
-var columnGap = regexp.MustCompile(`^[A-Z][a-z ]{9} +| {2,}`)
+var columnGapPattern = regexp.MustCompile(`^[A-Z][a-z ]{9} +| {2,}`)
 
 // wrapRows wraps each row of a report under its last column. Commands stay on one line, so that they can be copied.
 // A width of 0 disables wrapping.
@@ -24,7 +24,7 @@ func wrapRows(report string, width int) string {
 			continue
 		}
 		indent := 0
-		for _, gap := range columnGap.FindAllStringIndex(row, -1) {
+		for _, gap := range columnGapPattern.FindAllStringIndex(row, -1) {
 			if column := utf8.RuneCountInString(row[:gap[1]]); column <= width-minColumnWidth {
 				indent = column
 			}
