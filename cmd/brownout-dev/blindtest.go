@@ -23,18 +23,18 @@ import (
 	"brownout/scenarios"
 )
 
-type blindOptions struct {
+type blindtestOptions struct {
 	blindtest.Options
-	out         string
-	runs        []int
-	record      bool
+	outDir      string
+	runNumbers  []int
+	recordOnly  bool
 	rescoreDirs []string
 }
 
 // newBlindtestCommand returns the command that scores brownout's diagnosis on runs with random causes of slowness,
 // which the diagnosis is not told.
-func blindtestCommand() *cobra.Command {
-	var opt blindOptions
+func newBlindtestCommand() *cobra.Command {
+	var opt blindtestOptions
 	cmd := &cobra.Command{
 		Use: "blindtest", Short: "Score the diagnosis on random faults and other causes (root)",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,9 +45,9 @@ func blindtestCommand() *cobra.Command {
 			if !cmd.Flags().Changed("seed") {
 				opt.Seed = uint64(time.Now().UnixNano()) % 1e9
 			}
-			if opt.record || len(opt.rescoreDirs) == 0 {
+			if opt.recordOnly || len(opt.rescoreDirs) == 0 {
 				dirs, err := recordBlindRuns(cmd.Context(), opt)
-				if len(dirs) == 0 || opt.record {
+				if len(dirs) == 0 || opt.recordOnly {
 					return err
 				}
 				return errors.Join(err, blindtest.Again(stdout, dirs, diagnoseRun))
@@ -63,9 +63,9 @@ func blindtestCommand() *cobra.Command {
 	f.IntVar(&opt.PerRun, "per-run", 8, "number of injected cases per cluster")
 	f.Float64Var(&opt.Pairs, "pairs", 0.1, "share of cases with two culprits at once")
 	f.Uint64Var(&opt.Seed, "seed", 0, "random seed (default: random)")
-	f.StringVar(&opt.out, "out", "out/blindtest", "directory of the runs")
-	f.IntSliceVar(&opt.runs, "run", nil, "numbers of the only runs to execute")
-	f.BoolVar(&opt.record, "record", false, "record the runs without scoring them")
+	f.StringVar(&opt.outDir, "out", "out/blindtest", "directory of the runs")
+	f.IntSliceVar(&opt.runNumbers, "run", nil, "numbers of the only runs to execute")
+	f.BoolVar(&opt.recordOnly, "record", false, "record the runs without scoring them")
 	f.StringArrayVar(&opt.rescoreDirs, "again", nil, "recorded run to diagnose and score again; more may follow")
 	return cmd
 }
@@ -76,7 +76,7 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 }
 
 // recordBlindRuns generates scenarios with random causes of slowness, runs them, and returns the run directories.
-func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err error) {
+func recordBlindRuns(ctx context.Context, opt blindtestOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
 		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) &&
 			(!ok || name == program.Kind.Name) {
@@ -89,12 +89,12 @@ func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err 
 	fmt.Fprintf(stdout, "seed %d\n", opt.Seed)
 	var errs []error
 	for i, s := range blindtest.Draw(opt.Options) {
-		if opt.runs != nil && !slices.Contains(opt.runs, i+1) {
+		if opt.runNumbers != nil && !slices.Contains(opt.runNumbers, i+1) {
 			continue
 		}
-		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.Seed, i+1))
+		dir := filepath.Join(opt.outDir, fmt.Sprintf("%d-%d", opt.Seed, i+1))
 		fmt.Fprintf(stdout, "run %d: %s, in %s\n", i+1, s.Target, dir)
-		if err := runBlindTrial(ctx, s, dir); err != nil {
+		if err := recordBlindRun(ctx, s, dir); err != nil {
 			errs = append(errs, err)
 		} else {
 			dirs = append(dirs, dir)
@@ -108,7 +108,7 @@ func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err 
 
 // recordBlindRun runs one generated scenario in dir. If the scenario's cause of slowness is not an injected fault, it
 // also writes that cause into dir.
-func runBlindTrial(ctx context.Context, s blindtest.Trial, dir string) error {
+func recordBlindRun(ctx context.Context, s blindtest.Trial, dir string) error {
 	scenario, err := scenarios.Parse(s.Source, filepath.Join(blindtest.ExampleDir, "blindtest.yaml"))
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func runBlindTrial(ctx context.Context, s blindtest.Trial, dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
-	stop, err := startBusy(s.Busy)
+	stop, err := startCPUBurner(s.Busy)
 	if err != nil {
 		return err
 	}

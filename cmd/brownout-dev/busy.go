@@ -14,7 +14,7 @@ import (
 // startCPUBurner starts a process that uses the given share of one CPU outside brownout's cgroups, as any other program
 // on the host would. The process exits when its stdin closes, which happens when stop is called or when this process
 // dies.
-func startBusy(share float64) (stop func(), err error) {
+func startCPUBurner(share float64) (stop func(), err error) {
 	if share <= 0 {
 		return func() {}, nil
 	}
@@ -27,7 +27,7 @@ func startBusy(share float64) (stop func(), err error) {
 }
 
 // newCPUBurnerCommand returns the hidden command that [startCPUBurner] runs.
-func busyCommand() *cobra.Command {
+func newCPUBurnerCommand() *cobra.Command {
 	const period = 20 * time.Millisecond
 	cmd := &cobra.Command{Use: "busy", Hidden: true}
 	share := cmd.Flags().Float64("share", 1, "share of each 20 ms to spend computing")

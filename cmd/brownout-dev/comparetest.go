@@ -22,13 +22,13 @@ import (
 
 type comparetestOptions struct {
 	pairs.Options
-	times int
-	log   string
+	wantedPairs int
+	logFile     string
 }
 
 // newComparetestCommand returns the command behind "make comparetest", which measures how often "brownout compare"
 // gives the right answer.
-func comparetestCommand() *cobra.Command {
+func newComparetestCommand() *cobra.Command {
 	var opt comparetestOptions
 	cmd := &cobra.Command{
 		Use: "comparetest [SCENARIO]", Short: "Run many pairs and measure the error rate of comparisons (root)",
@@ -47,13 +47,13 @@ func comparetestCommand() *cobra.Command {
 	f.StringVar(&opt.Within, "within", "10%", "as for brownout compare")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "as for brownout compare")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "as for brownout compare")
-	f.IntVar(&opt.times, "times", 0, "number of pairs that the log should hold; missing ones are run")
-	f.StringVar(&opt.log, "log", "out/comparetest.jsonl", "file that keeps the pairs' metrics; their runs are deleted")
+	f.IntVar(&opt.wantedPairs, "times", 0, "number of pairs that the log should hold; missing ones are run")
+	f.StringVar(&opt.logFile, "log", "out/comparetest.jsonl", "file that keeps the pairs' metrics; their runs are deleted")
 	return cmd
 }
 
 func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
-	logged, err := opt.record(ctx, stderr, scenario)
+	logged, err := opt.recordPairs(ctx, stderr, scenario)
 	if len(logged) > 1 {
 		e, experimentErr := opt.Experiment(scenario)
 		if experimentErr != nil {
@@ -79,13 +79,13 @@ func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 
 // recordPairs runs the scenario on both configurations until the log file holds opt.wantedPairs pairs of runs, and
 // returns all pairs in the log.
-func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, scenario string) (logged []compare.Pair,
+func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Writer, scenario string) (logged []compare.Pair,
 	err error,
 ) {
-	if err := os.MkdirAll(filepath.Dir(opt.log), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(opt.logFile), 0o755); err != nil {
 		return nil, err
 	}
-	log, err := os.OpenFile(opt.log, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := os.OpenFile(opt.logFile, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
 	}
@@ -95,11 +95,11 @@ func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, sc
 		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, fmt.Errorf("%s: %w", opt.log, err)
+			return nil, fmt.Errorf("%s: %w", opt.logFile, err)
 		}
 		logged = append(logged, p)
 	}
-	if len(logged) >= opt.times {
+	if len(logged) >= opt.wantedPairs {
 		return logged, nil
 	}
 	if err := runner.NeedRoot("comparetest"); err != nil {
@@ -110,7 +110,7 @@ func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, sc
 		return logged, err
 	}
 	defer os.RemoveAll(dir)
-	for len(logged) < opt.times {
+	for len(logged) < opt.wantedPairs {
 		e, err := opt.Experiment(scenario)
 		if err != nil {
 			return logged, err
@@ -126,7 +126,7 @@ func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, sc
 			}
 		}
 		logged, e.Pairs = append(logged, p), append(logged, p)
-		fmt.Fprintf(progress, "%d of %d: %s\n", len(logged), opt.times, e.Latest())
+		fmt.Fprintf(progress, "%d of %d: %s\n", len(logged), opt.wantedPairs, e.Latest())
 		if err := json.NewEncoder(log).Encode(p); err != nil {
 			return logged, err
 		}

@@ -16,14 +16,14 @@ import (
 
 // newLessonsCommand returns the command that prints tables of the measurements in runs of the guided examples of
 // "brownout learn".
-func lessonsCommand() *cobra.Command {
+func newLessonsCommand() *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
 		Use:   "lessons [RUN|DIR...]",
 		Short: "Print the measurements of these lesson runs",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			tables := ""
-			for _, dir := range runsIn(args) {
+			for _, dir := range expandRunDirs(args) {
 				res, err := runner.Judge(cmd.Context(), dir, judge.Options{})
 				if err != nil {
 					return fmt.Errorf("%s: %w", dir, err)
@@ -45,7 +45,7 @@ func lessonsCommand() *cobra.Command {
 }
 
 // expandRunDirs replaces each directory of runs in dirs with the run directories in it.
-func runsIn(dirs []string) (all []string) {
+func expandRunDirs(dirs []string) (all []string) {
 	for _, dir := range dirs {
 		if inside, _ := filepath.Glob(filepath.Join(dir, "*", run.ResultFile)); len(inside) > 0 {
 			for _, file := range inside {

@@ -11,7 +11,7 @@ import (
 
 // newPidtestCommand returns the command that scores "brownout diagnose --pid" and "--cgroup" against known causes of
 // slowness.
-func pidtestCommand() *cobra.Command {
+func newPidtestCommand() *cobra.Command {
 	opt := pidtest.Options{Out: stdout}
 	cmd := &cobra.Command{
 		Use:   "pidtest",
