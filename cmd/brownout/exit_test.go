@@ -18,16 +18,16 @@ func TestExitCodeMatchesKindOfError(t *testing.T) {
 		err  error
 		want int
 	}{
-		{"nothing wrong", nil, 0},
-		{"an expectation missed", &verdictError{run.Fail}, 1},
+		{"no error", nil, 0},
+		{"missed expectation", &verdictError{run.Fail}, 1},
 		{"a violation", fmt.Errorf("run: %w", &verdictError{run.Violation}), 3},
-		{"nothing known", &verdictError{run.Inconclusive}, 4},
+		{"inconclusive verdict", &verdictError{run.Inconclusive}, 4},
 		{"a usage error", &usageError{errors.New("unknown flag")}, 2},
-		{"a run that left nothing to judge", &runner.UnjudgedError{Dir: "out", Err: errors.New("history.jsonl is missing")}, 4},
-		{"a host that cannot", fmt.Errorf("start: %w", errors.ErrUnsupported), 5},
+		{"run without a history file", &runner.UnjudgedError{Dir: "out", Err: errors.New("history.jsonl is missing")}, 4},
+		{"unsupported host", fmt.Errorf("start: %w", errors.ErrUnsupported), 5},
 		{"an interrupt", fmt.Errorf("run: %w", &interruptError{os.Interrupt}), 130},
-		{"a code that was explained already", &silentError{5}, 5},
-		{"anything else is a mistake of the caller's or ours", context.DeadlineExceeded, 2},
+		{"exit code whose reason was already printed", &silentError{5}, 5},
+		{"any other error", context.DeadlineExceeded, 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := exitCode(tt.err); got != tt.want {

@@ -87,34 +87,34 @@ func TestNoFaultThatIsUndonePassesAsVerified(t *testing.T) {
 			"did not take effect as requested.*( expected 30ms|undone by another program)",
 		},
 		{
-			"network: no partition", "net.partition: {isolate: n3}", "", midFault, saboteur.removeFilters,
+			"network: tc filters of a partition removed", "net.partition: {isolate: n3}", "", midFault, saboteur.removeFilters,
 			"did not take effect as requested.* probes arrived",
 		},
 		// The fault is reverted when it is nearly over, so the probes' measurements alone would not reveal the
 		// sabotage.
-		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
-		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
-		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", onceVerified, func(p saboteur) error { return p.removeFiltersAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
-		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", midFault, func(p saboteur) error { return p.killByArg("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
+		{"network: tc filters of a delay removed near its end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
+		{"network: tc filters of a rate limit removed near its end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
+		{"network: tc filters removed in one direction only", "net.halfopen: {from: n1, to: n2}", "4s", onceVerified, func(p saboteur) error { return p.removeFiltersAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
+		{"network: link emulator killed", "net.loss: {from: n1, to: n2, percent: 20%}", "", midFault, func(p saboteur) error { return p.killByArg("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
 		{
 			"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}",
 			"5s", midFault, func(p saboteur) error { return p.writeNodeCgroupV1OrV2("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
 			"undone .*n1's CPU quota is now: no limit",
 		},
 		{
-			"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
+			"cpu: freezer-based quota defeated by thawing the node", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
 			"6s", midFault, saboteur.keepNodeThawed,
 			"undone .*n1 used|did not take effect as requested.*above the quota of 5%",
 		},
 		{
-			"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}",
+			"cpu: CPU-burning processes killed", "cpu.steal: {on: n1, percent: 40%}",
 			"", midFault, func(p saboteur) error { return p.killByArg("_tenant") }, "did not take effect as requested",
 		},
-		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", onceVerified, saboteur.halveBurnerQuota, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
-		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.moveBurnerOutOfCgroup, "undone .*has left its cgroup"},
-		{"cpu: frozen burners", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.freezeBurners, "undone .*burners used"},
-		{"cpu: the whole run limited", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "4s", midFault, saboteur.limitRunCPU, `undone .*cpu\.(cfs_quota_us|max) of cgroup bo-[^/]* is`},
-		{"cpu: no pin", "cpu.pin: {on: n1, cpus: '0'}", "", midFault, func(p saboteur) error {
+		{"cpu: quota of a CPU-burning process halved", "cpu.steal: {on: n1, percent: 60%}", "4s", onceVerified, saboteur.halveBurnerQuota, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
+		{"cpu: CPU-burning process moved out of its cgroup", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.moveBurnerOutOfCgroup, "undone .*has left its cgroup"},
+		{"cpu: CPU-burning processes frozen", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.freezeBurners, "undone .*burners used"},
+		{"cpu: quota added to the cgroup of the whole run", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "4s", midFault, saboteur.limitRunCPU, `undone .*cpu\.(cfs_quota_us|max) of cgroup bo-[^/]* is`},
+		{"cpu: pinning removed", "cpu.pin: {on: n1, cpus: '0'}", "", midFault, func(p saboteur) error {
 			all, err := os.ReadFile("/sys/devices/system/cpu/online")
 			if err != nil {
 				return err
@@ -122,21 +122,21 @@ func TestNoFaultThatIsUndonePassesAsVerified(t *testing.T) {
 			return p.writeNodeCgroup("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
 		{
-			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", midFault, saboteur.bypassSlowfs,
+			"disk: slow file system bypassed with a bind mount", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", midFault, saboteur.bypassSlowfs,
 			"undone .*n1's data changed to ",
 		},
 		{
-			"disk: a tmpfs over it", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified,
+			"disk: tmpfs mounted over the data directory", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified,
 			func(p saboteur) error { return p.mountTmpfs("/data") }, "undone .*n1's data changed to tmpfs",
 		},
 		{
-			"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", beforeFault,
+			"disk: tmpfs mounted over the WAL before the fault", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", beforeFault,
 			func(p saboteur) error { return p.mountTmpfs("/data/wal") },
 			"undone .*another mount: tmpfs .* at /data/wal",
 		},
-		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
+		{"disk: FUSE connection aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
 		{
-			"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
+			"disk: competing process killed", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
 			func(p saboteur) error { return p.killByArg("_tenant") }, "undone .*helper process [0-9]+ has exited",
 		},
 		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", onceVerified, func(p saboteur) error {
@@ -153,48 +153,48 @@ func TestNoFaultThatIsUndonePassesAsVerified(t *testing.T) {
 			"undone .*helper process [0-9]+ is stopped",
 		},
 		{
-			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified,
+			"allocation stalls: memory limit removed repeatedly", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified,
 			saboteur.keepMemoryUnlimited,
 			"undone .*no allocation stall in",
 		},
 		{
-			"pause: thawed", "process.pause: {on: n1, length: 2s}", "", earlyInFault,
+			"pause: node thawed early", "process.pause: {on: n1, length: 2s}", "", earlyInFault,
 			func(p saboteur) error { return p.writeNodeCgroup("cgroup.freeze", "0") },
 			"did not take effect as requested: n1: no full stop of at least half the requested 2s",
 		},
 		{
-			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified,
+			"gc: pauses prevented by hiding the admin socket", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified,
 			saboteur.hideAdminSocket,
 			"undone .*n1 did not pause for|did not take effect as requested.*no admin socket",
 		},
 		{
-			"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", onceVerified,
+			"gc: heap ballast released", "gc.storm: {on: n1, heap: 32MiB}", "5s", onceVerified,
 			func(p saboteur) error { return p.postAdmin("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
 		},
-		{"process: does not die", "process.kill: {on: n1}", "", beforeFault, func(p saboteur) error {
+		{"process: kill delayed by freezing the node", "process.kill: {on: n1}", "", beforeFault, func(p saboteur) error {
 			time.AfterFunc(4*time.Second, func() { _ = p.writeNodeCgroup("freezer.state", "THAWED") })
 			return p.writeNodeCgroup("freezer.state", "FROZEN")
 		}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
 			"operation was in flight"},
 		{
-			"power: started too early", "power.loss: {on: n1}", "4s", beforeFault,
+			"power: node restarted early by another program", "power.loss: {on: n1}", "4s", beforeFault,
 			func(p saboteur) error { return p.restartNodeAfterExit(func(int) error { return nil }) },
 			"another program restarted the node",
 		},
-		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", midFault, func(p saboteur) error {
+		{"clock: skew reset", "clock.skew: {on: n1, add: 5s}", "", midFault, func(p saboteur) error {
 			return p.postAdmin("/fault/clock", "{}")
 		}, "did not take effect as requested.*clock offset .*requested"},
 		{
-			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault,
+			"clock: node restarted without its offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault,
 			saboteur.killAndRestartNode,
 			"n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h",
 		},
 		{
-			"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", midFault,
+			"neighbour: noisy process killed", "neighbour.noisy: {on: n1, cpu: 40%}", "", midFault,
 			func(p saboteur) error { return p.killByArg("_tenant") }, "did not take effect as requested.*the neighbour",
 		},
 		{
-			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "5s", midFault,
+			"server: lock released", "lock.hold: {on: n1, add: 20ms}", "5s", midFault,
 			func(p saboteur) error { return p.postAdmin("/fault/lock", "{}") }, "did not take effect as requested",
 		},
 	} {
@@ -246,11 +246,11 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 			}, 100 * time.Millisecond,
 			`the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`,
 		},
-		{"offered more than its queue has room for", fault, "expect:\n", func(p saboteur) error {
+		{"queue overflows", fault, "expect:\n", func(p saboteur) error {
 			return p.pauseLinkEmulator(func() error { return p.floodUDP(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
 		{
-			"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
+			"killed while two other nodes are partitioned", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
 			"expect:\n", func(p saboteur) error {
 				return p.killByArg("_wire")
 			}, 0, "the testbed failed: the wire ended",

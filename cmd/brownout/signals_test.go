@@ -15,11 +15,11 @@ func TestAwaitAbortIgnoresDuplicateSignalsAndHangups(t *testing.T) {
 		sig    os.Signal
 		aborts bool
 	}{
-		{"timeout signals the process group", 0, syscall.SIGTERM, false},
+		{"timeout(1) also signals the process group", 0, syscall.SIGTERM, false},
 		{"sudo relays an interrupt on a busy host", 900 * time.Millisecond, os.Interrupt, false},
 		{"the terminal closes", time.Minute, syscall.SIGHUP, false},
 		{"a second Ctrl-C", time.Second, os.Interrupt, true},
-		{"a second kill", time.Minute, syscall.SIGTERM, true},
+		{"a second SIGTERM", time.Minute, syscall.SIGTERM, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

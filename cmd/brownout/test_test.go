@@ -36,13 +36,13 @@ func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
 		err  string
 	}{
 		{"all", testOptions{}, "kill-follower kill-leader", ""},
-		{"some", testOptions{runPattern: "leader$"}, "kill-leader", ""},
-		{"not some", testOptions{skipPattern: "leader"}, "kill-follower", ""},
+		{"-run selects matching scenarios", testOptions{runPattern: "leader$"}, "kill-leader", ""},
+		{"-skip excludes matching scenarios", testOptions{skipPattern: "leader"}, "kill-follower", ""},
 		{"none", testOptions{runPattern: "disk"}, "", "exclude all 2"},
-		{"no regular expression", testOptions{runPattern: "("}, "", "-run: error parsing regexp"},
-		{"an override that does not fit", testOptions{runOptions: runOptions{overrides: []string{"workload.laod=1/s"}}}, "", "laod"},
-		{"again", testOptions{runPattern: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
-		{"never", testOptions{runOptions: runOptions{repeat: -1}}, "", "-count -1"},
+		{"invalid regular expression", testOptions{runPattern: "("}, "", "-run: error parsing regexp"},
+		{"override of an unknown field", testOptions{runOptions: runOptions{overrides: []string{"workload.laod=1/s"}}}, "", "laod"},
+		{"-count repeats a scenario", testOptions{runPattern: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
+		{"negative -count", testOptions{runOptions: runOptions{repeat: -1}}, "", "-count -1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.opt.repeat == 0 {

@@ -37,9 +37,9 @@ func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 		step      livecluster.Step // the expected step; its Raw and Reading are matched as prefixes
 		remedy    string
 	}{
-		{"a client program", "seed=1", 0, livecluster.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
-		{"a raw answer", "seed=1", 0, livecluster.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
-		{"a failed init", "target.init=/bin/false", 4, livecluster.Step{Kind: "init"}, "command of init"},
+		{"reply of a client program is shown", "seed=1", 0, livecluster.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
+		{"raw output of the leader probe is shown", "seed=1", 0, livecluster.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
+		{"failed init command gets a remedy", "target.init=/bin/false", 4, livecluster.Step{Kind: "init"}, "command of init"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
