@@ -15,13 +15,13 @@ import (
 // Errors that requests return after the link emulator's process has exited.
 var (
 	ErrDead = errors.New("the link emulator has exited")
-	// the client killed the process because it did not reply
+	// ErrHung means that the client killed the process because the process did not reply in time.
 	ErrHung = fmt.Errorf("%w: it hung and was killed", ErrDead)
 )
 
 // A Client controls a link emulator process. It is safe for concurrent use.
 type Client struct {
-	requestToken chan struct{} // serializes requests; holds a token while no request is in progress
+	requestToken chan struct{} // serializes requests; the channel holds a token while no request is in progress
 	conn         net.Conn
 	in           *bufio.Reader
 	replyTimeout time.Duration
@@ -45,7 +45,7 @@ func (c *Client) Set(ctx context.Context, src, dst int, imp Impairment) error {
 	return c.SetStage(ctx, src, dst, 0, imp)
 }
 
-// SetStage is [Client.Set] for one stage; see [Engine.SetStage].
+// SetStage changes the impairment of one stage of a directed pair of ports. See [Engine.SetStage] for the stages.
 func (c *Client) SetStage(ctx context.Context, src, dst, stage int, imp Impairment) error {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts {
 		return fmt.Errorf("set %d to %d: port is not in 0..%d", src, dst, MaxPorts-1)

@@ -14,26 +14,27 @@ import (
 // segments) that is forwarded unsplit counts as one packet.
 type Counters struct {
 	Seen         uint64 `json:"seen"`
-	Delayed      uint64 `json:"delayed"`       // packets with any delay
+	Delayed      uint64 `json:"delayed"`       // packets that were delayed by any amount
 	Dropped      uint64 `json:"dropped"`       // packets dropped by partition or loss
 	QueueDropped uint64 `json:"queue_dropped"` // packets dropped by a rate limit's full queue
 	Overflowed   uint64 `json:"overflowed"`    // packets dropped because the emulator's buffer was full
 	Duplicated   uint64 `json:"duplicated"`
 	Reordered    uint64 `json:"reordered"`
 	Corrupted    uint64 `json:"corrupted"`
-	Unsplit      uint64 `json:"unsplit"` // super-packets of an unknown kind, impaired as one packet
-	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as if super-packets had been segmented
+	Unsplit      uint64 `json:"unsplit"` // GSO packets that could not be split and were impaired as one packet
+	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as if GSO packets had been split into segments
 }
 
-// A Frame is an outgoing frame. The caller returns its Data with [Engine.Free].
+// A Frame is an Ethernet frame that the engine has queued for sending. The caller releases its Data with [Engine.Free].
 type Frame struct {
+	// when the frame is to be sent
 	Due      time.Duration
 	Arrival  time.Duration
 	Src, Dst int
 	Data     []byte
 	Held     bool // whether the frame was delayed
 
-	stage          uint8         // the stage whose impairment delays the frame
+	stage          uint8         // index of the link stage (see linkStage) in which the frame waits
 	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
 	dequeueTime    time.Duration // when the frame leaves the rate limit's queue
 	seq            uint64
@@ -44,7 +45,7 @@ type Frame struct {
 type Engine struct {
 	seed         uint64
 	pairs        [MaxPorts * MaxPorts]*linkStage
-	stages       []*linkStage // all stages of all pairs
+	stages       []*linkStage // the stages of all directed pairs of ports
 	held         frameHeap
 	seq          uint64
 	heldBytes    int64 // total capacity of the buffers of the frames in flight
@@ -52,11 +53,12 @@ type Engine struct {
 	tmp          []byte
 	pool         bufferPool
 
-	minHold time.Duration // see MinHold
+	minHold time.Duration // cached result of [Engine.MinHold]
 }
 
-// A linkStage is one stage of a directed link. Every frame passes stage 0, and then stage i+1 for each filter i that it
-// matched. All frames that a rate limit applies to therefore share its queue.
+// A linkStage is one step of a directed link, with its own impairment and counters. Every frame passes stage 0, and
+// then stage i+1 for each filter i that the frame matched. All frames that a rate limit applies to therefore share the
+// queue of that rate limit.
 type linkStage struct {
 	src, dst int
 	stage    uint8
@@ -66,21 +68,24 @@ type linkStage struct {
 	rng           *rand.Rand
 	trace         []time.Duration
 	traceIndex    int     // index of the next delay in trace, modulo its length
-	sinceLastLoss int64   // packets since LossEvery last dropped one
-	firstLosses   int64   // packets that LossFirst has dropped
+	sinceLastLoss int64   // number of packets since Impairment.LossEvery last dropped a packet
+	firstLosses   int64   // number of packets that Impairment.LossFirst has dropped
 	inBadState    bool    // whether the Gilbert-Elliott model is in its bad state
-	lastDeviate   float64 // the jitter's previous normal deviate, for autocorrelation
-	nextFree      time.Duration
-	lastDue       time.Duration
+	lastDeviate   float64 // the normally distributed value behind the previous jitter, kept for autocorrelation
+	// when the rate limit finishes sending the frames that it has queued
+	nextFree time.Duration
+	// the latest due time of a frame that must not be overtaken
+	lastDue time.Duration
 	Counters
 }
 
-// New returns an engine without impairments that buffers at most limit bytes. Each pair has its own random stream, so
-// traffic on one never changes what happens to packets on another.
+// New returns an engine without impairments that buffers at most limit bytes. Each directed pair of ports has its own
+// random stream, so traffic on one pair never changes what happens to the packets of another pair.
 func New(seed uint64, limit int64) *Engine {
 	return &Engine{seed: seed, maxHeldBytes: limit, tmp: make([]byte, maxFrame)}
 }
 
+// pair returns stage 0 of the link from src to dst, and creates it on first use.
 func (e *Engine) pair(src, dst int) *linkStage {
 	p := &e.pairs[src*MaxPorts+dst]
 	if *p == nil {
@@ -90,6 +95,7 @@ func (e *Engine) pair(src, dst int) *linkStage {
 	return *p
 }
 
+// stage returns a stage of the link from src to dst, and creates it on first use.
 func (e *Engine) stage(src, dst, stage int) *linkStage {
 	if stage == 0 {
 		return e.pair(src, dst)
@@ -103,20 +109,21 @@ func (e *Engine) stage(src, dst, stage int) *linkStage {
 	return *p
 }
 
-// has reports whether f is waiting in this stage.
+// holdsFrame reports whether f is waiting in this stage.
 func (p *linkStage) has(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
 
-// Set changes the impairment of a pair for frames that arrive from now on. Frames in flight keep their order and their
-// random outcome, except that:
+// Set changes the impairment of a directed pair of ports for frames that arrive from now on. Frames in flight keep
+// their order and their random outcome, with these exceptions:
 //
-//   - a partition drops them;
-//   - those queued at a rate limit leave at the new rate, or at once if there is none;
-//   - without jitter, none is delayed longer than a new frame, so a shorter delay releases them earlier.
+//   - A partition drops them.
+//   - Frames that are queued at a rate limit leave at the new rate, or at once if the limit is removed.
+//   - Without jitter, no frame in flight is delayed longer than a new frame, so a shorter delay releases them earlier.
 func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 	e.SetStage(src, dst, 0, imp, now)
 }
 
-// SetStage is [Engine.Set] for all frames (stage 0), or for those that match filter i (stage i+1).
+// SetStage is like [Engine.Set], but changes the impairment of one stage of the link. Stage 0 applies to all frames,
+// and stage i+1 to the frames that match filter i.
 func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration) {
 	p := e.stage(src, dst, stage)
 	if imp.LossEvery != p.imp.LossEvery {
@@ -148,7 +155,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		p.lastDue = 0
 		return
 	}
-	// maps a frame's departure time from the rate limit's queue to its time at the new rate
+	// rescale converts the time at which a frame would leave the rate limit's queue to the time at the new rate.
 	rescale := func(t time.Duration) time.Duration { return t }
 	if oldRate > 0 && oldRate != imp.RateBitsPerSec {
 		rescale = func(t time.Duration) time.Duration {
@@ -190,10 +197,10 @@ func (e *Engine) dropHeld(p *linkStage) (n int) {
 	return n
 }
 
-// Counters returns the counters of a pair.
+// Counters returns the counters of stage 0 of the link from src to dst.
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
-// MinHold returns the shortest delay that any currently impaired pair applies, or 0 if no pair is impaired.
+// MinHold returns the shortest delay that any currently impaired link applies, or 0 if no link is impaired.
 func (e *Engine) MinHold() time.Duration { return e.minHold }
 
 // Held returns the number of frames in flight.
@@ -204,7 +211,8 @@ func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
 	e.PushMatched(src, dst, 0, b, arrival)
 }
 
-// PushMatched is [Engine.Push] for a frame that matched the filters in a mask.
+// PushMatched is like [Engine.Push], for a frame that matched filters. Bit i of matched is set if the frame matched
+// filter i.
 func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time.Duration) {
 	e.enterStage(e.pair(src, dst), matched, b, arrival)
 }
@@ -221,8 +229,8 @@ func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) boo
 	return true
 }
 
-// enterStage passes a frame to stage p, and splits a super-packet if the impairment requires it. pendingFilters is the
-// mask of the filters whose stages follow.
+// enterStage passes a frame to stage p, and splits a GSO packet into segments if the impairment requires it.
+// pendingFilters is the bit mask of the filters whose stages follow.
 func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
 	if p.imp.Partition && (p.imp.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
 		p.Seen++
@@ -234,8 +242,8 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 	if b[1] != gsoNone {
 		s, known := parseGSOLayout(b)
 		perPacket := p.imp.actsPerPacket()
-		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
-		// send such bursts too.
+		// A GSO packet that the rate limit sends within maxBurst is not split, because the offloads of a real link send
+		// such bursts too.
 		const maxBurst = 100 * time.Microsecond
 		if known && (perPacket ||
 			(p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst)) {
@@ -254,7 +262,7 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 	e.impairPacket(p, pendingFilters, b, arrival)
 }
 
-// impairPacket applies loss and duplication to one packet or unsplit super-packet, and forwards the remaining copies.
+// impairPacket applies loss and duplication to one packet or unsplit GSO packet, and forwards the remaining copies.
 func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
 	size := segmentedSize(b)
 	p.Seen++
@@ -325,7 +333,7 @@ func transmitTime(size, bitsPerSec int64) time.Duration {
 	return time.Duration(math.Round(float64(size) * 8e9 / float64(bitsPerSec)))
 }
 
-// drawLoss advances all loss models by one packet, and reports whether any of them drops it.
+// dropsNextPacket advances all loss models by one packet, and reports whether any of them drops that packet.
 func (p *linkStage) drawLoss() bool {
 	lost := false
 	if p.firstLosses < p.imp.LossFirst {
@@ -354,7 +362,7 @@ func (p *linkStage) drawLoss() bool {
 	return p.happens(p.imp.Loss) || lost
 }
 
-// drawDelay returns the delay of the next packet, including its jitter and trace delay.
+// nextDelay returns the delay of the next packet, including its jitter and its delay from the trace.
 func (p *linkStage) drawDelay() time.Duration {
 	imp := &p.imp
 	recorded := time.Duration(0)
@@ -384,12 +392,12 @@ func (p *linkStage) drawDelay() time.Duration {
 	return max(0, imp.Delay+recorded+time.Duration(math.Round(spread*float64(imp.Jitter))))
 }
 
-// uniform returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2, because Go
-// does not guarantee that their values stay the same across releases.
+// randomFraction returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2,
+// because Go does not guarantee that their values stay the same across releases.
 func (p *linkStage) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
-// happens returns true with the given probability. It consumes no random number if the probability is 0, so that a
-// disabled impairment does not change the random sequence of an enabled one.
+// trueWithProbability returns true with the given probability. It consumes no random number if the probability is 0, so
+// that a disabled impairment does not change the random sequence of an enabled impairment.
 func (p *linkStage) happens(probability float64) bool {
 	return probability > 0 && p.uniform() < probability
 }
@@ -404,7 +412,7 @@ func (e *Engine) Next() (due time.Duration, ok bool) {
 	return e.held[0].Due, true
 }
 
-// Pop returns the next frame that is due at now, or false.
+// Pop removes and returns the next frame that is due at now. It returns false if no frame is due.
 func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 	for len(e.held) > 0 && e.held[0].Due <= now {
 		f := e.held.pop()

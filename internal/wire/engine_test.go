@@ -104,8 +104,8 @@ func TestRandomImpairmentsMatchTheirProbability(t *testing.T) {
 	}
 }
 
-// TestGilbertElliottLosesInBursts checks the mean loss rate and the mean burst length. The latter is 1/ToGood, because
-// the bad state drops every packet.
+// TestGilbertElliottModelDropsPacketsInBursts checks the mean loss rate and the mean burst length. The mean burst
+// length is 1/ToGood, because the bad state drops every packet.
 func TestGilbertElliottLosesInBursts(t *testing.T) {
 	const n = 200_000
 	g := GE{ToBad: 0.02, ToGood: 0.25, LossBad: 1}
@@ -153,7 +153,7 @@ func TestLossEveryAndLossFirstDropTheExactPackets(t *testing.T) {
 			t.Errorf("%+v lost %v, want %v", tt.imp, lost, tt.lost)
 		}
 	}
-	// Changing another impairment of the link does not restart the count.
+	// Changing another impairment of the link does not restart the packet count of LossFirst.
 	e := newTestEngine(Impairment{LossFirst: 5})
 	first := len(sendFrames(e, 3, 60, time.Microsecond))
 	e.Set(0, 1, Impairment{LossFirst: 5, Duplicate: 1e-9}, 0)
@@ -193,7 +193,7 @@ func TestJitterFollowsRequestedDistribution(t *testing.T) {
 	}{
 		{Uniform, 1 / math.Sqrt(3), 15 * ms, 25 * ms},
 		{Normal, 1, 0, 50 * ms},
-		// the kurtosis is infinite, so the sample's sd converges slowly
+		// This Pareto distribution has infinite kurtosis, so the sample's standard deviation converges slowly.
 		{Pareto, 1, 17100 * time.Microsecond, 10 * time.Second},
 	} {
 		t.Run(string(tt.dist), func(t *testing.T) {

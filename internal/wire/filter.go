@@ -13,16 +13,18 @@ const (
 
 // A Filter selects the packets that meet all of its conditions. The zero value selects every packet.
 type Filter struct {
-	Ports    [16]uint16 `json:"ports,omitzero"`    // source or destination ports; unused elements at the end are 0
-	Protocol uint8      `json:"protocol,omitzero"` // TCP or UDP
-	Above    int        `json:"above,omitzero"`    // matches only IP packets of more than this many bytes
+	// source or destination ports to match; unused elements at the end are 0
+	Ports    [16]uint16 `json:"ports,omitzero"`
+	Protocol uint8      `json:"protocol,omitzero"` // TCP or UDP; 0 matches any protocol
+	// if not 0, the filter matches only IP packets of more than this many bytes
+	Above int `json:"above,omitzero"`
 }
 
 // A Packet holds the properties of a packet that a [Filter] tests, with only one of its two ports.
 type Packet struct {
 	Protocol uint8
 	Port     uint16
-	Size     int // in bytes, including the IP header
+	Size     int // length of the packet in bytes, including the IP header
 }
 
 // PortList returns the filter's ports.

@@ -10,10 +10,10 @@ import (
 const (
 	vnetLen  = 10
 	etherLen = 14
-	// maxFrame is the largest frame: a TCP super-packet of 64 KiB and its headers.
+	// maxFrameSize is the size of the largest frame in bytes: a TCP GSO packet of 64 KiB and its headers.
 	maxFrame = vnetLen + etherLen + 64<<10 + 64
 
-	// maxSegments limits the number of segments into which a super-packet is split. The kernel's own limit is 64 KiB
+	// maxSegments limits the number of segments into which a GSO packet is split. The kernel's own limit is 64 KiB
 	// divided into segments of 48 bytes.
 	maxSegments = 2048
 
@@ -25,11 +25,11 @@ const (
 
 var nativeEndian = binary.NativeEndian
 
-// The switch's eBPF program overwrites both MAC addresses, which only encode port numbers, with a mark. The mark holds
-// the destination port + 1, the source port + 1, the mask of the matched filters, one unused byte, and the frame's
-// arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
+// The eBPF program of the virtual switch overwrites both MAC addresses of a frame, which only encode port numbers, with
+// metadata called the mark. The mark holds the destination port + 1, the source port + 1, the mask of the matched
+// filters, one unused byte, and the frame's arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
 
-// markFilterOffset is the offset in a frame of the mark's mask of matched filters.
+// markFilterOffset is the offset in a frame of the byte that holds the bit mask of the matched filters.
 const markFilterOffset = vnetLen + 2
 
 // readMark returns the ports and the arrival time of a frame. ok is false if the frame has no valid mark.
@@ -61,8 +61,8 @@ func restoreMAC(b []byte, src, dst int) {
 	m[11] = byte(src + 1)
 }
 
-// A gsoLayout describes the headers and segments of a super-packet, which is a GSO packet that stands for several TCP
-// or UDP segments.
+// A gsoLayout describes the headers and segments of a GSO (generic segmentation offload) packet, which is one large
+// packet that stands for several TCP or UDP segments.
 type gsoLayout struct {
 	transportOffset int // offset of the TCP or UDP header from the start of the Ethernet header
 	headerLen       int // total length of the Ethernet, IP and transport headers
@@ -71,7 +71,7 @@ type gsoLayout struct {
 	tcp, v6         bool
 }
 
-// parseGSOLayout returns the layout of a super-packet. ok is false if b is a plain frame or of a kind that cannot be
+// parseGSOLayout returns the layout of a GSO packet. ok is false if b is a plain frame or of a kind that cannot be
 // split.
 func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	kind := b[1] &^ gsoECN
@@ -123,9 +123,9 @@ func segmentedSize(b []byte) int64 {
 	return int64(n)
 }
 
-// splitSuperPacket builds each segment of a super-packet in buf and calls emit with it. It segments as the kernel does
-// (see RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it
-// holds only the sum of the segment's pseudo-header.
+// splitGSOPacket builds each segment of a GSO packet in buf and calls emit with it. It segments as the kernel does (see
+// RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it holds
+// only the sum of the segment's pseudo-header.
 func splitSuperPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
 	p := b[vnetLen:]
 	payload := p[s.headerLen:]

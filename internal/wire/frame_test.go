@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// superPacket builds a super-packet with a partial checksum, as it would be read from a TAP device.
+// newGSOPacket builds a GSO packet with a partial checksum, as it would be read from a TAP device.
 func superPacket(tcp, v6 bool, payload, size int) []byte {
 	ip := 20
 	if v6 {

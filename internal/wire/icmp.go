@@ -25,12 +25,12 @@ func icmpTooBig(buf, b []byte, mtu int) []byte {
 		o = append(o, 0x60, 0, 0, 0, 0, 8+quoted, icmp6, hops)
 		o = append(append(o, ip[24:40]...), ip[8:24]...)
 		pseudo = checksumAdd(ip[8:40], icmp6+8+quoted)
-		o = append(o, 2, 0) // packet too big
+		o = append(o, 2, 0) // ICMPv6 type and code for "packet too big"
 	case ip[6]&dontFragment != 0:
 		o = append(o, 0x45, 0, 0, 20+8+quoted, 0, 0, 0, 0, hops, icmp4, 0, 0)
 		o = append(append(o, ip[16:20]...), ip[12:16]...)
 		binary.BigEndian.PutUint16(o[link+10:], ^checksumFold(checksumAdd(o[link:], 0)))
-		o = append(o, 3, 4) // destination unreachable, fragmentation needed
+		o = append(o, 3, 4) // ICMP type and code for "destination unreachable, fragmentation needed"
 	default:
 		return nil
 	}

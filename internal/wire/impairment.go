@@ -17,46 +17,52 @@ const MaxPorts = 63
 // order: partition, loss, duplication, rate limit, delay with jitter, reordering, corruption.
 type Impairment struct {
 	Delay  time.Duration `json:"delay_ns,omitzero"`
-	Jitter time.Duration `json:"jitter_ns,omitzero"` // spread of the delay, see Dist
+	Jitter time.Duration `json:"jitter_ns,omitzero"` // random variation of the delay; Dist defines how it is applied
 	Dist   Dist          `json:"dist,omitzero"`
-	// Corr is the correlation of one frame's jitter with the next one's, 0..1:
-	// a first-order autoregressive normal process, mapped onto Dist.
+	// Corr is the correlation between the jitter of one frame and that of the next frame, from 0 to 1. The jitter is a
+	// first-order autoregressive normal process that is mapped onto Dist.
 	Corr    float64 `json:"corr,omitzero"`
-	Ordered bool    `json:"ordered,omitzero"` // jitter never reorders frames
+	Ordered bool    `json:"ordered,omitzero"` // if true, jitter never reorders frames
 
 	// Trace is a comma-separated list of delays in ns, one per packet, replayed in a loop and added to Delay.
 	Trace string `json:"trace,omitzero"`
 
 	Loss      float64 `json:"loss,omitzero"`       // probability of losing a packet, 0..1
-	LossEvery int64   `json:"loss_every,omitzero"` // drop every Nth packet, counting from when the impairment is set
-	LossFirst int64   `json:"loss_first,omitzero"` // the next N packets are lost
-	GE        GE      `json:"ge,omitzero"`         // bursty loss, in addition to Loss
+	LossEvery int64   `json:"loss_every,omitzero"` // if N > 0, every Nth packet is dropped, counted from when it is set
+	// number of packets that are dropped right after the impairment is set
+	LossFirst int64 `json:"loss_first,omitzero"`
+	// Gilbert-Elliott model of loss in bursts, which applies in addition to Loss
+	GE        GE      `json:"ge,omitzero"`
 	Duplicate float64 `json:"duplicate,omitzero"`
-	// probability that a packet skips part of its delay (see Ahead); requires a delay
+	// Reorder is the probability that a packet skips part of its delay (see Ahead). It requires a delay.
 	Reorder float64 `json:"reorder,omitzero"`
 	Corrupt float64 `json:"corrupt,omitzero"` // probability that one bit of a packet flips; checksums catch it
 
-	Ahead time.Duration `json:"ahead_ns,omitzero"` // delay that a reordered packet skips; default: all of it
+	// Ahead is how much of its delay a reordered packet skips. If Ahead is 0, the packet skips the whole delay.
+	Ahead time.Duration `json:"ahead_ns,omitzero"`
 
 	// RateBitsPerSec limits the link's bandwidth. Like tc(8), it counts each Ethernet frame from the MAC header to the
 	// end of the payload, without preamble, checksum or inter-frame gap.
 	RateBitsPerSec int64 `json:"rate_bits_per_s,omitzero"`
-	// QueueBytes is the size of the rate limit's tail-drop queue. Default: 100 ms at the rate, at least 24 KiB.
+	// QueueBytes is the size of the rate limit's tail-drop queue. By default the queue holds 100 ms of traffic at the
+	// rate, and at least 24 KiB.
 	QueueBytes int64 `json:"queue_bytes,omitzero"`
 
-	Partition bool `json:"partition,omitzero"` // drop all frames
-	// TooBig, if not 0, makes a partition act as a router with this MTU. It rejects a packet with an ICMP reply, or
-	// forwards the packet if fragmentation is allowed.
+	Partition bool `json:"partition,omitzero"` // if true, all frames are dropped
+	// TooBig, if not 0, makes a partition act as a router with this MTU. The router rejects a packet with an ICMP
+	// reply, or forwards the packet if fragmentation is allowed.
 	TooBig int `json:"too_big,omitzero"`
 
-	// Match selects the impaired packets. The switch applies it; the engine and [Compose] ignore it.
+	// Match selects the packets that are impaired. The virtual switch applies the filter; the engine and [Compose]
+	// ignore it.
 	Match Filter `json:"match,omitzero"`
 }
 
 // A Dist is the distribution of jitter.
 type Dist string
 
-// Distributions. A negative delay counts as 0, so a jitter that is large relative to the delay raises the mean.
+// The distributions of jitter. A negative delay counts as 0, so a jitter that is large relative to the delay raises the
+// mean.
 const (
 	Uniform Dist = "uniform" // Delay ± Jitter; the default
 	Normal  Dist = "normal"  // mean Delay, standard deviation Jitter
@@ -68,8 +74,8 @@ const (
 type GE struct {
 	ToBad    float64 `json:"to_bad,omitzero"`    // p: probability of switching from the good state to the bad state
 	ToGood   float64 `json:"to_good,omitzero"`   // r: probability of switching from the bad state to the good state
-	LossBad  float64 `json:"loss_bad,omitzero"`  // 1-h: probability of losing a packet while bad
-	LossGood float64 `json:"loss_good,omitzero"` // 1-k: probability of losing a packet while good
+	LossBad  float64 `json:"loss_bad,omitzero"`  // 1-h: probability of losing a packet in the bad state
+	LossGood float64 `json:"loss_good,omitzero"` // 1-k: probability of losing a packet in the good state
 }
 
 // Mean returns the long-run loss rate.
@@ -81,7 +87,7 @@ func (g GE) Mean() float64 {
 	return bad*g.LossBad + (1-bad)*g.LossGood
 }
 
-// actsPerPacket reports whether the impairment treats each packet individually, so that a super-packet must be split
+// actsPerPacket reports whether the impairment treats each packet individually, so that a GSO packet must be split
 // first.
 func (i Impairment) actsPerPacket() bool {
 	return i.Loss > 0 || i.LossEvery > 0 || i.LossFirst > 0 || i.Trace != "" || i.GE != GE{} || i.Duplicate > 0 ||
@@ -105,7 +111,7 @@ func (i Impairment) minHold() time.Duration {
 	}
 }
 
-// reorderSkip returns how much of its delay a reordered packet skips. If Ahead is not set, the result exceeds any
+// skippedDelay returns how much of its delay a reordered packet skips. If Ahead is not set, the result exceeds any
 // delay.
 func (i Impairment) reorderSkip() time.Duration {
 	if i.Ahead > 0 {
@@ -222,15 +228,15 @@ func (i Impairment) Validate() error {
 
 // Compose combines several faults on one link:
 //
-//   - a partition overrides everything, and a silent one overrides TooBig;
-//   - delays add; jitters add in quadrature, with the distribution and correlation of the largest;
-//   - losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b);
-//   - a reordered packet skips only the delay of its own fault, or the longest of several such delays;
-//   - the Gilbert-Elliott model with the highest mean is kept, and the others add their mean as plain loss;
-//   - the first trace is kept, and other delays add to it;
-//   - the smallest LossEvery and the largest LossFirst win;
-//   - the lowest rate wins, with its queue;
-//   - packets stay in order only if every jitter and trace keeps them in order.
+//   - A partition overrides everything, and a partition without TooBig overrides one with TooBig.
+//   - Delays add. Jitters add in quadrature, with the distribution and correlation of the largest jitter.
+//   - Losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b).
+//   - A reordered packet skips only the delay of its own fault, or the longest of several such delays.
+//   - The Gilbert-Elliott model with the highest mean is kept, and the other models add their mean as plain loss.
+//   - The first trace is kept, and other delays add to it.
+//   - The smallest LossEvery and the largest LossFirst are kept.
+//   - The lowest rate is kept, with its queue size.
+//   - Packets stay in order only if every jitter and trace keeps them in order.
 //
 // The order of the arguments only breaks ties.
 func Compose(faults ...Impairment) Impairment {

@@ -26,21 +26,21 @@ import (
 const (
 	controlFD, tapFD = 3, 4
 
-	holdLimit   = 256 << 20 // most bytes of frames in flight; further frames are dropped and counted
+	holdLimit   = 256 << 20 // limit on the bytes of frames in flight; further frames are dropped and counted
 	memoryLimit = 512 << 20 // heap size at which the garbage collector runs, as a last resort
 
 	realTimePriority = 20 // SCHED_FIFO priority of the threads; any real-time priority would do
-	// cpuLimit is how long a real-time thread may run without sleeping before the kernel kills it. The loop avoids that
-	// by sleeping for forcedSleep whenever it has been busy for busyLimit.
+	// realTimeCPULimit is how long a real-time thread may run without sleeping before the kernel kills it. The loop
+	// avoids that by sleeping for forcedSleep whenever it has been busy for maxBusyTime.
 	cpuLimit    = time.Second
 	busyLimit   = 200 * time.Millisecond
 	forcedSleep = 50 * time.Microsecond
 
 	// Sleeps end late, by an amount that the loop estimates. The loop wakes up early by that amount, at most
-	// maxEarlyWake, and busy-waits for the rest. Busy-waiting takes at most 1/spinShare of the time.
+	// maxEarlyWake, and busy-waits for the rest. Busy-waiting takes at most 1/spinBudgetDivisor of the time.
 	maxEarlyWake  = 100 * time.Microsecond
 	spinShare     = 20
-	maxSpinBudget = 10 * time.Millisecond // upper limit for the unused busy-wait budget
+	maxSpinBudget = 10 * time.Millisecond // upper limit on the busy-wait time that the loop can save up
 
 	// The Go scheduler preempts a goroutine every 10 ms, which could happen just when the loop wakes up to send. The
 	// loop therefore yields every yieldInterval, when no frame is due for at least yieldMargin.
@@ -57,9 +57,10 @@ const (
 
 	idleAfter = 50 * time.Millisecond // the loop counts as idle after this long without a frame
 
-	maxStalls            = 1000
-	maxReadBatch         = 64  // most frames that are read before the loop checks its timer and requests
-	maxReadsBeforeChange = 512 // most frames that are read before an impairment changes; reading them takes about 0.5 ms
+	maxStalls    = 1000
+	maxReadBatch = 64 // limit on the frames that are read before the loop checks its timer and requests
+	// limit on the frames that are read before an impairment changes; reading that many takes about 0.5 ms
+	maxReadsBeforeChange = 512
 )
 
 // Main runs the link emulator's process and returns its exit code.
@@ -106,13 +107,13 @@ func serve(args []string) error {
 	}
 }
 
-// A loop forwards frames. Only the goroutine that calls run uses its fields, except for the request and reply channels,
-// wakeFD and sched.
+// A forwardingLoop moves frames between the TAP device and the engine. Only the goroutine that calls run uses its
+// fields, except for the request and reply channels, wakeFD and schedClass.
 type loop struct {
 	engine          *Engine
 	clock           clock.Clock
-	epoll           int // epoll set of the timer, wakeFD and the TAP
-	epollWithoutTAP int // epoll set of only the timer and wakeFD; see readBatchInterval
+	epoll           int // epoll set of timerFD, wakeFD and the TAP device
+	epollWithoutTAP int // epoll set of only timerFD and wakeFD; see readBatchInterval
 	timerFD, wakeFD int // a timerfd for the next due frame, and an eventfd that signals a request
 
 	requests chan request
@@ -120,9 +121,9 @@ type loop struct {
 	sched    Sched // the current scheduling class; used only by serveRequests
 
 	scratch           []byte
-	train             []Frame       // the frames that are being written together
-	mergeBuf          []byte        // buffer in which the train is merged into one super-packet
-	maxTrainLen       int           // most frames that this kernel accepts in one write
+	train             []Frame       // the frames that are being written to the TAP device together
+	mergeBuf          []byte        // buffer in which writeBatch is merged into one GSO packet
+	maxTrainLen       int           // largest number of frames that this kernel accepts in one write
 	timerDeadline     time.Duration // when the timer fires, or 0 if it is not armed
 	earlyWake         time.Duration // estimate of how late a sleep ends
 	spinBudget        time.Duration // remaining time that may be spent busy-waiting
@@ -176,8 +177,8 @@ func newLoop(seed uint64) (*loop, error) {
 	return l, nil
 }
 
-// serveRequests serves the supervisor's requests until it disconnects or sends opQuit. It does the JSON encoding and
-// decoding, to keep that work off the forwarding loop.
+// serveRequests serves the requests of the parent process until the parent disconnects or sends opQuit. It does the
+// JSON encoding and decoding, to keep that work off the forwarding loop.
 func (l *loop) serveRequests(conn net.Conn) error {
 	l.sched = raisePriority()
 	in := bufio.NewReaderSize(conn, 64<<10)
@@ -220,7 +221,8 @@ func (l *loop) serveRequests(conn net.Conn) error {
 			return fmt.Errorf("write reply: %w", err)
 		}
 		if q.Op == opSet {
-			l.sched = raisePriority() // cover any threads that the runtime has started since; the reply has already been sent
+			// Include any threads that the Go runtime has started meanwhile. The reply has already been sent.
+			l.sched = raisePriority()
 		}
 	}
 }
@@ -239,7 +241,7 @@ func (l *loop) handleRequest(q request) (r reply) {
 		for first := l.stats.Reads; l.stats.Reads-first < maxReadsBeforeChange; {
 			n := l.stats.Reads
 			if l.receive() != nil || l.stats.Reads-n < maxReadBatch {
-				break // a read error recurs in run
+				break // run gets the same read error again and handles it
 			}
 		}
 		now := l.clock.Now()
@@ -300,8 +302,8 @@ func (l *loop) run() error {
 	}
 }
 
-// wait blocks until a frame or a request arrives, or until the next frame is almost due. From then on it returns
-// immediately, so that the caller busy-waits until the frame is due. It returns the number of events.
+// wait blocks until a frame or a request arrives, or until the next frame is almost due. Once a frame is almost due,
+// wait returns immediately, so that the caller busy-waits until the frame is due. It returns the number of events.
 func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	l.spinBudget = min(maxSpinBudget, l.spinBudget+(now-l.lastRefill)/spinShare)
 	l.lastRefill = now
@@ -321,7 +323,7 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 		return n, nil
 	}
 	if now-l.lastSleep > busyLimit {
-		// The loop has not slept for busyLimit. Sleep briefly to let other threads run, and to reset the kernel's
+		// The loop has not slept for maxBusyTime. Sleep briefly to let other threads run, and to reset the kernel's
 		// real-time watchdog.
 		l.stats.Yields++
 		ts := unix.NsecToTimespec(int64(forcedSleep))
@@ -374,7 +376,7 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	return n, nil
 }
 
-// sleep waits for events. A short sleep lasts at most idleAfter and bypasses the Go scheduler, whose monitor thread
+// sleep waits for events. A short sleep lasts at most idleTimeout and bypasses the Go scheduler, whose monitor thread
 // would otherwise wake up with each frame and use more CPU time than the loop.
 func (l *loop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, error) {
 	if !short {
@@ -480,7 +482,7 @@ func (l *loop) recordStall(from, to time.Duration) {
 	l.stats.Still = append(all, Still{from, to})
 }
 
-// writeTrain writes the frames of l.train to the TAP, in a single write if possible.
+// flushBatch writes the frames of l.writeBatch to the TAP device, in a single write if possible.
 func (l *loop) writeTrain() {
 	l.stats.Writes += uint64(len(l.train))
 	if len(l.train) > 1 {
@@ -488,7 +490,7 @@ func (l *loop) writeTrain() {
 		case 0:
 			l.stats.Trains++
 			return
-		case unix.EINVAL: // kernels before 6.2 reject UDP super-packets on a TAP
+		case unix.EINVAL: // kernels before 6.2 reject UDP GSO packets on a TAP device
 			l.maxTrainLen = 1
 		}
 	}

@@ -6,12 +6,14 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// The supervisor and the link emulator exchange lines of JSON over a socket pair, one request and its reply at a time.
+// The parent process and the link emulator exchange lines of JSON over a socket pair, one request and its reply at a
+// time.
 
+// An operation is the kind of a request to the link emulator.
 type op string
 
 const (
-	opSet   op = "set"   // sets a pair's impairment; the zero Impairment clears it
+	opSet   op = "set"   // sets the impairment of a link; the zero Impairment clears it
 	opStats op = "stats" // reads the metrics; with Reset, also clears the histograms
 	opPing  op = "ping"
 	opQuit  op = "quit"
@@ -21,7 +23,7 @@ type request struct {
 	Op         op         `json:"op"`
 	Src        int        `json:"src"`
 	Dst        int        `json:"dst"`
-	Stage      int        `json:"stage,omitzero"` // see [Engine.SetStage]
+	Stage      int        `json:"stage,omitzero"` // index of the link's stage to change; see [Engine.SetStage]
 	Impairment Impairment `json:"impairment,omitzero"`
 	Reset      bool       `json:"reset,omitzero"`
 }
@@ -34,9 +36,11 @@ type reply struct {
 // Stats are the link emulator's own metrics. The counters cover its lifetime. Lateness and Transit cover the time since
 // the last reset.
 type Stats struct {
-	// Lateness is the time from when a delayed frame was due until it was written to the TAP: the emulation's error.
+	// Lateness is the time from when a delayed frame was due until it was written to the TAP device. It is the timing
+	// error of the emulation.
 	Lateness Spread `json:"lateness"`
-	// Transit is the time that an undelayed frame takes from the switch to the TAP: the link emulator's overhead.
+	// Transit is the time that an undelayed frame takes from the virtual switch to the TAP device. It is the overhead
+	// of the link emulator.
 	Transit Spread `json:"transit"`
 
 	Sched   Sched         `json:"sched"`
@@ -44,21 +48,22 @@ type Stats struct {
 	Uptime  time.Duration `json:"uptime_ns"` // time since the forwarding loop was created
 	Spun    time.Duration `json:"spun_ns"`   // the part of the CPU time that was spent busy-waiting
 	Wakeups uint64        `json:"wakeups"`
-	Yields  uint64        `json:"yields"` // sleeps taken only to avoid monopolising a core
+	Yields  uint64        `json:"yields"` // number of sleeps taken only to avoid monopolising a CPU core
 	Reads   uint64        `json:"reads"`
-	Writes  uint64        `json:"writes"` // frames written
-	Trains  uint64        `json:"trains"` // TAP writes with more than one frame
-	// Strays counts frames that lacked the switch's mark. WriteErrors counts frames that the TAP rejected.
+	Writes  uint64        `json:"writes"` // number of frames written to the TAP device
+	Trains  uint64        `json:"trains"` // number of writes to the TAP device that held more than one frame
+	// Strays counts the frames that lacked the metadata that the virtual switch adds. WriteErrors counts the frames
+	// that the TAP device rejected.
 	Strays      uint64 `json:"strays"`
 	WriteErrors uint64 `json:"write_errors"`
-	Held        int    `json:"held"` // frames in flight
-	// Still lists stalls of [StillLeast] or longer, by the host's monotonic clock. When the list is full, the last
-	// stall is extended.
+	Held        int    `json:"held"` // number of frames that are queued in the link emulator
+	// Still lists the stalls of [StillLeast] or longer, by the host's monotonic clock. When the list is full, a new
+	// stall extends the last entry.
 	Still []Still `json:"still,omitempty"`
-	// Overruns counts frames that the link emulator was too slow to read. The supervisor sets it.
+	// Overruns counts the frames that the link emulator was too slow to read. The parent process sets this field.
 	Overruns uint64 `json:"overruns"`
 
-	Pairs []PairStats `json:"pairs,omitempty"` // every pair that was ever impaired or seen
+	Pairs []PairStats `json:"pairs,omitempty"` // counters of every link that was ever impaired or used
 }
 
 // StillLeast is the shortest stall that is recorded as a [Still].
@@ -70,11 +75,11 @@ type Still struct {
 	End   time.Duration `json:"end_ns"`
 }
 
-// PairStats are the counters of one directed pair.
+// PairStats are the counters of one directed pair of ports.
 type PairStats struct {
 	Src        int        `json:"src"`
 	Dst        int        `json:"dst"`
-	Stage      int        `json:"stage,omitzero"` // see [Engine.SetStage]
+	Stage      int        `json:"stage,omitzero"` // index of the link's stage; see [Engine.SetStage]
 	Impairment Impairment `json:"impairment,omitzero"`
 	Counters
 }
@@ -104,7 +109,7 @@ type Sched string
 
 // Scheduling classes, from best to worst.
 const (
-	SchedFIFO   Sched = "fifo"   // real-time
-	SchedNice   Sched = "nice"   // highest non-real-time priority
-	SchedNormal Sched = "normal" // no privilege: expect late frames
+	SchedFIFO   Sched = "fifo"   // real-time scheduling (SCHED_FIFO)
+	SchedNice   Sched = "nice"   // normal scheduling with the highest priority
+	SchedNormal Sched = "normal" // default priority, for lack of privileges; frames may be late
 )

@@ -22,13 +22,14 @@ import (
 
 // A Process configures how a link emulator is started.
 type Process struct {
-	Exe  string   // a program that calls [Main] when given Args
-	Args []string // leading arguments, usually "_wire"
-	Env  []string // the complete environment
+	Exe  string   // path of a program that calls [Main] when it is given Args
+	Args []string // first arguments of the program, usually "_wire"
+	Env  []string // the complete environment of the process
 	Tap  *os.File // TAP device; the caller keeps it open until after the link emulator has exited
 	Seed uint64   // random seed
 
-	Patience time.Duration // reply timeout, after which the link emulator counts as hung; default 5 s
+	// Patience is how long the link emulator may take to reply before it counts as hung. The default is 5 s.
+	Patience time.Duration
 }
 
 // Start starts a link emulator process and waits for its first reply. The process exits when this one does, both
@@ -49,7 +50,8 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 
 	cmd := exec.Command(p.Exe, append(p.Args, "-seed", strconv.FormatUint(p.Seed, 10))...)
 	cmd.Env = append([]string{"GODEBUG=asyncpreemptoff=1"}, p.Env...) // preemption signals would interrupt sleeps
-	cmd.ExtraFiles = []*os.File{childEnd, p.Tap}                      // become controlFD (3) and tapFD (4)
+	// the child receives these files as controlFD (3) and tapFD (4)
+	cmd.ExtraFiles = []*os.File{childEnd, p.Tap}
 	var stderr tailBuffer
 	cmd.Stderr = &stderr
 	// Use a separate process group: Ctrl-C and timeout(1) signal a whole group, and the links must carry traffic until

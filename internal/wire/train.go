@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// A train is a sequence of UDP datagrams of one flow that are all due. They are written together as one super-packet,
-// which the receiver's kernel splits before any socket sees it (UDP segmentation offload, supported on a TAP since
-// Linux 6.2). No datagram leaves later than it would with its own write, and the kernel's network path, where the link
-// emulator spends most of its time, runs only once. Network cards do the same under load.
+// UDP datagrams of one flow that are all due are written in a batch, as one GSO packet. The receiver's kernel splits
+// that packet before any socket sees it (UDP segmentation offload, supported on a TAP device since Linux 6.2). No
+// datagram leaves later than it would with its own write, and the kernel's network path, where the link emulator spends
+// most of its time, runs only once. Network cards do the same under load.
 //
 // TCP segments are never merged, because the number of arriving packets determines how the receiver acknowledges them,
 // and a fault must not change that.
 const (
-	maxTrain      = 64       // most frames in a train; UDP_MAX_SEGMENTS of kernels before 6.9
-	maxTrainBytes = 60 << 10 // stays below the 64 KiB limit of an IP packet
+	maxTrain      = 64       // limit on the frames in a batch; equals UDP_MAX_SEGMENTS of kernels before 6.9
+	maxTrainBytes = 60 << 10 // limit on the size of a batch, below the 64 KiB limit of an IP packet
 )
 
-// PopTrain appends to run the next frame that is due at now, and the following frames that can be written together with
-// it, up to maxFrames in total.
+// PopTrain appends to batch the next frame that is due at now, and the following frames that can be written together
+// with it, up to maxFrames in total.
 func (e *Engine) PopTrain(run []Frame, now time.Duration, maxFrames int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {
@@ -39,8 +39,8 @@ func (e *Engine) PopTrain(run []Frame, now time.Duration, maxFrames int) []Frame
 	return run
 }
 
-// canJoinTrain reports whether datagram b can be added to the train that starts with first. All frames already in the
-// train must have the length of first.
+// canJoinBatch reports whether datagram b can be added to the batch that starts with first. All frames already in the
+// batch must have the length of first.
 func canJoinTrain(first, b []byte) bool {
 	const udp4, udp6 = etherLen + 20, etherLen + 40
 	if len(b) > len(first) || first[0] != needsCsum || !bytes.Equal(first[:vnetLen], b[:vnetLen]) ||
@@ -63,8 +63,8 @@ func canJoinTrain(first, b []byte) bool {
 	return false
 }
 
-// mergeTrain merges the datagrams of run into one super-packet in buf. It is the inverse of splitSuperPacket. Each
-// datagram must satisfy canJoinTrain with the first, and all but the last must have the same length.
+// mergeDatagrams merges the datagrams of batch into one GSO packet in buf. It is the inverse of splitGSOPacket. Each
+// datagram must satisfy canJoinBatch with the first datagram, and all but the last must have the same length.
 func mergeTrain(buf []byte, run []Frame) []byte {
 	first := run[0].Data
 	transport := int(nativeEndian.Uint16(first[6:]))

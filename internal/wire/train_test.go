@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// pushDatagrams splits a UDP super-packet and pushes each segment as a separate frame, after passing it to change if
-// that is not nil.
+// pushDatagrams splits a UDP GSO packet and pushes each segment as a separate frame, after passing it to change if that
+// is not nil.
 func pushDatagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byte)) (whole []byte, n int) {
 	whole = superPacket(false, v6, payload, size)
 	s, _ := parseGSOLayout(whole)
@@ -25,8 +25,8 @@ func pushDatagrams(e *Engine, v6 bool, payload, size int, change func(i int, b [
 	return whole, n
 }
 
-// TestMergeTrainIsInverseOfSplit splits a super-packet and merges the segments again. The result must have the original
-// payload, and valid lengths and checksums.
+// TestMergingSplitDatagramsRestoresTheGSOPacket splits a GSO packet and merges the segments again. The result must have
+// the original payload, and valid lengths and checksums.
 func TestMergeTrainIsInverseOfSplit(t *testing.T) {
 	for _, v6 := range []bool{false, true} {
 		for _, payload := range []int{1001, 2000, 20_001} {
@@ -44,7 +44,7 @@ func TestMergeTrainIsInverseOfSplit(t *testing.T) {
 				}
 				finishChecksum(whole)
 				finishChecksum(got)
-				// Compare only the payloads, because superPacket does not fill in the lengths and the IP checksum.
+				// Compare only the payloads, because newGSOPacket does not fill in the lengths and the IP checksum.
 				if want := verifyFrame(t, got); !bytes.Equal(want, whole[vnetLen+s.headerLen:]) {
 					t.Error("the payload has changed")
 				}
@@ -65,7 +65,7 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(int, []byte)
-		want   int // how many of the 10 frames are in the first train
+		want   int // how many of the 10 frames are in the first batch
 	}{
 		{"one flow", nil, 10},
 		{"another identification", at(4, func(b []byte) { b[ip4+4]++ }), 10},
