@@ -10,7 +10,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// Counters count the packets of one directed pair of ports. A super-packet (a GSO packet that stands for several
+// Counters count the packets of one directed pair of ports. A GSO packet (one large packet that stands for several
 // segments) that is forwarded unsplit counts as one packet.
 type Counters struct {
 	Seen         uint64 `json:"seen"`
