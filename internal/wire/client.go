@@ -23,11 +23,11 @@ var (
 type Client struct {
 	requestToken chan struct{} // serializes requests; the channel holds a token while no request is in progress
 	conn         net.Conn
-	in           *bufio.Reader
+	reader       *bufio.Reader
 	replyTimeout time.Duration
 
 	pid  int
-	stop func()        // kills the process; idempotent
+	kill func()        // kills the process; idempotent
 	done chan struct{} // closed when the process has exited
 	err  error         // why the process exited; valid once done is closed
 
@@ -53,13 +53,13 @@ func (c *Client) SetStage(ctx context.Context, src, dst, stage int, imp Impairme
 	if err := imp.Validate(); err != nil {
 		return err
 	}
-	_, err := c.do(ctx, request{Op: opSet, Src: src, Dst: dst, Stage: stage, Impairment: imp})
+	_, err := c.roundTrip(ctx, request{Op: opSet, Src: src, Dst: dst, Stage: stage, Impairment: imp})
 	return err
 }
 
 // Stats reads the link emulator's metrics. If reset is true, it also clears the latency distributions.
 func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
-	r, err := c.do(ctx, request{Op: opStats, Reset: reset})
+	r, err := c.roundTrip(ctx, request{Op: opStats, Reset: reset})
 	if err != nil {
 		return Stats{}, err
 	}
@@ -71,7 +71,7 @@ func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
 
 // Ping waits for a reply from the link emulator.
 func (c *Client) Ping(ctx context.Context) error {
-	_, err := c.do(ctx, request{Op: opPing})
+	_, err := c.roundTrip(ctx, request{Op: opPing})
 	return err
 }
 
@@ -92,18 +92,18 @@ func (c *Client) Err() error {
 func (c *Client) Pid() int { return c.pid }
 
 // Kill kills the link emulator's process without waiting, to simulate a crash.
-func (c *Client) Kill() { c.stop() }
+func (c *Client) Kill() { c.kill() }
 
 // Close stops the link emulator's process and waits for its exit. Frames in flight are lost.
 func (c *Client) Close() error {
-	c.stop()
+	c.kill()
 	<-c.done
 	return c.conn.Close()
 }
 
-// do sends one request and waits for its reply. Canceling ctx only ends the wait: a request that has been sent is still
+// roundTrip sends one request and waits for its reply. Canceling ctx only ends the wait: a request that has been sent is still
 // executed, and its reply is read before the next request is sent.
-func (c *Client) do(ctx context.Context, q request) (reply, error) {
+func (c *Client) roundTrip(ctx context.Context, q request) (reply, error) {
 	if err := context.Cause(ctx); err != nil {
 		return reply{}, fmt.Errorf("%s: %w", q.Op, err)
 	}
@@ -150,7 +150,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 	}
 	var line []byte
 	if err == nil {
-		line, err = c.in.ReadBytes('\n')
+		line, err = c.reader.ReadBytes('\n')
 	}
 	if err == nil {
 		err = json.Unmarshal(line, &r)
@@ -161,7 +161,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 			c.hungErr = fmt.Errorf("%w: no reply to %s in %v", ErrHung, q.Op, c.replyTimeout)
 			c.mu.Unlock()
 		}
-		c.stop()
+		c.kill()
 		<-c.done
 		return r, c.err
 	}

@@ -43,17 +43,17 @@ type Frame struct {
 // An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
 // is not safe for concurrent use.
 type Engine struct {
-	seed         uint64
-	pairs        [MaxPorts * MaxPorts]*linkStage
-	stages       []*linkStage // the stages of all directed pairs of ports
-	held         frameHeap
-	seq          uint64
-	heldBytes    int64 // total capacity of the buffers of the frames in flight
-	maxHeldBytes int64
-	tmp          []byte
-	pool         bufferPool
+	seed           uint64
+	pairs          [MaxPorts * MaxPorts]*linkStage
+	stages         []*linkStage // the stages of all directed pairs of ports
+	queuedFrames   frameHeap
+	seq            uint64
+	queuedBytes    int64 // total capacity of the buffers of the frames in flight
+	maxQueuedBytes int64
+	scratch        []byte
+	pool           bufferPool
 
-	minHold time.Duration // cached result of [Engine.MinHold]
+	minDelay time.Duration // cached result of [Engine.MinHold]
 }
 
 // A linkStage is one step of a directed link, with its own impairment and counters. Every frame passes stage 0, and
@@ -64,16 +64,16 @@ type linkStage struct {
 	stage    uint8
 	filters  [MaxFilters]*linkStage // the stages of the link's filters; set only in stage 0
 
-	imp           Impairment
-	rng           *rand.Rand
-	trace         []time.Duration
-	traceIndex    int     // index of the next delay in trace, modulo its length
-	sinceLastLoss int64   // number of packets since Impairment.LossEvery last dropped a packet
-	firstLosses   int64   // number of packets that Impairment.LossFirst has dropped
-	inBadState    bool    // whether the Gilbert-Elliott model is in its bad state
-	lastDeviate   float64 // the normally distributed value behind the previous jitter, kept for autocorrelation
+	impairment       Impairment
+	rng              *rand.Rand
+	trace            []time.Duration
+	traceIndex       int     // index of the next delay in trace, modulo its length
+	packetsSinceLoss int64   // number of packets since Impairment.LossEvery last dropped a packet
+	initialLosses    int64   // number of packets that Impairment.LossFirst has dropped
+	inBadState       bool    // whether the Gilbert-Elliott model is in its bad state
+	lastNormalValue  float64 // the normally distributed value behind the previous jitter, kept for autocorrelation
 	// when the rate limit finishes sending the frames that it has queued
-	nextFree time.Duration
+	rateLimitBusyUntil time.Duration
 	// the latest due time of a frame that must not be overtaken
 	lastDue time.Duration
 	Counters
@@ -82,7 +82,7 @@ type linkStage struct {
 // New returns an engine without impairments that buffers at most limit bytes. Each directed pair of ports has its own
 // random stream, so traffic on one pair never changes what happens to the packets of another pair.
 func New(seed uint64, limit int64) *Engine {
-	return &Engine{seed: seed, maxHeldBytes: limit, tmp: make([]byte, maxFrame)}
+	return &Engine{seed: seed, maxQueuedBytes: limit, scratch: make([]byte, maxFrameSize)}
 }
 
 // pair returns stage 0 of the link from src to dst, and creates it on first use.
@@ -110,7 +110,9 @@ func (e *Engine) stage(src, dst, stage int) *linkStage {
 }
 
 // holdsFrame reports whether f is waiting in this stage.
-func (p *linkStage) has(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
+func (p *linkStage) holdsFrame(f *Frame) bool {
+	return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage
+}
 
 // Set changes the impairment of a directed pair of ports for frames that arrive from now on. Frames in flight keep
 // their order and their random outcome, with these exceptions:
@@ -126,23 +128,23 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 // and stage i+1 to the frames that match filter i.
 func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration) {
 	p := e.stage(src, dst, stage)
-	if imp.LossEvery != p.imp.LossEvery {
-		p.sinceLastLoss = 0
+	if imp.LossEvery != p.impairment.LossEvery {
+		p.packetsSinceLoss = 0
 	}
-	if imp.LossFirst != p.imp.LossFirst {
-		p.firstLosses = 0
+	if imp.LossFirst != p.impairment.LossFirst {
+		p.initialLosses = 0
 	}
-	if imp.Trace != p.imp.Trace {
+	if imp.Trace != p.impairment.Trace {
 		p.trace, _ = imp.parseTrace() // Validate has already checked the trace
 		p.traceIndex = 0
 	}
-	oldRate := p.imp.RateBitsPerSec
-	p.imp = imp
-	e.minHold = 0
+	oldRate := p.impairment.RateBitsPerSec
+	p.impairment = imp
+	e.minDelay = 0
 	for _, q := range e.stages {
-		if q.imp != (Impairment{}) {
-			if hold := q.imp.minHold(); e.minHold == 0 || hold < e.minHold {
-				e.minHold = hold
+		if q.impairment != (Impairment{}) {
+			if hold := q.impairment.minDelay(); e.minDelay == 0 || hold < e.minDelay {
+				e.minDelay = hold
 				if hold == 0 {
 					break
 				}
@@ -150,8 +152,8 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		}
 	}
 	if imp.Partition {
-		p.Dropped += uint64(e.dropHeld(p))
-		p.nextFree = 0
+		p.Dropped += uint64(e.dropQueuedFrames(p))
+		p.rateLimitBusyUntil = 0
 		p.lastDue = 0
 		return
 	}
@@ -166,9 +168,9 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		}
 	}
 	constantDelay := imp.Jitter == 0 && imp.Trace == ""
-	p.nextFree = rescale(p.nextFree)
+	p.rateLimitBusyUntil = rescale(p.rateLimitBusyUntil)
 	p.lastDue = 0
-	e.held.updateStage(p, func(f *Frame) {
+	e.queuedFrames.updateStage(p, func(f *Frame) {
 		dequeueTime := rescale(f.dequeueTime)
 		f.Due += dequeueTime - f.dequeueTime
 		f.dequeueTime = dequeueTime
@@ -179,21 +181,21 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	})
 }
 
-// dropHeld discards the frames that wait in stage p and returns their number.
-func (e *Engine) dropHeld(p *linkStage) (n int) {
-	kept := e.held[:0]
-	for _, f := range e.held {
-		if p.has(&f) {
-			e.heldBytes -= int64(cap(f.Data))
+// dropQueuedFrames discards the frames that wait in stage p and returns their number.
+func (e *Engine) dropQueuedFrames(p *linkStage) (n int) {
+	kept := e.queuedFrames[:0]
+	for _, f := range e.queuedFrames {
+		if p.holdsFrame(&f) {
+			e.queuedBytes -= int64(cap(f.Data))
 			e.pool.put(f.Data)
 			n++
 			continue
 		}
 		kept = append(kept, f)
 	}
-	clear(e.held[len(kept):])
-	e.held = kept
-	e.held.init()
+	clear(e.queuedFrames[len(kept):])
+	e.queuedFrames = kept
+	e.queuedFrames.init()
 	return n
 }
 
@@ -201,10 +203,10 @@ func (e *Engine) dropHeld(p *linkStage) (n int) {
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
 // MinHold returns the shortest delay that any currently impaired link applies, or 0 if no link is impaired.
-func (e *Engine) MinHold() time.Duration { return e.minHold }
+func (e *Engine) MinHold() time.Duration { return e.minDelay }
 
 // Held returns the number of frames in flight.
-func (e *Engine) Held() int { return len(e.held) }
+func (e *Engine) Held() int { return len(e.queuedFrames) }
 
 // Push adds a frame with the given arrival time. It takes ownership of b, which must come from Alloc.
 func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
@@ -220,7 +222,7 @@ func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time
 // rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
 // frame instead.
 func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) bool {
-	reply := icmpTooBig(e.tmp, b, p.imp.TooBig)
+	reply := buildICMPTooBig(e.scratch, b, p.impairment.TooBig)
 	if reply == nil {
 		return false
 	}
@@ -232,7 +234,7 @@ func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) boo
 // enterStage passes a frame to stage p, and splits a GSO packet into segments if the impairment requires it.
 // pendingFilters is the bit mask of the filters whose stages follow.
 func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
-	if p.imp.Partition && (p.imp.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
+	if p.impairment.Partition && (p.impairment.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
 		p.Seen++
 		p.Bytes += uint64(segmentedSize(b))
 		p.Dropped++
@@ -241,13 +243,13 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 	}
 	if b[1] != gsoNone {
 		s, known := parseGSOLayout(b)
-		perPacket := p.imp.actsPerPacket()
+		perPacket := p.impairment.actsPerPacket()
 		// A GSO packet that the rate limit sends within maxBurst is not split, because the offloads of a real link send
 		// such bursts too.
 		const maxBurst = 100 * time.Microsecond
 		if known && (perPacket ||
-			(p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst)) {
-			splitSuperPacket(b, s, e.tmp, func(seg []byte) {
+			(p.impairment.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.impairment.RateBitsPerSec) > maxBurst)) {
+			splitGSOPacket(b, s, e.scratch, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)
 				e.impairPacket(p, pendingFilters, c, arrival)
@@ -267,12 +269,12 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 	size := segmentedSize(b)
 	p.Seen++
 	p.Bytes += uint64(size)
-	if p.drawLoss() {
+	if p.dropsNextPacket() {
 		p.Dropped++
 		e.pool.put(b)
 		return
 	}
-	if p.happens(p.imp.Duplicate) {
+	if p.trueWithProbability(p.impairment.Duplicate) {
 		p.Duplicated++
 		c := e.Alloc(len(b))
 		copy(c, b)
@@ -283,35 +285,35 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 
 // forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
 func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int64, arrival time.Duration) {
-	imp := &p.imp
+	imp := &p.impairment
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
-		start := max(arrival, p.nextFree)
+		start := max(arrival, p.rateLimitBusyUntil)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
 		if backlog+size > imp.queueCapacity() {
 			p.QueueDropped++
 			e.pool.put(b)
 			return
 		}
-		p.nextFree = start + transmitTime(size, imp.RateBitsPerSec)
-		due = p.nextFree
+		p.rateLimitBusyUntil = start + transmitTime(size, imp.RateBitsPerSec)
+		due = p.rateLimitBusyUntil
 	}
 	dequeueTime := due
-	due += p.drawDelay()
-	if p.happens(imp.Reorder) {
+	due += p.nextDelay()
+	if p.trueWithProbability(imp.Reorder) {
 		p.Reordered++
-		due = max(dequeueTime, due-imp.reorderSkip())
+		due = max(dequeueTime, due-imp.skippedDelay())
 	} else if (imp.Jitter == 0 && imp.Trace == "") || imp.Ordered {
 		due = max(due, p.lastDue)
 		p.lastDue = due
 	}
-	if p.happens(imp.Corrupt) {
+	if p.trueWithProbability(imp.Corrupt) {
 		p.Corrupted++
 		finishChecksum(b)
-		bit := p.intN((len(b) - vnetLen - etherLen) * 8)
-		b[vnetLen+etherLen+bit/8] ^= 1 << (bit % 8)
+		bit := p.randomIntN((len(b) - virtioHeaderLen - etherHeaderLen) * 8)
+		b[virtioHeaderLen+etherHeaderLen+bit/8] ^= 1 << (bit % 8)
 	}
-	if e.heldBytes+int64(cap(b)) > e.maxHeldBytes {
+	if e.queuedBytes+int64(cap(b)) > e.maxQueuedBytes {
 		p.Overflowed++
 		e.pool.put(b)
 		return
@@ -320,9 +322,9 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	if held {
 		p.Delayed++
 	}
-	e.heldBytes += int64(cap(b))
+	e.queuedBytes += int64(cap(b))
 	e.seq++
-	e.held.push(Frame{
+	e.queuedFrames.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Held: held,
 		stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
 	})
@@ -334,37 +336,37 @@ func transmitTime(size, bitsPerSec int64) time.Duration {
 }
 
 // dropsNextPacket advances all loss models by one packet, and reports whether any of them drops that packet.
-func (p *linkStage) drawLoss() bool {
+func (p *linkStage) dropsNextPacket() bool {
 	lost := false
-	if p.firstLosses < p.imp.LossFirst {
-		p.firstLosses++
+	if p.initialLosses < p.impairment.LossFirst {
+		p.initialLosses++
 		lost = true
 	}
-	if p.imp.LossEvery > 0 {
-		p.sinceLastLoss++
-		if p.sinceLastLoss >= p.imp.LossEvery {
-			p.sinceLastLoss = 0
+	if p.impairment.LossEvery > 0 {
+		p.packetsSinceLoss++
+		if p.packetsSinceLoss >= p.impairment.LossEvery {
+			p.packetsSinceLoss = 0
 			lost = true
 		}
 	}
-	if g := p.imp.GE; g != (GE{}) {
+	if g := p.impairment.GE; g != (GE{}) {
 		if p.inBadState {
-			p.inBadState = !p.happens(g.ToGood)
+			p.inBadState = !p.trueWithProbability(g.ToGood)
 		} else {
-			p.inBadState = p.happens(g.ToBad)
+			p.inBadState = p.trueWithProbability(g.ToBad)
 		}
 		if p.inBadState {
-			lost = p.happens(g.LossBad) || lost
+			lost = p.trueWithProbability(g.LossBad) || lost
 		} else {
-			lost = p.happens(g.LossGood) || lost
+			lost = p.trueWithProbability(g.LossGood) || lost
 		}
 	}
-	return p.happens(p.imp.Loss) || lost
+	return p.trueWithProbability(p.impairment.Loss) || lost
 }
 
 // nextDelay returns the delay of the next packet, including its jitter and its delay from the trace.
-func (p *linkStage) drawDelay() time.Duration {
-	imp := &p.imp
+func (p *linkStage) nextDelay() time.Duration {
+	imp := &p.impairment
 	recorded := time.Duration(0)
 	if len(p.trace) > 0 {
 		recorded = p.trace[p.traceIndex%len(p.trace)]
@@ -373,10 +375,10 @@ func (p *linkStage) drawDelay() time.Duration {
 	if imp.Jitter == 0 {
 		return imp.Delay + recorded
 	}
-	z := math.Sqrt2 * math.Erfinv(2*p.uniform()-1)
+	z := math.Sqrt2 * math.Erfinv(2*p.randomFraction()-1)
 	if imp.Corr > 0 {
-		z = imp.Corr*p.lastDeviate + math.Sqrt(1-imp.Corr*imp.Corr)*z
-		p.lastDeviate = z
+		z = imp.Corr*p.lastNormalValue + math.Sqrt(1-imp.Corr*imp.Corr)*z
+		p.lastNormalValue = z
 	}
 	var spread float64
 	switch imp.Dist {
@@ -394,29 +396,29 @@ func (p *linkStage) drawDelay() time.Duration {
 
 // randomFraction returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2,
 // because Go does not guarantee that their values stay the same across releases.
-func (p *linkStage) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
+func (p *linkStage) randomFraction() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // trueWithProbability returns true with the given probability. It consumes no random number if the probability is 0, so
 // that a disabled impairment does not change the random sequence of an enabled impairment.
-func (p *linkStage) happens(probability float64) bool {
-	return probability > 0 && p.uniform() < probability
+func (p *linkStage) trueWithProbability(probability float64) bool {
+	return probability > 0 && p.randomFraction() < probability
 }
 
-func (p *linkStage) intN(n int) int { return min(int(p.uniform()*float64(n)), n-1) }
+func (p *linkStage) randomIntN(n int) int { return min(int(p.randomFraction()*float64(n)), n-1) }
 
 // Next returns when the next frame is due.
 func (e *Engine) Next() (due time.Duration, ok bool) {
-	if len(e.held) == 0 {
+	if len(e.queuedFrames) == 0 {
 		return 0, false
 	}
-	return e.held[0].Due, true
+	return e.queuedFrames[0].Due, true
 }
 
 // Pop removes and returns the next frame that is due at now. It returns false if no frame is due.
 func (e *Engine) Pop(now time.Duration) (Frame, bool) {
-	for len(e.held) > 0 && e.held[0].Due <= now {
-		f := e.held.pop()
-		e.heldBytes -= int64(cap(f.Data))
+	for len(e.queuedFrames) > 0 && e.queuedFrames[0].Due <= now {
+		f := e.queuedFrames.pop()
+		e.queuedBytes -= int64(cap(f.Data))
 		if f.pendingFilters == 0 {
 			return f, true
 		}
@@ -433,8 +435,8 @@ func (e *Engine) Alloc(n int) []byte { return e.pool.get(n) }
 func (e *Engine) Free(b []byte) { e.pool.put(b) }
 
 const (
-	tinyFrame  = 256  // buffer size for frames with little or no payload
-	smallFrame = 2048 // buffer size for frames with an MTU of up to 1978 bytes
+	tinyBufferSize  = 256  // buffer size for frames with little or no payload
+	smallBufferSize = 2048 // buffer size for frames with an MTU of up to 1978 bytes
 )
 
 // A bufferPool reuses buffers of three sizes and never releases them, because the link emulator runs without garbage
@@ -444,14 +446,14 @@ type bufferPool struct{ tiny, small, large [][]byte }
 
 func (p *bufferPool) get(n int) []byte {
 	free := &p.tiny
-	size := tinyFrame
+	size := tinyBufferSize
 	switch {
-	case n > smallFrame:
+	case n > smallBufferSize:
 		free = &p.large
-		size = maxFrame
-	case n > tinyFrame:
+		size = maxFrameSize
+	case n > tinyBufferSize:
 		free = &p.small
-		size = smallFrame
+		size = smallBufferSize
 	}
 	if k := len(*free); k > 0 {
 		b := (*free)[k-1]
@@ -463,11 +465,11 @@ func (p *bufferPool) get(n int) []byte {
 
 func (p *bufferPool) put(b []byte) {
 	switch cap(b) {
-	case tinyFrame:
+	case tinyBufferSize:
 		p.tiny = append(p.tiny, b)
-	case smallFrame:
+	case smallBufferSize:
 		p.small = append(p.small, b)
-	case maxFrame:
+	case maxFrameSize:
 		p.large = append(p.large, b)
 	}
 }
@@ -499,11 +501,11 @@ func (q *frameHeap) pop() Frame {
 	a[0] = a[n]
 	a[n] = Frame{}
 	*q = a[:n]
-	(*q).down(0)
+	(*q).siftDown(0)
 	return top
 }
 
-func (q frameHeap) down(i int) {
+func (q frameHeap) siftDown(i int) {
 	for {
 		c := 2*i + 1
 		if c >= len(q) {
@@ -522,7 +524,7 @@ func (q frameHeap) down(i int) {
 
 func (q frameHeap) init() {
 	for i := len(q)/2 - 1; i >= 0; i-- {
-		q.down(i)
+		q.siftDown(i)
 	}
 }
 
@@ -531,7 +533,7 @@ func (q frameHeap) init() {
 func (q frameHeap) updateStage(p *linkStage, f func(*Frame)) {
 	changed := false
 	for i := range q {
-		if p.has(&q[i]) {
+		if p.holdsFrame(&q[i]) {
 			f(&q[i])
 			changed = true
 		}

@@ -11,16 +11,16 @@ import (
 
 const ms = time.Millisecond
 
-// numberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given number.
-func numberedFrame(e *Engine, size, number int) []byte {
-	b := e.Alloc(vnetLen + size)
+// newNumberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given number.
+func newNumberedFrame(e *Engine, size, number int) []byte {
+	b := e.Alloc(virtioHeaderLen + size)
 	clear(b)
-	b[vnetLen+12] = 0x08
-	nativeEndian.PutUint32(b[vnetLen+16:], uint32(number))
+	b[virtioHeaderLen+12] = 0x08
+	nativeEndian.PutUint32(b[virtioHeaderLen+16:], uint32(number))
 	return b
 }
 
-func frameNumber(f Frame) int { return int(nativeEndian.Uint32(f.Data[vnetLen+16:])) }
+func frameNumber(f Frame) int { return int(nativeEndian.Uint32(f.Data[virtioHeaderLen+16:])) }
 
 // sendFrames pushes n frames of size bytes, one every gap from time 0, and returns the frames that the engine emits, in
 // order.
@@ -37,7 +37,7 @@ func sendFrames(e *Engine, n, size int, gap time.Duration) (out []Frame) {
 	for i := range n {
 		at := time.Duration(i) * gap
 		pop(at)
-		e.Push(0, 1, numberedFrame(e, size, i), at)
+		e.Push(0, 1, newNumberedFrame(e, size, i), at)
 	}
 	pop(math.MaxInt64)
 	return out
@@ -58,7 +58,7 @@ func checkBinomial(t *testing.T, what string, got uint64, n, p float64) {
 	}
 }
 
-func TestConstantDelayIsExactAndKeepsOrder(t *testing.T) {
+func TestConstantDelayIsExactAndKeepsFramesInOrder(t *testing.T) {
 	out := sendFrames(newTestEngine(Impairment{Delay: 7 * ms}), 1000, 100, 10*time.Microsecond)
 	if len(out) != 1000 {
 		t.Fatalf("%d of 1000 came out", len(out))
@@ -70,7 +70,7 @@ func TestConstantDelayIsExactAndKeepsOrder(t *testing.T) {
 	}
 }
 
-func TestUnimpairedPairForwardsWithoutDelay(t *testing.T) {
+func TestLinkWithoutFaultsForwardsFramesWithoutDelay(t *testing.T) {
 	for i, f := range sendFrames(newTestEngine(Impairment{}), 10, 100, 1) {
 		if frameNumber(f) != i || f.Due != f.Arrival || f.Held {
 			t.Errorf("frame %d: %+v", i, f)
@@ -78,7 +78,7 @@ func TestUnimpairedPairForwardsWithoutDelay(t *testing.T) {
 	}
 }
 
-func TestRandomImpairmentsMatchTheirProbability(t *testing.T) {
+func TestRandomPacketFaultsOccurWithRequestedProbability(t *testing.T) {
 	const n = 100_000
 	for _, tt := range []struct {
 		name  string
@@ -106,7 +106,7 @@ func TestRandomImpairmentsMatchTheirProbability(t *testing.T) {
 
 // TestGilbertElliottModelDropsPacketsInBursts checks the mean loss rate and the mean burst length. The mean burst
 // length is 1/ToGood, because the bad state drops every packet.
-func TestGilbertElliottLosesInBursts(t *testing.T) {
+func TestGilbertElliottModelDropsPacketsInBursts(t *testing.T) {
 	const n = 200_000
 	g := GE{ToBad: 0.02, ToGood: 0.25, LossBad: 1}
 	out := sendFrames(newTestEngine(Impairment{GE: g}), n, 60, time.Microsecond)
@@ -128,7 +128,7 @@ func TestGilbertElliottLosesInBursts(t *testing.T) {
 	}
 }
 
-func TestLossEveryAndLossFirstDropTheExactPackets(t *testing.T) {
+func TestDeterministicLossDropsExactlyEveryNthOrFirstNPackets(t *testing.T) {
 	for _, tt := range []struct {
 		imp  Impairment
 		lost []int // the numbers of the lost packets among the first 12
@@ -162,7 +162,7 @@ func TestLossEveryAndLossFirstDropTheExactPackets(t *testing.T) {
 	}
 }
 
-func TestTraceDelaysAreReplayedInOrder(t *testing.T) {
+func TestRecordedDelaysAreAppliedToPacketsInOrder(t *testing.T) {
 	trace := []time.Duration{5 * ms, 20 * ms, 0, 1 * ms}
 	imp := Impairment{Trace: MakeTrace(trace), Delay: 2 * ms}
 	if err := imp.Validate(); err != nil {
@@ -238,7 +238,7 @@ func TestJitterHasRequestedAutocorrelation(t *testing.T) {
 	}
 }
 
-func TestJitterReordersUnlessOrdered(t *testing.T) {
+func TestJitterReordersFramesUnlessOrderingIsRequested(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Ordered: ordered}), 1000, 60,
 			100*time.Microsecond)
@@ -249,7 +249,7 @@ func TestJitterReordersUnlessOrdered(t *testing.T) {
 	}
 }
 
-func TestRateLimitSpacesFramesExactly(t *testing.T) {
+func TestRateLimitSpacesFramesByTheirTransmitTime(t *testing.T) {
 	const n, size = 1000, 1250 // one frame takes 1 ms at 10 Mbit/s
 	e := newTestEngine(Impairment{RateBitsPerSec: 10e6, QueueBytes: 10 * size})
 	out := sendFrames(e, n, size, ms/2) // send at twice the rate limit
@@ -271,11 +271,11 @@ func TestRateLimitSpacesFramesExactly(t *testing.T) {
 func TestPartitionDropsNewAndInFlightFrames(t *testing.T) {
 	e := newTestEngine(Impairment{Delay: time.Second})
 	for i := range 10 {
-		e.Push(0, 1, numberedFrame(e, 60, i), 0)
-		e.Push(1, 0, numberedFrame(e, 60, i), 0)
+		e.Push(0, 1, newNumberedFrame(e, 60, i), 0)
+		e.Push(1, 0, newNumberedFrame(e, 60, i), 0)
 	}
 	e.Set(0, 1, Impairment{Partition: true}, ms)
-	e.Push(0, 1, numberedFrame(e, 60, 11), ms)
+	e.Push(0, 1, newNumberedFrame(e, 60, 11), ms)
 	n := 0
 	for {
 		f, ok := e.Pop(time.Minute)
@@ -307,11 +307,11 @@ func TestChangingTheDelayNeverReordersFrames(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(Impairment{Delay: 100 * ms})
 			for i := range 50 {
-				e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i)*ms)
+				e.Push(0, 1, newNumberedFrame(e, 60, i), time.Duration(i)*ms)
 			}
 			e.Set(0, 1, tt.to, 50*ms)
 			for i := 50; i < 100; i++ {
-				e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i)*ms)
+				e.Push(0, 1, newNumberedFrame(e, 60, i), time.Duration(i)*ms)
 			}
 			for i := range 100 {
 				f, ok := e.Pop(math.MaxInt64)
@@ -344,7 +344,7 @@ func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(at(1e6))
 			for i := range 100 {
-				e.Push(0, 1, numberedFrame(e, size, i), 0)
+				e.Push(0, 1, newNumberedFrame(e, size, i), 0)
 			}
 			for i := range 49 { // the frames that are due before the change at 500 ms
 				if f, ok := e.Pop(500 * ms); !ok || frameNumber(f) != i || f.Due != time.Duration(i+1)*10*ms+5*ms {
@@ -352,7 +352,7 @@ func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 				}
 			}
 			e.Set(0, 1, tt.to, 500*ms)
-			e.Push(0, 1, numberedFrame(e, size, 100), 500*ms)
+			e.Push(0, 1, newNumberedFrame(e, size, 100), 500*ms)
 			var due time.Duration
 			for i := 49; i <= 100; i++ {
 				f, ok := e.Pop(math.MaxInt64)
@@ -370,43 +370,43 @@ func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 
 func TestReorderedPacketSkipsOnlyTheDelayOfItsOwnFault(t *testing.T) {
 	for _, tt := range []struct {
-		name   string
-		imp    Impairment
-		passed time.Duration // expected delay of a reordered packet
+		name       string
+		imp        Impairment
+		overtaking time.Duration // expected delay of a reordered packet
 	}{
 		{"alone", Impairment{Delay: 5 * ms, Reorder: 0.25}, 0},
 		{"on a slow link", Compose(Impairment{Delay: 5 * ms, Reorder: 0.25}, Impairment{Delay: 20 * ms}), 20 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(tt.imp)
-			passed := 0
+			overtaking := 0
 			for _, f := range sendFrames(e, 20_000, 60, time.Millisecond) {
 				switch f.Due - f.Arrival {
-				case tt.passed:
-					passed++
+				case tt.overtaking:
+					overtaking++
 				case tt.imp.Delay:
 				default:
 					t.Fatalf("frame %d was held for %v", frameNumber(f), f.Due-f.Arrival)
 				}
 			}
-			if c := e.Counters(0, 1); uint64(passed) != c.Reordered {
-				t.Errorf("%d passed, counters %+v", passed, c)
+			if c := e.Counters(0, 1); uint64(overtaking) != c.Reordered {
+				t.Errorf("%d passed, counters %+v", overtaking, c)
 			}
-			checkBinomial(t, "overtaking", uint64(passed), 20_000, 0.25)
+			checkBinomial(t, "overtaking", uint64(overtaking), 20_000, 0.25)
 		})
 	}
 }
 
-func TestPacketOutcomesDependOnSeedButNotOnOtherPairs(t *testing.T) {
+func TestPacketOutcomesDependOnSeedButNotOnTrafficOfOtherLinks(t *testing.T) {
 	run := func(seed uint64, other bool) (outcomes []string) {
 		e := New(seed, 1<<30)
 		imp := Impairment{Delay: 5 * ms, Jitter: ms, Loss: 0.1, Duplicate: 0.1, Reorder: 0.1, Corrupt: 0.1}
 		e.Set(0, 1, imp, 0)
 		e.Set(1, 0, imp, 0)
 		for i := range 300 {
-			e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i))
+			e.Push(0, 1, newNumberedFrame(e, 60, i), time.Duration(i))
 			if other {
-				e.Push(1, 0, numberedFrame(e, 60, i), time.Duration(i))
+				e.Push(1, 0, newNumberedFrame(e, 60, i), time.Duration(i))
 			}
 		}
 		for {
@@ -428,11 +428,11 @@ func TestPacketOutcomesDependOnSeedButNotOnOtherPairs(t *testing.T) {
 }
 
 func TestEngineDropsFramesBeyondItsBufferLimit(t *testing.T) {
-	for _, tt := range []struct{ room, packet int }{{tinyFrame, 60}, {smallFrame, 1000}} {
+	for _, tt := range []struct{ room, packet int }{{tinyBufferSize, 60}, {smallBufferSize, 1000}} {
 		e := New(1, int64(10*tt.room))
 		e.Set(0, 1, Impairment{Delay: time.Hour}, 0)
 		for i := range 25 {
-			e.Push(0, 1, numberedFrame(e, tt.packet, i), 0)
+			e.Push(0, 1, newNumberedFrame(e, tt.packet, i), 0)
 		}
 		if c := e.Counters(0, 1); e.Held() != 10 || c.Overflowed != 15 {
 			t.Errorf("%d held, counters %+v; want 10 held and 15 overflowed", e.Held(), c)
@@ -441,19 +441,19 @@ func TestEngineDropsFramesBeyondItsBufferLimit(t *testing.T) {
 		if f, ok := e.Pop(0); !ok || frameNumber(f) != 0 {
 			t.Error("the first frame does not come out")
 		}
-		e.Push(0, 1, numberedFrame(e, tt.packet, 99), 0)
+		e.Push(0, 1, newNumberedFrame(e, tt.packet, 99), 0)
 		if e.Held() != 10 {
 			t.Errorf("%d held; want room for one again", e.Held())
 		}
 	}
 }
 
-func TestSteadyTrafficDoesNotAllocate(t *testing.T) {
+func TestForwardingFramesDoesNotAllocateAfterWarmUp(t *testing.T) {
 	e := newTestEngine(Impairment{Delay: ms, Jitter: ms / 2, Loss: 0.1, Duplicate: 0.1, Corrupt: 0.1, RateBitsPerSec: 1e9})
 	now := time.Duration(0)
 	step := func() {
 		now += 10 * time.Microsecond
-		e.Push(0, 1, numberedFrame(e, 1000, 1), now)
+		e.Push(0, 1, newNumberedFrame(e, 1000, 1), now)
 		for {
 			f, ok := e.Pop(now)
 			if !ok {
@@ -470,7 +470,7 @@ func TestSteadyTrafficDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestCompose(t *testing.T) {
+func TestComposeCombinesSeveralFaultsOfOneLink(t *testing.T) {
 	burst, rare := GE{ToBad: 0.1, ToGood: 0.1, LossBad: 1}, GE{ToBad: 0.1, ToGood: 0.9, LossBad: 1}
 	for _, tt := range []struct {
 		name string
@@ -534,7 +534,7 @@ func BenchmarkEngineDelay(b *testing.B) {
 	now := time.Duration(0)
 	for b.Loop() {
 		now += time.Microsecond
-		e.Push(0, 1, numberedFrame(e, 100, 1), now)
+		e.Push(0, 1, newNumberedFrame(e, 100, 1), now)
 		if f, ok := e.Pop(now); ok {
 			e.Free(f.Data)
 		}

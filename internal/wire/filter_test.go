@@ -10,7 +10,7 @@ import (
 // which the frames leave, in milliseconds.
 func departureTimes(e *Engine, masks []uint8, change func()) (due []int64) {
 	for _, mask := range masks {
-		e.PushMatched(0, 1, mask, e.Alloc(vnetLen+1000), 0)
+		e.PushMatched(0, 1, mask, e.Alloc(virtioHeaderLen+1000), 0)
 	}
 	change()
 	for f, ok := e.Pop(time.Minute); ok; f, ok = e.Pop(time.Minute) {
@@ -19,7 +19,7 @@ func departureTimes(e *Engine, masks []uint8, change func()) (due []int64) {
 	return due
 }
 
-func TestFilteredFramesShareTheQueueOfTheirLink(t *testing.T) {
+func TestFramesMatchingDifferentFiltersShareOneRateLimitQueue(t *testing.T) {
 	e := New(1, 1<<20)
 	e.Set(0, 1, Impairment{RateBitsPerSec: 8e6}, 0)
 	e.SetStage(0, 1, 1, Impairment{Delay: 10 * time.Millisecond}, 0)

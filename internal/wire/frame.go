@@ -8,10 +8,10 @@ import (
 // A frame, as read from and written to a TAP device with IFF_VNET_HDR, is a virtio-net header in native byte order
 // followed by an Ethernet frame (Virtual I/O Device 1.2, section 5.1.6).
 const (
-	vnetLen  = 10
-	etherLen = 14
+	virtioHeaderLen = 10
+	etherHeaderLen  = 14
 	// maxFrameSize is the size of the largest frame in bytes: a TCP GSO packet of 64 KiB and its headers.
-	maxFrame = vnetLen + etherLen + 64<<10 + 64
+	maxFrameSize = virtioHeaderLen + etherHeaderLen + 64<<10 + 64
 
 	// maxSegments limits the number of segments into which a GSO packet is split. The kernel's own limit is 64 KiB
 	// divided into segments of 48 bytes.
@@ -30,14 +30,14 @@ var nativeEndian = binary.NativeEndian
 // filters, one unused byte, and the frame's arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
 
 // markFilterOffset is the offset in a frame of the byte that holds the bit mask of the matched filters.
-const markFilterOffset = vnetLen + 2
+const markFilterOffset = virtioHeaderLen + 2
 
 // readMark returns the ports and the arrival time of a frame. ok is false if the frame has no valid mark.
 func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
-	if len(b) < vnetLen+etherLen {
+	if len(b) < virtioHeaderLen+etherHeaderLen {
 		return 0, 0, 0, false
 	}
-	m := b[vnetLen:]
+	m := b[virtioHeaderLen:]
 	dst = int(m[0]) - 1
 	src = int(m[1]) - 1
 	arrival = time.Duration(nativeEndian.Uint64(m[4:12]))
@@ -46,7 +46,7 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 
 // restoreMAC replaces the mark with the MAC addresses of the two ports.
 func restoreMAC(b []byte, src, dst int) {
-	m := b[vnetLen:]
+	m := b[virtioHeaderLen:]
 	m[0] = 0x02
 	m[1] = 'b'
 	m[2] = 'o'
@@ -78,7 +78,7 @@ func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	if kind == gsoNone || b[0]&needsCsum == 0 {
 		return s, false
 	}
-	p := b[vnetLen:]
+	p := b[virtioHeaderLen:]
 	s.segmentSize, s.transportOffset = int(nativeEndian.Uint16(b[4:])), int(nativeEndian.Uint16(b[6:]))
 	switch binary.BigEndian.Uint16(p[12:]) {
 	case 0x0800:
@@ -87,8 +87,8 @@ func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	default:
 		return s, false
 	}
-	if s.segmentSize == 0 || s.transportOffset < etherLen+20 || s.transportOffset+8 > len(p) ||
-		(s.v6 && s.transportOffset < etherLen+40) {
+	if s.segmentSize == 0 || s.transportOffset < etherHeaderLen+20 || s.transportOffset+8 > len(p) ||
+		(s.v6 && s.transportOffset < etherHeaderLen+40) {
 		return s, false
 	}
 	switch kind {
@@ -113,7 +113,7 @@ func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 // segmentedSize returns the number of bytes that b takes on a network without offloads, where each segment has its own
 // headers.
 func segmentedSize(b []byte) int64 {
-	n := len(b) - vnetLen
+	n := len(b) - virtioHeaderLen
 	if b[1] == gsoNone {
 		return int64(n)
 	}
@@ -126,27 +126,27 @@ func segmentedSize(b []byte) int64 {
 // splitGSOPacket builds each segment of a GSO packet in buf and calls emit with it. It segments as the kernel does (see
 // RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it holds
 // only the sum of the segment's pseudo-header.
-func splitSuperPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
-	p := b[vnetLen:]
+func splitGSOPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
+	p := b[virtioHeaderLen:]
 	payload := p[s.headerLen:]
 	transportLen := s.headerLen - s.transportOffset
 	for i := range s.segments {
 		n := min(s.segmentSize, len(payload))
 		last := i == s.segments-1
-		o := buf[:vnetLen+s.headerLen+n]
-		clear(o[:vnetLen])
-		copy(o[vnetLen:], p[:s.headerLen])
-		copy(o[vnetLen+s.headerLen:], payload[:n])
+		o := buf[:virtioHeaderLen+s.headerLen+n]
+		clear(o[:virtioHeaderLen])
+		copy(o[virtioHeaderLen:], p[:s.headerLen])
+		copy(o[virtioHeaderLen+s.headerLen:], payload[:n])
 		payload = payload[n:]
 
-		q := o[vnetLen:]
+		q := o[virtioHeaderLen:]
 		var pseudo uint64
 		if s.v6 {
-			binary.BigEndian.PutUint16(q[etherLen+4:], uint16(s.headerLen-etherLen-40+n))
-			pseudo = checksumAdd(q[etherLen+8:etherLen+40], 0)
+			binary.BigEndian.PutUint16(q[etherHeaderLen+4:], uint16(s.headerLen-etherHeaderLen-40+n))
+			pseudo = checksumAdd(q[etherHeaderLen+8:etherHeaderLen+40], 0)
 		} else {
-			ip := q[etherLen:s.transportOffset]
-			binary.BigEndian.PutUint16(ip[2:], uint16(s.headerLen-etherLen+n))
+			ip := q[etherHeaderLen:s.transportOffset]
+			binary.BigEndian.PutUint16(ip[2:], uint16(s.headerLen-etherHeaderLen+n))
 			binary.BigEndian.PutUint16(ip[4:], binary.BigEndian.Uint16(ip[4:])+uint16(i))
 			ip[10] = 0
 			ip[11] = 0
@@ -184,7 +184,7 @@ func splitSuperPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
 func finishChecksum(b []byte) {
 	if b[0]&needsCsum != 0 {
 		start, off := int(nativeEndian.Uint16(b[6:])), int(nativeEndian.Uint16(b[8:]))
-		p := b[vnetLen:]
+		p := b[virtioHeaderLen:]
 		if start+off+2 <= len(p) {
 			c := ^checksumFold(checksumAdd(p[start:], 0))
 			if c == 0 {
@@ -193,7 +193,7 @@ func finishChecksum(b []byte) {
 			binary.BigEndian.PutUint16(p[start+off:], c)
 		}
 	}
-	clear(b[:vnetLen])
+	clear(b[:virtioHeaderLen])
 }
 
 // checksumAdd adds the 16-bit words of b to the running Internet checksum s (RFC 1071).

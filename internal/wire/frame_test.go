@@ -8,7 +8,7 @@ import (
 )
 
 // newGSOPacket builds a GSO packet with a partial checksum, as it would be read from a TAP device.
-func superPacket(tcp, v6 bool, payload, size int) []byte {
+func newGSOPacket(tcp, v6 bool, payload, size int) []byte {
 	ip := 20
 	if v6 {
 		ip = 40
@@ -17,12 +17,12 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 	if tcp {
 		header = 32 // a TCP header with options
 	}
-	b := make([]byte, vnetLen+etherLen+ip+header+payload)
-	p := b[vnetLen:]
+	b := make([]byte, virtioHeaderLen+etherHeaderLen+ip+header+payload)
+	p := b[virtioHeaderLen:]
 	b[0] = needsCsum
 	nativeEndian.PutUint16(b[4:], uint16(size))
-	nativeEndian.PutUint16(b[6:], uint16(etherLen+ip))
-	h, t := p[etherLen:etherLen+ip], p[etherLen+ip:]
+	nativeEndian.PutUint16(b[6:], uint16(etherHeaderLen+ip))
+	h, t := p[etherHeaderLen:etherHeaderLen+ip], p[etherHeaderLen+ip:]
 	proto := byte(17)
 	if tcp {
 		proto = 6
@@ -56,26 +56,26 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 // verifyFrame checks a frame's lengths and checksums as a receiver would, and returns its payload.
 func verifyFrame(t *testing.T, b []byte) (payload []byte) {
 	t.Helper()
-	p := b[vnetLen:]
+	p := b[virtioHeaderLen:]
 	var pseudo uint64
 	ip, proto := 20, byte(0)
 	if binary.BigEndian.Uint16(p[12:]) == 0x86dd {
-		ip, proto = 40, p[etherLen+6]
-		pseudo = checksumAdd(p[etherLen+8:etherLen+40], 0)
-		if got, want := int(binary.BigEndian.Uint16(p[etherLen+4:])), len(p)-etherLen-40; got != want {
+		ip, proto = 40, p[etherHeaderLen+6]
+		pseudo = checksumAdd(p[etherHeaderLen+8:etherHeaderLen+40], 0)
+		if got, want := int(binary.BigEndian.Uint16(p[etherHeaderLen+4:])), len(p)-etherHeaderLen-40; got != want {
 			t.Errorf("IPv6 length = %d, want %d", got, want)
 		}
 	} else {
-		h := p[etherLen : etherLen+20]
+		h := p[etherHeaderLen : etherHeaderLen+20]
 		proto, pseudo = h[9], checksumAdd(h[12:20], 0)
 		if checksumFold(checksumAdd(h, 0)) != 0xffff {
 			t.Error("IPv4 checksum is wrong")
 		}
-		if got, want := int(binary.BigEndian.Uint16(h[2:])), len(p)-etherLen; got != want {
+		if got, want := int(binary.BigEndian.Uint16(h[2:])), len(p)-etherHeaderLen; got != want {
 			t.Errorf("IPv4 length = %d, want %d", got, want)
 		}
 	}
-	l4 := p[etherLen+ip:]
+	l4 := p[etherHeaderLen+ip:]
 	if checksumFold(checksumAdd(l4, pseudo+uint64(proto)+uint64(len(l4)))) != 0xffff {
 		t.Error("transport checksum is wrong")
 	}
@@ -88,12 +88,12 @@ func verifyFrame(t *testing.T, b []byte) (payload []byte) {
 	return l4[8:]
 }
 
-func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
+func TestSplitGSOPacketProducesValidSegments(t *testing.T) {
 	for _, tcp := range []bool{true, false} {
 		for _, v6 := range []bool{true, false} {
 			for _, payload := range []int{1, 1000, 1001, 2000, 65000} {
 				t.Run(fmt.Sprintf("tcp %v v6 %v %d bytes", tcp, v6, payload), func(t *testing.T) {
-					b := superPacket(tcp, v6, payload, 1000)
+					b := newGSOPacket(tcp, v6, payload, 1000)
 					s, ok := parseGSOLayout(b)
 					if !ok || s.segments != (payload+999)/1000 {
 						t.Fatalf("superOf = %+v, %v", s, ok)
@@ -103,11 +103,11 @@ func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
 					}
 					var all []byte
 					i := 0
-					splitSuperPacket(b, s, make([]byte, maxFrame), func(seg []byte) {
+					splitGSOPacket(b, s, make([]byte, maxFrameSize), func(seg []byte) {
 						c := bytes.Clone(seg)
 						finishChecksum(c)
 						all = append(all, verifyFrame(t, c)...)
-						l4 := c[vnetLen+s.transportOffset:]
+						l4 := c[virtioHeaderLen+s.transportOffset:]
 						last := i == s.segments-1
 						if tcp {
 							if got, want := binary.BigEndian.Uint32(l4[4:]), 0xfffffff0+uint32(i*1000); got != want {
@@ -125,14 +125,14 @@ func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
 							}
 						}
 						if !v6 {
-							if got, want := binary.BigEndian.Uint16(c[vnetLen+etherLen+4:]), uint16(0xfffe+
+							if got, want := binary.BigEndian.Uint16(c[virtioHeaderLen+etherHeaderLen+4:]), uint16(0xfffe+
 								i); got != want {
 								t.Errorf("segment %d: ID %x, want %x", i, got, want)
 							}
 						}
 						i++
 					})
-					if want := b[vnetLen+s.headerLen:]; !bytes.Equal(all, want) {
+					if want := b[virtioHeaderLen+s.headerLen:]; !bytes.Equal(all, want) {
 						t.Errorf("payload came out changed: %d bytes of %d", len(all), len(want))
 					}
 				})
@@ -141,7 +141,7 @@ func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
 	}
 }
 
-func TestSuperPacketsAreSplitOnlyForPerPacketImpairments(t *testing.T) {
+func TestGSOPacketsAreSplitOnlyIfTheFaultActsOnSinglePackets(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		imp  Impairment
@@ -156,7 +156,7 @@ func TestSuperPacketsAreSplitOnlyForPerPacketImpairments(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(tt.imp)
-			b := superPacket(true, false, 10_000, 1000)
+			b := newGSOPacket(true, false, 10_000, 1000)
 			c := e.Alloc(len(b))
 			copy(c, b)
 			e.Push(0, 1, c, 0)
@@ -172,11 +172,11 @@ func TestSuperPacketsAreSplitOnlyForPerPacketImpairments(t *testing.T) {
 
 // FuzzFrame feeds the engine malformed frames, and checks that it neither crashes nor leaks a buffer.
 func FuzzFrame(f *testing.F) {
-	f.Add(superPacket(true, false, 3000, 1000))
-	f.Add(superPacket(false, true, 3000, 1000))
-	f.Add(make([]byte, vnetLen+etherLen))
+	f.Add(newGSOPacket(true, false, 3000, 1000))
+	f.Add(newGSOPacket(false, true, 3000, 1000))
+	f.Add(make([]byte, virtioHeaderLen+etherHeaderLen))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if len(raw) < vnetLen+etherLen+1 || len(raw) > maxFrame { // a TAP device never delivers frames of these sizes
+		if len(raw) < virtioHeaderLen+etherHeaderLen+1 || len(raw) > maxFrameSize { // a TAP device never delivers frames of these sizes
 			return
 		}
 		e := newTestEngine(Impairment{Delay: ms, Corrupt: 1, Duplicate: 0.5})
@@ -192,8 +192,8 @@ func FuzzFrame(f *testing.F) {
 			n++
 			e.Free(g.Data)
 		}
-		if c := e.Counters(0, 1); e.heldBytes != 0 || uint64(n) != c.Seen+c.Duplicated {
-			t.Errorf("%d bytes are lost; %d frames of %+v came out", e.heldBytes, n, c)
+		if c := e.Counters(0, 1); e.queuedBytes != 0 || uint64(n) != c.Seen+c.Duplicated {
+			t.Errorf("%d bytes are lost; %d frames of %+v came out", e.queuedBytes, n, c)
 		}
 	})
 }

@@ -2,40 +2,40 @@ package wire
 
 import "encoding/binary"
 
-// icmpTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU (RFC
+// buildICMPTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU (RFC
 // 1191, RFC 4443 section 3.2). The caller must set the MAC addresses. It returns nil if the router would fragment the
 // packet instead.
-func icmpTooBig(buf, b []byte, mtu int) []byte {
+func buildICMPTooBig(buf, b []byte, mtu int) []byte {
 	const (
-		link         = vnetLen + etherLen
-		quoted       = 128 // how many bytes of the rejected packet the reply includes
+		ipOffset     = virtioHeaderLen + etherHeaderLen
+		quotedLen    = 128 // how many bytes of the rejected packet the reply includes
 		dontFragment = 0x40
 		icmp4, icmp6 = 1, 58
 		hops         = 64
 	)
-	if len(b) < link+quoted {
+	if len(b) < ipOffset+quotedLen {
 		return nil
 	}
-	ip := b[link : link+quoted]
-	o := append(buf[:0], b[:link]...)
-	clear(o[:vnetLen])
+	ip := b[ipOffset : ipOffset+quotedLen]
+	o := append(buf[:0], b[:ipOffset]...)
+	clear(o[:virtioHeaderLen])
 	var pseudo uint64
 	switch {
 	case ip[0]>>4 == 6:
-		o = append(o, 0x60, 0, 0, 0, 0, 8+quoted, icmp6, hops)
+		o = append(o, 0x60, 0, 0, 0, 0, 8+quotedLen, icmp6, hops)
 		o = append(append(o, ip[24:40]...), ip[8:24]...)
-		pseudo = checksumAdd(ip[8:40], icmp6+8+quoted)
+		pseudo = checksumAdd(ip[8:40], icmp6+8+quotedLen)
 		o = append(o, 2, 0) // ICMPv6 type and code for "packet too big"
 	case ip[6]&dontFragment != 0:
-		o = append(o, 0x45, 0, 0, 20+8+quoted, 0, 0, 0, 0, hops, icmp4, 0, 0)
+		o = append(o, 0x45, 0, 0, 20+8+quotedLen, 0, 0, 0, 0, hops, icmp4, 0, 0)
 		o = append(append(o, ip[16:20]...), ip[12:16]...)
-		binary.BigEndian.PutUint16(o[link+10:], ^checksumFold(checksumAdd(o[link:], 0)))
+		binary.BigEndian.PutUint16(o[ipOffset+10:], ^checksumFold(checksumAdd(o[ipOffset:], 0)))
 		o = append(o, 3, 4) // ICMP type and code for "destination unreachable, fragmentation needed"
 	default:
 		return nil
 	}
 	o = append(append(o, 0, 0, 0, 0, byte(mtu>>8), byte(mtu)), ip...)
-	message := o[len(o)-quoted-8:]
+	message := o[len(o)-quotedLen-8:]
 	binary.BigEndian.PutUint16(message[2:], ^checksumFold(checksumAdd(message, pseudo)))
 	return o
 }

@@ -94,14 +94,14 @@ func (i Impairment) actsPerPacket() bool {
 		i.Reorder > 0 || i.Corrupt > 0 || i.Jitter > 0
 }
 
-// minHold returns a lower bound for the delay of any frame that is not dropped.
-func (i Impairment) minHold() time.Duration {
+// minDelay returns a lower bound for the delay of any frame that is not dropped.
+func (i Impairment) minDelay() time.Duration {
 	switch {
 	case i.Reorder > 0:
 		return max(0, Impairment{
 			Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist,
 			Trace: i.Trace,
-		}.minHold()-i.reorderSkip())
+		}.minDelay()-i.skippedDelay())
 	case i.Trace != "", i.Jitter > 0 && i.Dist == Normal:
 		return 0
 	case i.Jitter > 0:
@@ -113,7 +113,7 @@ func (i Impairment) minHold() time.Duration {
 
 // skippedDelay returns how much of its delay a reordered packet skips. If Ahead is not set, the result exceeds any
 // delay.
-func (i Impairment) reorderSkip() time.Duration {
+func (i Impairment) skippedDelay() time.Duration {
 	if i.Ahead > 0 {
 		return i.Ahead
 	}
@@ -121,7 +121,7 @@ func (i Impairment) reorderSkip() time.Duration {
 }
 
 // Skipped returns the largest delay that a reordered packet skips.
-func (i Impairment) Skipped() time.Duration { return i.reorderSkip() }
+func (i Impairment) Skipped() time.Duration { return i.skippedDelay() }
 
 // Recorded returns the delays in Trace, or nil if Trace is empty or invalid.
 func (i Impairment) Recorded() []time.Duration {
@@ -188,12 +188,12 @@ func (i Impairment) Validate() error {
 			errs = append(errs, fmt.Errorf("%s: %v is not in 0..1", p.name, p.value))
 		}
 	}
-	const longest = time.Hour
-	if i.Delay < 0 || i.Delay > longest {
-		errs = append(errs, fmt.Errorf("delay: %v is not in 0..%v", i.Delay, longest))
+	const maxDelay = time.Hour
+	if i.Delay < 0 || i.Delay > maxDelay {
+		errs = append(errs, fmt.Errorf("delay: %v is not in 0..%v", i.Delay, maxDelay))
 	}
-	if i.Jitter < 0 || i.Jitter > longest {
-		errs = append(errs, fmt.Errorf("jitter: %v is not in 0..%v", i.Jitter, longest))
+	if i.Jitter < 0 || i.Jitter > maxDelay {
+		errs = append(errs, fmt.Errorf("jitter: %v is not in 0..%v", i.Jitter, maxDelay))
 	}
 	switch i.Dist {
 	case "", Uniform, Normal, Pareto:

@@ -26,21 +26,21 @@ import (
 const (
 	controlFD, tapFD = 3, 4
 
-	holdLimit   = 256 << 20 // limit on the bytes of frames in flight; further frames are dropped and counted
-	memoryLimit = 512 << 20 // heap size at which the garbage collector runs, as a last resort
+	maxBytesInFlight = 256 << 20 // limit on the bytes of frames in flight; further frames are dropped and counted
+	memoryLimit      = 512 << 20 // heap size at which the garbage collector runs, as a last resort
 
 	realTimePriority = 20 // SCHED_FIFO priority of the threads; any real-time priority would do
 	// realTimeCPULimit is how long a real-time thread may run without sleeping before the kernel kills it. The loop
 	// avoids that by sleeping for forcedSleep whenever it has been busy for maxBusyTime.
-	cpuLimit    = time.Second
-	busyLimit   = 200 * time.Millisecond
-	forcedSleep = 50 * time.Microsecond
+	realTimeCPULimit = time.Second
+	maxBusyTime      = 200 * time.Millisecond
+	forcedSleep      = 50 * time.Microsecond
 
 	// Sleeps end late, by an amount that the loop estimates. The loop wakes up early by that amount, at most
 	// maxEarlyWake, and busy-waits for the rest. Busy-waiting takes at most 1/spinBudgetDivisor of the time.
-	maxEarlyWake  = 100 * time.Microsecond
-	spinShare     = 20
-	maxSpinBudget = 10 * time.Millisecond // upper limit on the busy-wait time that the loop can save up
+	maxEarlyWake      = 100 * time.Microsecond
+	spinBudgetDivisor = 20
+	maxSpinBudget     = 10 * time.Millisecond // upper limit on the busy-wait time that the loop can save up
 
 	// The Go scheduler preempts a goroutine every 10 ms, which could happen just when the loop wakes up to send. The
 	// loop therefore yields every yieldInterval, when no frame is due for at least yieldMargin.
@@ -55,7 +55,7 @@ const (
 	// then keeps reading before it writes, so that frames that are due together are written together.
 	backlogLateness = 50 * time.Microsecond
 
-	idleAfter = 50 * time.Millisecond // the loop counts as idle after this long without a frame
+	idleTimeout = 50 * time.Millisecond // the loop counts as idle after this long without a frame
 
 	maxStalls    = 1000
 	maxReadBatch = 64 // limit on the frames that are read before the loop checks its timer and requests
@@ -91,7 +91,7 @@ func serve(args []string) error {
 		return fmt.Errorf("open control socket: %w", err)
 	}
 	defer conn.Close()
-	l, err := newLoop(*seed)
+	l, err := newForwardingLoop(*seed)
 	if err != nil {
 		return err
 	}
@@ -109,42 +109,42 @@ func serve(args []string) error {
 
 // A forwardingLoop moves frames between the TAP device and the engine. Only the goroutine that calls run uses its
 // fields, except for the request and reply channels, wakeFD and schedClass.
-type loop struct {
+type forwardingLoop struct {
 	engine          *Engine
 	clock           clock.Clock
 	epoll           int // epoll set of timerFD, wakeFD and the TAP device
 	epollWithoutTAP int // epoll set of only timerFD and wakeFD; see readBatchInterval
 	timerFD, wakeFD int // a timerfd for the next due frame, and an eventfd that signals a request
 
-	requests chan request
-	replies  chan reply
-	sched    Sched // the current scheduling class; used only by serveRequests
+	requests   chan request
+	replies    chan reply
+	schedClass Sched // the current scheduling class; used only by serveRequests
 
-	scratch           []byte
-	train             []Frame       // the frames that are being written to the TAP device together
-	mergeBuf          []byte        // buffer in which writeBatch is merged into one GSO packet
-	maxTrainLen       int           // largest number of frames that this kernel accepts in one write
-	timerDeadline     time.Duration // when the timer fires, or 0 if it is not armed
-	earlyWake         time.Duration // estimate of how late a sleep ends
-	spinBudget        time.Duration // remaining time that may be spent busy-waiting
-	lastRefill        time.Duration // when spinBudget was last refilled
-	lastSleep         time.Duration // when the thread last blocked in the kernel
-	readSinceSleep    bool          // whether a frame has been read since the last sleep
-	lastYield         time.Duration // when the loop last yielded to the Go scheduler
-	start             time.Duration
-	lateness, transit *hdrhistogram.Histogram
-	stats             Stats // holds only the counters and the list of stalls; the rest is computed on request
+	scratch                []byte
+	writeBatch             []Frame       // the frames that are being written to the TAP device together
+	mergeBuf               []byte        // buffer in which writeBatch is merged into one GSO packet
+	maxWriteBatchLen       int           // largest number of frames that this kernel accepts in one write
+	timerDeadline          time.Duration // when the timer fires, or 0 if it is not armed
+	earlyWake              time.Duration // estimate of how late a sleep ends
+	spinBudget             time.Duration // remaining time that may be spent busy-waiting
+	lastSpinRefill         time.Duration // when spinBudget was last refilled
+	lastSleep              time.Duration // when the thread last blocked in the kernel
+	readSinceSleep         bool          // whether a frame has been read since the last sleep
+	lastYield              time.Duration // when the loop last yielded to the Go scheduler
+	start                  time.Duration
+	lateness, transitTimes *hdrhistogram.Histogram
+	stats                  Stats // holds only the counters and the list of stalls; the rest is computed on request
 }
 
-func newLoop(seed uint64) (*loop, error) {
+func newForwardingLoop(seed uint64) (*forwardingLoop, error) {
 	const from, to, digits = 1, int64(10 * time.Second), 2
-	l := &loop{
-		engine: New(seed, holdLimit), clock: clock.At(0),
+	l := &forwardingLoop{
+		engine: New(seed, maxBytesInFlight), clock: clock.At(0),
 		requests: make(chan request, 1), replies: make(chan reply, 1),
-		scratch: make([]byte, maxFrame),
-		stats:   Stats{Still: make([]Still, 0, maxStalls)},
-		train:   make([]Frame, 0, maxTrain), mergeBuf: make([]byte, 0, maxFrame), maxTrainLen: maxTrain,
-		lateness: hdrhistogram.New(from, to, digits), transit: hdrhistogram.New(from, to, digits),
+		scratch:    make([]byte, maxFrameSize),
+		stats:      Stats{Still: make([]Still, 0, maxStalls)},
+		writeBatch: make([]Frame, 0, maxBatchFrames), mergeBuf: make([]byte, 0, maxFrameSize), maxWriteBatchLen: maxBatchFrames,
+		lateness: hdrhistogram.New(from, to, digits), transitTimes: hdrhistogram.New(from, to, digits),
 	}
 	l.start = l.clock.Now()
 	var err error
@@ -179,8 +179,8 @@ func newLoop(seed uint64) (*loop, error) {
 
 // serveRequests serves the requests of the parent process until the parent disconnects or sends opQuit. It does the
 // JSON encoding and decoding, to keep that work off the forwarding loop.
-func (l *loop) serveRequests(conn net.Conn) error {
-	l.sched = raisePriority()
+func (l *forwardingLoop) serveRequests(conn net.Conn) error {
+	l.schedClass = raisePriority()
 	in := bufio.NewReaderSize(conn, 64<<10)
 	one := nativeEndian.AppendUint64(nil, 1)
 	for {
@@ -209,8 +209,8 @@ func (l *loop) serveRequests(conn net.Conn) error {
 			r.Error = fmt.Sprintf("unknown request %q", q.Op)
 		}
 		if r.Stats != nil {
-			l.sched = raisePriority()
-			r.Stats.Sched = l.sched
+			l.schedClass = raisePriority()
+			r.Stats.Sched = l.schedClass
 			r.Stats.CPU = cpuTime()
 		}
 		b, err := json.Marshal(r)
@@ -222,13 +222,13 @@ func (l *loop) serveRequests(conn net.Conn) error {
 		}
 		if q.Op == opSet {
 			// Include any threads that the Go runtime has started meanwhile. The reply has already been sent.
-			l.sched = raisePriority()
+			l.schedClass = raisePriority()
 		}
 	}
 }
 
 // handleRequest executes one request on the loop's goroutine.
-func (l *loop) handleRequest(q request) (r reply) {
+func (l *forwardingLoop) handleRequest(q request) (r reply) {
 	switch q.Op {
 	case opSet:
 		if q.Src < 0 || q.Src >= MaxPorts || q.Dst < 0 || q.Dst >= MaxPorts || q.Stage < 0 || q.Stage > MaxFilters {
@@ -249,18 +249,18 @@ func (l *loop) handleRequest(q request) (r reply) {
 		l.send(now)
 	case opStats:
 		s := l.stats
-		s.Lateness = spreadOf(l.lateness)
-		s.Transit = spreadOf(l.transit)
+		s.Lateness = summarizeHistogram(l.lateness)
+		s.Transit = summarizeHistogram(l.transitTimes)
 		s.Still = slices.Clone(s.Still) // the loop keeps changing the original while the reply is sent
 		s.Uptime = l.clock.Now() - l.start
 		s.Held = l.engine.Held()
 		for _, p := range l.engine.stages {
-			s.Pairs = append(s.Pairs, PairStats{p.src, p.dst, int(p.stage), p.imp, p.Counters})
+			s.Pairs = append(s.Pairs, PairStats{p.src, p.dst, int(p.stage), p.impairment, p.Counters})
 		}
 		slices.SortFunc(s.Pairs, func(a, b PairStats) int { return cmp.Or(a.Src-b.Src, a.Dst-b.Dst, a.Stage-b.Stage) })
 		if q.Reset {
 			l.lateness.Reset()
-			l.transit.Reset()
+			l.transitTimes.Reset()
 		}
 		r.Stats = &s
 	}
@@ -268,12 +268,12 @@ func (l *loop) handleRequest(q request) (r reply) {
 }
 
 // run forwards frames until an error occurs.
-func (l *loop) run() error {
+func (l *forwardingLoop) run() error {
 	// The goroutine is not locked to a thread. All threads have the same priority (see raisePriority), and with a
 	// locked thread each yield to the Go scheduler would cost two thread switches.
 	events := make([]unix.EpollEvent, 4)
 	now := l.clock.Now()
-	l.lastRefill = now
+	l.lastSpinRefill = now
 	l.lastSleep = now
 	for {
 		now = l.send(l.clock.Now())
@@ -304,9 +304,9 @@ func (l *loop) run() error {
 
 // wait blocks until a frame or a request arrives, or until the next frame is almost due. Once a frame is almost due,
 // wait returns immediately, so that the caller busy-waits until the frame is due. It returns the number of events.
-func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
-	l.spinBudget = min(maxSpinBudget, l.spinBudget+(now-l.lastRefill)/spinShare)
-	l.lastRefill = now
+func (l *forwardingLoop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
+	l.spinBudget = min(maxSpinBudget, l.spinBudget+(now-l.lastSpinRefill)/spinBudgetDivisor)
+	l.lastSpinRefill = now
 	due, hasFrames := l.engine.Next()
 	l.stats.Wakeups++
 
@@ -322,7 +322,7 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 		l.stats.Spun += spent
 		return n, nil
 	}
-	if now-l.lastSleep > busyLimit {
+	if now-l.lastSleep > maxBusyTime {
 		// The loop has not slept for maxBusyTime. Sleep briefly to let other threads run, and to reset the kernel's
 		// real-time watchdog.
 		l.stats.Yields++
@@ -362,8 +362,8 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	l.readSinceSleep = false
 	woke := l.clock.Now()
 	l.lastSleep = woke
-	l.lastRefill = woke
-	l.spinBudget = min(maxSpinBudget, l.spinBudget+(woke-now)/spinShare)
+	l.lastSpinRefill = woke
+	l.spinBudget = min(maxSpinBudget, l.spinBudget+(woke-now)/spinBudgetDivisor)
 	if errors.Is(err, unix.EINTR) {
 		return 0, nil
 	}
@@ -378,12 +378,12 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 
 // sleep waits for events. A short sleep lasts at most idleTimeout and bypasses the Go scheduler, whose monitor thread
 // would otherwise wake up with each frame and use more CPU time than the loop.
-func (l *loop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, error) {
+func (l *forwardingLoop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, error) {
 	if !short {
 		return unix.EpollWait(epoll, events, -1)
 	}
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])),
-		uintptr(len(events)), uintptr(idleAfter.Milliseconds()), 0, 0)
+		uintptr(len(events)), uintptr(idleTimeout.Milliseconds()), 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}
@@ -392,7 +392,7 @@ func (l *loop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, erro
 
 // updateEarlyWake tracks the 80th percentile of how late sleeps end. It raises the estimate by one step if this sleep
 // ended later than estimated, and otherwise lowers it by a quarter of a step.
-func (l *loop) updateEarlyWake(late time.Duration) {
+func (l *forwardingLoop) updateEarlyWake(late time.Duration) {
 	const step = 2 * time.Microsecond
 	if late > l.earlyWake {
 		l.earlyWake = min(maxEarlyWake, l.earlyWake+step)
@@ -402,7 +402,7 @@ func (l *loop) updateEarlyWake(late time.Duration) {
 }
 
 // poll returns the number of pending events without blocking. It bypasses the Go scheduler, which saves 100 ns.
-func (l *loop) poll(events []unix.EpollEvent) int {
+func (l *forwardingLoop) poll(events []unix.EpollEvent) int {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
 		uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
@@ -412,7 +412,7 @@ func (l *loop) poll(events []unix.EpollEvent) int {
 }
 
 // receive reads up to maxReadBatch frames from the TAP, and sends the frames that become due meanwhile.
-func (l *loop) receive() error {
+func (l *forwardingLoop) receive() error {
 	for range maxReadBatch {
 		n, errno := rawRead(tapFD, l.scratch)
 		switch errno {
@@ -432,12 +432,12 @@ func (l *loop) receive() error {
 		matched := l.scratch[markFilterOffset]
 		restoreMAC(l.scratch[:n], src, dst)
 		var b []byte
-		if n <= smallFrame {
+		if n <= smallBufferSize {
 			b = l.engine.Alloc(n)
 			copy(b, l.scratch[:n])
 		} else {
 			b = l.scratch[:n]
-			l.scratch = l.engine.Alloc(maxFrame)
+			l.scratch = l.engine.Alloc(maxFrameSize)
 		}
 		l.engine.PushMatched(src, dst, matched, b, arrival)
 		now := l.clock.Now()
@@ -449,17 +449,17 @@ func (l *loop) receive() error {
 }
 
 // send writes all frames that are due, and returns the current time.
-func (l *loop) send(now time.Duration) time.Duration {
+func (l *forwardingLoop) send(now time.Duration) time.Duration {
 	for {
-		l.train = l.engine.PopTrain(l.train[:0], now, l.maxTrainLen)
-		if len(l.train) == 0 {
+		l.writeBatch = l.engine.PopTrain(l.writeBatch[:0], now, l.maxWriteBatchLen)
+		if len(l.writeBatch) == 0 {
 			return now
 		}
-		l.writeTrain()
+		l.flushBatch()
 		now = l.clock.Now()
-		for _, f := range l.train {
+		for _, f := range l.writeBatch {
 			// A frame that is more than 10 s late exceeds the histogram's range, and is recorded as 10 s late.
-			h := l.transit
+			h := l.transitTimes
 			if f.Held {
 				h = l.lateness
 			}
@@ -473,7 +473,7 @@ func (l *loop) send(now time.Duration) time.Duration {
 }
 
 // recordStall records that frames that were due at from were not written until to.
-func (l *loop) recordStall(from, to time.Duration) {
+func (l *forwardingLoop) recordStall(from, to time.Duration) {
 	all := l.stats.Still
 	if n := len(all); n > 0 && (from <= all[n-1].End || n == cap(all)) {
 		all[n-1].Start, all[n-1].End = min(all[n-1].Start, from), to
@@ -483,18 +483,18 @@ func (l *loop) recordStall(from, to time.Duration) {
 }
 
 // flushBatch writes the frames of l.writeBatch to the TAP device, in a single write if possible.
-func (l *loop) writeTrain() {
-	l.stats.Writes += uint64(len(l.train))
-	if len(l.train) > 1 {
-		switch rawWrite(tapFD, mergeTrain(l.mergeBuf, l.train)) {
+func (l *forwardingLoop) flushBatch() {
+	l.stats.Writes += uint64(len(l.writeBatch))
+	if len(l.writeBatch) > 1 {
+		switch rawWrite(tapFD, mergeDatagrams(l.mergeBuf, l.writeBatch)) {
 		case 0:
 			l.stats.Trains++
 			return
 		case unix.EINVAL: // kernels before 6.2 reject UDP GSO packets on a TAP device
-			l.maxTrainLen = 1
+			l.maxWriteBatchLen = 1
 		}
 	}
-	for _, f := range l.train {
+	for _, f := range l.writeBatch {
 		if rawWrite(tapFD, f.Data) != 0 {
 			l.stats.WriteErrors++
 		}
@@ -519,7 +519,7 @@ func rawWrite(fd int, b []byte) unix.Errno {
 // raisePriority gives this process real-time scheduling or, if that is not allowed, the highest nice priority. It
 // returns the resulting class.
 func raisePriority() Sched {
-	if sched.RealTime(realTimePriority, cpuLimit, true) == nil {
+	if sched.RealTime(realTimePriority, realTimeCPULimit, true) == nil {
 		return SchedFIFO
 	}
 	if sched.Favour(-20) == nil {

@@ -10,17 +10,17 @@ import (
 // time.
 
 // An operation is the kind of a request to the link emulator.
-type op string
+type operation string
 
 const (
-	opSet   op = "set"   // sets the impairment of a link; the zero Impairment clears it
-	opStats op = "stats" // reads the metrics; with Reset, also clears the histograms
-	opPing  op = "ping"
-	opQuit  op = "quit"
+	opSet   operation = "set"   // sets the impairment of a link; the zero Impairment clears it
+	opStats operation = "stats" // reads the metrics; with Reset, also clears the histograms
+	opPing  operation = "ping"
+	opQuit  operation = "quit"
 )
 
 type request struct {
-	Op         op         `json:"op"`
+	Op         operation  `json:"op"`
 	Src        int        `json:"src"`
 	Dst        int        `json:"dst"`
 	Stage      int        `json:"stage,omitzero"` // index of the link's stage to change; see [Engine.SetStage]
@@ -92,7 +92,7 @@ type Spread struct {
 	Max time.Duration `json:"max_ns"`
 }
 
-func spreadOf(h *hdrhistogram.Histogram) Spread {
+func summarizeHistogram(h *hdrhistogram.Histogram) Spread {
 	if h.TotalCount() == 0 {
 		return Spread{}
 	}

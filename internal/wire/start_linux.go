@@ -59,7 +59,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 
 	c := &Client{
-		requestToken: make(chan struct{}, 1), conn: conn, in: bufio.NewReaderSize(conn, 64<<10),
+		requestToken: make(chan struct{}, 1), conn: conn, reader: bufio.NewReaderSize(conn, 64<<10),
 		replyTimeout: cmp.Or(p.Patience, defaultReplyTimeout), done: make(chan struct{}),
 	}
 	c.requestToken <- struct{}{}
@@ -85,7 +85,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 		return nil, fmt.Errorf("start the link emulator: %w", err)
 	}
 	c.pid = cmd.Process.Pid
-	c.stop = sync.OnceFunc(func() { cmd.Process.Kill() })
+	c.kill = sync.OnceFunc(func() { cmd.Process.Kill() })
 	if err := c.Ping(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("start the link emulator: %w", err)

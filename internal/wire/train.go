@@ -14,41 +14,41 @@ import (
 // TCP segments are never merged, because the number of arriving packets determines how the receiver acknowledges them,
 // and a fault must not change that.
 const (
-	maxTrain      = 64       // limit on the frames in a batch; equals UDP_MAX_SEGMENTS of kernels before 6.9
-	maxTrainBytes = 60 << 10 // limit on the size of a batch, below the 64 KiB limit of an IP packet
+	maxBatchFrames = 64       // limit on the frames in a batch; equals UDP_MAX_SEGMENTS of kernels before 6.9
+	maxBatchBytes  = 60 << 10 // limit on the size of a batch, below the 64 KiB limit of an IP packet
 )
 
 // PopTrain appends to batch the next frame that is due at now, and the following frames that can be written together
 // with it, up to maxFrames in total.
-func (e *Engine) PopTrain(run []Frame, now time.Duration, maxFrames int) []Frame {
+func (e *Engine) PopTrain(batch []Frame, now time.Duration, maxFrames int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {
-		return run
+		return batch
 	}
-	run = append(run, f)
+	batch = append(batch, f)
 	first := f.Data
-	for bytes := len(first); len(run) < maxFrames && len(f.Data) == len(first) &&
-		len(e.held) > 0; run = append(run, f) {
-		next := &e.held[0]
+	for bytes := len(first); len(batch) < maxFrames && len(f.Data) == len(first) &&
+		len(e.queuedFrames) > 0; batch = append(batch, f) {
+		next := &e.queuedFrames[0]
 		bytes += len(next.Data)
-		if next.Due > now || next.pendingFilters != 0 || bytes > maxTrainBytes || !canJoinTrain(first, next.Data) {
+		if next.Due > now || next.pendingFilters != 0 || bytes > maxBatchBytes || !canJoinBatch(first, next.Data) {
 			break
 		}
 		f, _ = e.Pop(now)
 	}
-	return run
+	return batch
 }
 
 // canJoinBatch reports whether datagram b can be added to the batch that starts with first. All frames already in the
 // batch must have the length of first.
-func canJoinTrain(first, b []byte) bool {
-	const udp4, udp6 = etherLen + 20, etherLen + 40
-	if len(b) > len(first) || first[0] != needsCsum || !bytes.Equal(first[:vnetLen], b[:vnetLen]) ||
+func canJoinBatch(first, b []byte) bool {
+	const udp4, udp6 = etherHeaderLen + 20, etherHeaderLen + 40
+	if len(b) > len(first) || first[0] != needsCsum || !bytes.Equal(first[:virtioHeaderLen], b[:virtioHeaderLen]) ||
 		first[1] != gsoNone || nativeEndian.Uint16(first[8:]) != 6 {
 		return false
 	}
-	p := first[vnetLen:]
-	q := b[vnetLen:]
+	p := first[virtioHeaderLen:]
+	q := b[virtioHeaderLen:]
 	switch transport := int(nativeEndian.Uint16(first[6:])); {
 	case transport == udp4 && len(q) > udp4+8:
 		// Compare all header fields except the length, the identification and the checksum. The identification is
@@ -65,25 +65,25 @@ func canJoinTrain(first, b []byte) bool {
 
 // mergeDatagrams merges the datagrams of batch into one GSO packet in buf. It is the inverse of splitGSOPacket. Each
 // datagram must satisfy canJoinBatch with the first datagram, and all but the last must have the same length.
-func mergeTrain(buf []byte, run []Frame) []byte {
-	first := run[0].Data
+func mergeDatagrams(buf []byte, batch []Frame) []byte {
+	first := batch[0].Data
 	transport := int(nativeEndian.Uint16(first[6:]))
 	header := transport + 8
-	size := len(first) - vnetLen - header
+	size := len(first) - virtioHeaderLen - header
 	o := append(buf[:0], first...)
-	for _, f := range run[1:] {
-		o = append(o, f.Data[vnetLen+header:]...)
+	for _, f := range batch[1:] {
+		o = append(o, f.Data[virtioHeaderLen+header:]...)
 	}
 	o[1] = gsoUDP
 	nativeEndian.PutUint16(o[2:], uint16(header))
 	nativeEndian.PutUint16(o[4:], uint16(size))
-	q := o[vnetLen:]
+	q := o[virtioHeaderLen:]
 	var pseudo uint64
-	if ip := q[etherLen:transport]; len(ip) == 40 {
+	if ip := q[etherHeaderLen:transport]; len(ip) == 40 {
 		binary.BigEndian.PutUint16(ip[4:], uint16(len(q)-transport))
 		pseudo = checksumAdd(ip[8:], 0)
 	} else {
-		binary.BigEndian.PutUint16(ip[2:], uint16(len(q)-etherLen))
+		binary.BigEndian.PutUint16(ip[2:], uint16(len(q)-etherHeaderLen))
 		ip[10] = 0
 		ip[11] = 0
 		binary.BigEndian.PutUint16(ip[10:], ^checksumFold(checksumAdd(ip, 0)))

@@ -11,9 +11,9 @@ import (
 // pushDatagrams splits a UDP GSO packet and pushes each segment as a separate frame, after passing it to change if that
 // is not nil.
 func pushDatagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byte)) (whole []byte, n int) {
-	whole = superPacket(false, v6, payload, size)
+	whole = newGSOPacket(false, v6, payload, size)
 	s, _ := parseGSOLayout(whole)
-	splitSuperPacket(whole, s, make([]byte, maxFrame), func(seg []byte) {
+	splitGSOPacket(whole, s, make([]byte, maxFrameSize), func(seg []byte) {
 		b := e.Alloc(len(seg))
 		copy(b, seg)
 		if change != nil {
@@ -27,17 +27,17 @@ func pushDatagrams(e *Engine, v6 bool, payload, size int, change func(i int, b [
 
 // TestMergingSplitDatagramsRestoresTheGSOPacket splits a GSO packet and merges the segments again. The result must have
 // the original payload, and valid lengths and checksums.
-func TestMergeTrainIsInverseOfSplit(t *testing.T) {
+func TestMergingSplitDatagramsRestoresTheGSOPacket(t *testing.T) {
 	for _, v6 := range []bool{false, true} {
 		for _, payload := range []int{1001, 2000, 20_001} {
 			t.Run(fmt.Sprintf("v6 %v %d bytes", v6, payload), func(t *testing.T) {
 				e := newTestEngine(Impairment{Delay: ms})
 				whole, n := pushDatagrams(e, v6, payload, 1000, nil)
-				run := e.PopTrain(nil, time.Hour, maxTrain)
+				run := e.PopTrain(nil, time.Hour, maxBatchFrames)
 				if len(run) != n || e.Held() != 0 {
 					t.Fatalf("%d of %d frames travel together", len(run), n)
 				}
-				got := mergeTrain(make([]byte, 0, maxFrame), run)
+				got := mergeDatagrams(make([]byte, 0, maxFrameSize), run)
 				s, ok := parseGSOLayout(got)
 				if !ok || s.segments != n || s.segmentSize != 1000 || s.tcp || s.v6 != v6 {
 					t.Fatalf("superOf = %+v, %v", s, ok)
@@ -45,7 +45,7 @@ func TestMergeTrainIsInverseOfSplit(t *testing.T) {
 				finishChecksum(whole)
 				finishChecksum(got)
 				// Compare only the payloads, because newGSOPacket does not fill in the lengths and the IP checksum.
-				if want := verifyFrame(t, got); !bytes.Equal(want, whole[vnetLen+s.headerLen:]) {
+				if want := verifyFrame(t, got); !bytes.Equal(want, whole[virtioHeaderLen+s.headerLen:]) {
 					t.Error("the payload has changed")
 				}
 			})
@@ -53,8 +53,8 @@ func TestMergeTrainIsInverseOfSplit(t *testing.T) {
 	}
 }
 
-func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
-	const ip4 = vnetLen + etherLen
+func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
+	const ip4 = virtioHeaderLen + etherHeaderLen
 	at := func(i int, f func([]byte)) func(int, []byte) {
 		return func(j int, b []byte) {
 			if j == i {
@@ -69,7 +69,7 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 	}{
 		{"one flow", nil, 10},
 		{"another identification", at(4, func(b []byte) { b[ip4+4]++ }), 10},
-		{"another destination", at(4, func(b []byte) { b[vnetLen+5]++ }), 4},
+		{"another destination", at(4, func(b []byte) { b[virtioHeaderLen+5]++ }), 4},
 		{"another address", at(4, func(b []byte) { b[ip4+19]++ }), 4},
 		{"another source port", at(4, func(b []byte) { b[ip4+21]++ }), 4},
 		{"another destination port", at(4, func(b []byte) { b[ip4+23]++ }), 4},
@@ -80,12 +80,12 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 		{"options", func(_ int, b []byte) { b[ip4] = 0x46 }, 1},
 		{"a finished checksum, as of what was corrupted", at(4, finishChecksum), 4},
 		{"TCP", func(_ int, b []byte) { b[ip4+9] = 6 }, 1},
-		{"ARP", func(_ int, b []byte) { binary.BigEndian.PutUint16(b[vnetLen+12:], 0x0806) }, 1},
+		{"ARP", func(_ int, b []byte) { binary.BigEndian.PutUint16(b[virtioHeaderLen+12:], 0x0806) }, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(Impairment{Delay: ms})
 			pushDatagrams(e, false, 10_000, 1000, tt.change)
-			if got := len(e.PopTrain(nil, time.Hour, maxTrain)); got != tt.want {
+			if got := len(e.PopTrain(nil, time.Hour, maxBatchFrames)); got != tt.want {
 				t.Errorf("%d frames travel together, want %d", got, tt.want)
 			}
 		})
@@ -93,7 +93,7 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 	t.Run("only what is due", func(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 10_000, 1000, nil)
-		if got := len(e.PopTrain(nil, ms+2, maxTrain)); got != 3 {
+		if got := len(e.PopTrain(nil, ms+2, maxBatchFrames)); got != 3 {
 			t.Errorf("%d frames travel together, want the 3 that are due", got)
 		}
 	})
@@ -101,7 +101,7 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 2500, 1000, nil)
 		pushDatagrams(e, false, 2500, 1000, nil)
-		if a, b := len(e.PopTrain(nil, time.Hour, maxTrain)), len(e.PopTrain(nil, time.Hour, maxTrain)); a != 3 ||
+		if a, b := len(e.PopTrain(nil, time.Hour, maxBatchFrames)), len(e.PopTrain(nil, time.Hour, maxBatchFrames)); a != 3 ||
 			b != 3 {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
@@ -112,7 +112,7 @@ func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 			pushDatagrams(e, false, 50_000, 1000, nil)
 		}
 		run := e.PopTrain(nil, time.Hour, 1000)
-		if got := len(mergeTrain(make([]byte, 0, maxFrame), run)) - vnetLen - etherLen; len(run) < 50 || got > 65535 {
+		if got := len(mergeDatagrams(make([]byte, 0, maxFrameSize), run)) - virtioHeaderLen - etherHeaderLen; len(run) < 50 || got > 65535 {
 			t.Errorf("%d frames make an IP packet of %d bytes", len(run), got)
 		}
 	})
