@@ -297,12 +297,12 @@ func TestChangingTheDelayNeverReordersFrames(t *testing.T) {
 		to   Impairment
 		last time.Duration // due time of the last frame that was sent before the change
 	}{
-		{"removing the delay lets all out at once", Impairment{}, 50 * ms},
-		{"a shorter delay bounds those held", Impairment{Delay: 10 * ms}, 60 * ms},
-		{"a longer delay leaves those held alone", Impairment{Delay: time.Second}, 149 * ms},
-		{"a rate leaves those held alone", Impairment{Delay: 100 * ms, RateBitsPerSec: 1e9}, 149 * ms},
-		{"a rate in place of the delay lets all out at once", Impairment{RateBitsPerSec: 1e9}, 50 * ms},
-		{"jitter leaves those held alone", Impairment{Delay: 100 * ms, Jitter: ms, Ordered: true}, 149 * ms},
+		{"removing the delay releases all queued frames at once", Impairment{}, 50 * ms},
+		{"a shorter delay releases queued frames earlier", Impairment{Delay: 10 * ms}, 60 * ms},
+		{"a longer delay does not affect queued frames", Impairment{Delay: time.Second}, 149 * ms},
+		{"adding a rate limit does not affect queued frames", Impairment{Delay: 100 * ms, RateBitsPerSec: 1e9}, 149 * ms},
+		{"replacing the delay with a rate limit releases all queued frames", Impairment{RateBitsPerSec: 1e9}, 50 * ms},
+		{"adding jitter does not affect queued frames", Impairment{Delay: 100 * ms, Jitter: ms, Ordered: true}, 149 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(Impairment{Delay: 100 * ms})
@@ -338,8 +338,8 @@ func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 		{"ten times as fast", at(1e7), 505*ms + 51*ms},
 		{"half as fast", at(5e5), 505*ms + 1020*ms},
 		{"no limit", Impairment{Delay: 5 * ms}, 505 * ms},
-		{"the same", at(1e6), 1015 * ms},
-		{"nothing at all", Impairment{}, 500 * ms},
+		{"unchanged rate", at(1e6), 1015 * ms},
+		{"no limit and no delay", Impairment{}, 500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(at(1e6))
@@ -374,8 +374,8 @@ func TestReorderedPacketSkipsOnlyTheDelayOfItsOwnFault(t *testing.T) {
 		imp        Impairment
 		overtaking time.Duration // expected delay of a reordered packet
 	}{
-		{"alone", Impairment{Delay: 5 * ms, Reorder: 0.25}, 0},
-		{"on a slow link", Compose(Impairment{Delay: 5 * ms, Reorder: 0.25}, Impairment{Delay: 20 * ms}), 20 * ms},
+		{"no other fault", Impairment{Delay: 5 * ms, Reorder: 0.25}, 0},
+		{"combined with another delay", Compose(Impairment{Delay: 5 * ms, Reorder: 0.25}, Impairment{Delay: 20 * ms}), 20 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(tt.imp)
@@ -477,19 +477,19 @@ func TestComposeCombinesSeveralFaultsOfOneLink(t *testing.T) {
 		in   []Impairment
 		want Impairment
 	}{
-		{"nothing is healthy", nil, Impairment{}},
+		{"no faults give a healthy link", nil, Impairment{}},
 		{"delays add", []Impairment{{Delay: 2 * ms}, {Delay: 3 * ms}}, Impairment{Delay: 5 * ms}},
 		{
-			"jitters add as deviations do, in the shape of the largest",
+			"jitters add in quadrature, with the distribution of the largest",
 			[]Impairment{{Jitter: 3 * ms, Dist: Normal}, {Jitter: 4 * ms, Dist: Pareto, Corr: 0.5}},
 			Impairment{Jitter: 5 * ms, Dist: Pareto, Corr: 0.5},
 		},
 		{
-			"what overtakes skips its own delay",
+			"a reordered packet skips only the delay of its own fault",
 			[]Impairment{{Delay: 20 * ms}, {Delay: 5 * ms, Reorder: 0.5}},
 			Impairment{Delay: 25 * ms, Reorder: 0.5, Ahead: 5 * ms},
 		},
-		{"or all there is", []Impairment{{}, {Delay: 5 * ms, Reorder: 0.5}}, Impairment{Delay: 5 * ms, Reorder: 0.5}},
+		{"without other delays it skips the whole delay", []Impairment{{}, {Delay: 5 * ms, Reorder: 0.5}}, Impairment{Delay: 5 * ms, Reorder: 0.5}},
 		{"losses are independent", []Impairment{{Loss: 0.5}, {Loss: 0.5}}, Impairment{Loss: 0.75}},
 		{
 			"the lowest rate wins with its queue",
@@ -497,18 +497,18 @@ func TestComposeCombinesSeveralFaultsOfOneLink(t *testing.T) {
 			Impairment{RateBitsPerSec: 5, QueueBytes: 2, Delay: ms},
 		},
 		{
-			"a jitter that lets packets overtake does so over an ordered link",
+			"unordered jitter overrides ordered jitter",
 			[]Impairment{{Delay: ms, Jitter: 3 * ms, Ordered: true}, {Delay: ms, Jitter: 4 * ms, Dist: Normal}},
 			Impairment{Delay: 2 * ms, Jitter: 5 * ms, Dist: Normal},
 		},
 		{
-			"what has no jitter leaves the order alone",
+			"faults without jitter keep the link ordered",
 			[]Impairment{{Delay: ms, Jitter: ms, Ordered: true}, {Delay: ms}, {Loss: 0.5}},
 			Impairment{Delay: 2 * ms, Jitter: ms, Ordered: true, Loss: 0.5},
 		},
-		{"a partition stays", []Impairment{{Partition: true}, {Delay: ms}}, Impairment{Partition: true, Delay: ms}},
-		{"the worst bursts win", []Impairment{{GE: rare}, {GE: burst}}, Impairment{GE: burst, Loss: rare.Mean()}},
-		{"whatever their order", []Impairment{{GE: burst}, {GE: rare}}, Impairment{GE: burst, Loss: rare.Mean()}},
+		{"a partition is kept", []Impairment{{Partition: true}, {Delay: ms}}, Impairment{Partition: true, Delay: ms}},
+		{"the burst model with most loss is kept", []Impairment{{GE: rare}, {GE: burst}}, Impairment{GE: burst, Loss: rare.Mean()}},
+		{"the same burst model is kept in reverse order", []Impairment{{GE: burst}, {GE: rare}}, Impairment{GE: burst, Loss: rare.Mean()}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := Compose(tt.in...); got != tt.want {

@@ -152,7 +152,7 @@ func TestGSOPacketsAreSplitOnlyIfTheFaultActsOnSinglePackets(t *testing.T) {
 		{"loss", Impairment{Loss: 1e-12}, 10},
 		{"jitter", Impairment{Delay: ms, Jitter: 1, Ordered: true}, 10},
 		{"slow rate", Impairment{RateBitsPerSec: 100e6}, 10},
-		{"a rate at which it is no burst", Impairment{RateBitsPerSec: 10e9}, 1},
+		{"rate high enough to send it unsplit", Impairment{RateBitsPerSec: 10e9}, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(tt.imp)

@@ -77,8 +77,8 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 		{"another time to live", at(4, func(b []byte) { b[ip4+8]-- }), 4},
 		{"a fragment", at(4, func(b []byte) { b[ip4+6] = 0x20 }), 4},
 		{"fragments", func(_ int, b []byte) { b[ip4+6] = 0x20 }, 1},
-		{"options", func(_ int, b []byte) { b[ip4] = 0x46 }, 1},
-		{"a finished checksum, as of what was corrupted", at(4, finishChecksum), 4},
+		{"IP options", func(_ int, b []byte) { b[ip4] = 0x46 }, 1},
+		{"a complete checksum, as in a corrupted packet", at(4, finishChecksum), 4},
 		{"TCP", func(_ int, b []byte) { b[ip4+9] = 6 }, 1},
 		{"ARP", func(_ int, b []byte) { binary.BigEndian.PutUint16(b[virtioHeaderLen+12:], 0x0806) }, 1},
 	} {
@@ -90,14 +90,14 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 			}
 		})
 	}
-	t.Run("only what is due", func(t *testing.T) {
+	t.Run("frames that are not due are left out", func(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 10_000, 1000, nil)
 		if got := len(e.PopTrain(nil, ms+2, maxBatchFrames)); got != 3 {
 			t.Errorf("%d frames travel together, want the 3 that are due", got)
 		}
 	})
-	t.Run("nothing behind a shorter one", func(t *testing.T) {
+	t.Run("a shorter datagram ends the batch", func(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 2500, 1000, nil)
 		pushDatagrams(e, false, 2500, 1000, nil)
@@ -106,7 +106,7 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
 	})
-	t.Run("no more than an IP packet holds", func(t *testing.T) {
+	t.Run("a batch fits in one IP packet", func(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		for range 2 {
 			pushDatagrams(e, false, 50_000, 1000, nil)
