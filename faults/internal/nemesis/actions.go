@@ -17,13 +17,13 @@ import (
 const actionRoleTimeout = 15 * time.Second
 
 // PlayActions runs and verifies the actions one at a time, each when it is due. A failed action is recorded as an event
-// and does not stop the others. ended is called after each action; it may be nil.
+// and does not stop the other actions. If ended is not nil, it is called after each action.
 func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func()) {
 	for _, a := range sortedByTime(all) {
 		if !n.sleepUntil(ctx, n.planned(a.At)) {
 			return
 		}
-		n.awaitArmed(ctx, a.At) // the action may cause the event that a trigger waits for
+		n.awaitArmed(ctx, a.At) // wait for triggers first, because the action may cause their event
 		n.runAction(ctx, a)
 		if ended != nil {
 			ended()
@@ -52,14 +52,15 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		Requested: a.Requested(),
 	})
 	var verify fault.Look
-	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash, the action may never take effect
+	// A crash of the node may keep a storage action from ever taking effect, so a crash cancels the action.
+	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go n.cancelOnCrash(ctx, cancel, began, x.nodes)
 	}
 	if applier, ok := n.env.(fixApplier); err == nil && ok {
-		// These actions end a process, which the meters of some active faults would see.
+		// These actions end a process, which would distort the measurements of some active faults.
 		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
 			site := fault.Site{Nodes: x.nodes}
 			n.stopMeasuring(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) },
@@ -104,8 +105,8 @@ func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.Loo
 	return e
 }
 
-// removedNode returns a removed node, for a member.add that names no node. The status of a removed node is auxiliary
-// and has no group.
+// findRemovedNode returns a node that was removed from the cluster, for a member.add action that names no node. The
+// status of a removed node is marked as auxiliary and has no group.
 func removedNode(st []cluster.Status) ([]string, error) {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Auxiliary && s.Group == "" })
 	if i < 0 {

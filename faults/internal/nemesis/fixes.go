@@ -17,13 +17,14 @@ import (
 	"brownout/internal/seed"
 )
 
-// Timeouts of a fix.
+// Timeouts of a fix, which is a remedy that a scenario applies during a run.
 const (
-	fixTimeout         = 30 * time.Second // for applying a fix
-	raiseVerifyTimeout = 2 * time.Second  // for verifying that a limit was raised
+	fixTimeout         = 30 * time.Second // timeout for applying a fix
+	raiseVerifyTimeout = 2 * time.Second  // timeout for verifying that a resource limit was raised
 )
 
-// A fixApplier is an environment that can apply actions, and the fixes that do not change an active fault.
+// A fixApplier is an environment that can apply actions and fixes. Fixes that change an active fault are applied by the
+// nemesis itself.
 type fixApplier interface {
 	MissingFix(f plan.Fix) error
 	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Look, error)
@@ -59,7 +60,7 @@ func sortedByTime(fs []plan.Fix) []plan.Fix {
 	return slices.SortedStableFunc(slices.Values(fs), func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 }
 
-// A fixRun is one fix or action in progress.
+// A fixRun is the state of one fix or action while it is being applied.
 type fixRun struct {
 	plan.Fix
 	nodes []string
@@ -141,11 +142,12 @@ func (n *Nemesis) selectFixNodes(ctx context.Context, x *fixRun, timeout time.Du
 	}
 }
 
-// A faultHandle lets a fix change an active fault.
+// A faultHandle gives a fix access to the injection and the meter of an active fault, so that the fix can change the
+// fault.
 type faultHandle struct {
 	inj                           fault.Injection
 	meter                         fault.Meter
-	cancelMeasure, cancelWatchdog context.CancelFunc // cancel measureCtx and watchdogCtx
+	cancelMeasure, cancelWatchdog context.CancelFunc // the cancel functions of measureCtx and watchdogCtx
 	measureDone                   chan struct{}      // closed when the measurement has ended
 	measureCtx, watchdogCtx       context.Context
 }
@@ -162,7 +164,8 @@ func (n *Nemesis) publishHandle(ctx context.Context, l *faultRun, a *placement, 
 	return h
 }
 
-// revokeHandle prepares a fault for its heal. It prevents further changes by fixes, and waits for a change in progress.
+// revokeHandle must be called before a fault is healed. It prevents further changes of the fault by fixes, and waits
+// for a change that is in progress.
 func (n *Nemesis) revokeHandle(l *faultRun) {
 	n.mu.Lock()
 	h := l.handle
@@ -176,8 +179,9 @@ func (n *Nemesis) revokeHandle(l *faultRun) {
 	defer l.changeMu.Unlock()
 }
 
-// stopMeasuring ends the measurement of the active faults that match, or of all if match is nil, and waits for their
-// meters. If alsoWatchdog is set, it also stops checking whether these faults are reverted.
+// stopMeasuring ends the measurement of the active faults that match accepts, or of all active faults if match is nil,
+// and waits for their meters to return. If alsoWatchdog is set, it also stops checking whether another program reverts
+// these faults.
 func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool) {
 	n.mu.Lock()
 	var all []*faultHandle
@@ -196,7 +200,7 @@ func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool,
 	for _, h := range all {
 		select {
 		case <-h.measureDone:
-		case <-time.After(settleTime): // give up; a slow meter may see a little of the change
+		case <-time.After(settleTime): // stop waiting; a slow meter may then measure a little of the change
 		case <-ctx.Done():
 		}
 	}
@@ -261,7 +265,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error)
 		}
 		ctx, cancel := context.WithTimeout(ctx, raiseVerifyTimeout)
 		defer cancel()
-		if !l.endless { // finish before the fault's end, so that its heal is not delayed
+		if !l.endless { // finish before the fault's planned end, so that healing the fault is not delayed
 			var cancelAtEnd context.CancelFunc
 			ctx, cancelAtEnd = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - healMargin })
 			defer cancelAtEnd()
@@ -278,7 +282,7 @@ func (n *Nemesis) handleIsValid(l *faultRun, h *faultHandle) bool {
 	return l.handle == h
 }
 
-// endEarly heals a fault before its end.
+// healEarly heals the fault that the fix x names before its planned end, and returns a function that verifies the heal.
 func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
 	l, _, err := n.targetFault(x)
 	if err != nil {
@@ -317,7 +321,7 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
 	}, nil
 }
 
-// removeKind heals the active faults of a kind on the given nodes.
+// healFaultsOfKind heals the active faults of a kind on the given nodes.
 func (n *Nemesis) removeKind(ctx context.Context, kind string, nodes []string) error {
 	n.mu.Lock()
 	var ids []string

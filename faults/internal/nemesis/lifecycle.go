@@ -33,7 +33,7 @@ func (n *Nemesis) register(ctx context.Context, f plan.Fault) (*faultRun, contex
 	return l, ctx
 }
 
-// requested returns the fault's parameters and its profile, as events and results report them.
+// requestedParams returns the fault's parameters and its severity profile, as events and results report them.
 func (l *faultRun) requested() fault.Dose {
 	if l.Profile == nil {
 		return l.Params
@@ -55,7 +55,7 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 		select {
 		case <-l.fired:
 		default:
-			close(l.fired) // the fault was never injected
+			close(l.fired) // the fault was never injected, so unblock the goroutines that wait for that
 		}
 	}()
 	if l.successor != nil {
@@ -86,7 +86,8 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	case l.successor == nil:
 	case !ok:
 		l.successor.handover.closeOffer()
-	case l.handover == nil: // first fault of a series that shares a meter: reset the meter as for the later ones
+	case l.handover == nil:
+		// This is the first fault of a series that shares a meter. Reset the meter as the later faults will.
 		resetMeter()
 	}
 	l.awaitChained(ctx)
@@ -108,13 +109,13 @@ func (n *Nemesis) fail(l *faultRun, err error) {
 	n.emit(e.WithError(err))
 }
 
-// A placement is the site of a fault, with a meter that has taken its baseline there.
+// A placement holds the nodes or links that were selected for a fault, and the meter that has taken its baseline there.
 type placement struct {
 	site          fault.Site
 	roleHolders   []roleHolder
 	meter         fault.Meter // nil if the fault cannot be measured
 	noMeterReason string      // why meter is nil
-	// baselineFaults are the other faults that were active at the baseline and that the meter also sees.
+	// baselineFaults are the other faults that were active during the baseline and that affect the meter's readings.
 	baselineFaults []activeFault
 }
 
@@ -124,9 +125,9 @@ func (a *placement) close() {
 	}
 }
 
-// place resolves the fault's selectors, takes the meter's baseline, and waits until the time due. It then resolves the
-// selectors again, because a fault must hit the node that has the role at that time. If the site has changed, it starts
-// over. Selectors that match no node are retried until the deadline.
+// selectAndBaseline resolves the fault's selectors, takes the meter's baseline, and waits until the time due. It then
+// resolves the selectors again, because a fault must hit the node that has the role at that time. If the selected nodes
+// or links have changed, it starts over. Selectors that match no node are retried until the deadline.
 func (n *Nemesis) place(ctx context.Context, l *faultRun, due, deadline dueTime) (*placement, error) {
 	for try := 1; ; try++ {
 		a, err := n.resolve(ctx, l, deadline)
@@ -162,8 +163,8 @@ func (n *Nemesis) place(ctx context.Context, l *faultRun, due, deadline dueTime)
 	}
 }
 
-// resolve reads the nodes' statuses and applies the fault's selectors. If they match no node, an election may be in
-// progress, so it retries until the deadline.
+// resolvePlacement reads the nodes' statuses and applies the fault's selectors. If the selectors match no node, an
+// election may be in progress, so it retries until the deadline.
 func (n *Nemesis) resolve(ctx context.Context, l *faultRun, deadline dueTime) (*placement, error) {
 	for {
 		st := n.env.Statuses(ctx)
@@ -184,7 +185,7 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, deadline dueTime) (*
 	}
 }
 
-// keepActive injects a fault, keeps it active until its end, and always heals it.
+// injectUntilEnd injects a fault, keeps it active until its end, and always heals it.
 func (n *Nemesis) keepActive(ctx context.Context, l *faultRun, a *placement) {
 	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= l.line.At(l.End) && ctx.Err() == nil {
 		a.close()
@@ -192,7 +193,9 @@ func (n *Nemesis) keepActive(ctx context.Context, l *faultRun, a *placement) {
 		return
 	}
 	for first := true; a != nil; first = false {
-		n.setActive(l, a.site, true) // before the injection, so that other meters do not attribute it to their own fault
+		// Mark the fault active before injecting it, so that other meters do not attribute its effect to their own
+		// fault.
+		n.setActive(l, a.site, true)
 		if m, ok := a.meter.(fault.Firing); ok {
 			m.Fires()
 		}
@@ -220,8 +223,9 @@ func (n *Nemesis) keepActive(ctx context.Context, l *faultRun, a *placement) {
 	}
 }
 
-// runAtSite measures an injected fault at one site until it ends, heals it, and verifies the heal. If the fault follows
-// a role that has moved, it returns the next placement instead of verifying the heal.
+// runAtSite measures an injected fault on one set of nodes or links until the fault ends, heals it, and verifies the
+// heal. If the fault follows a role that has moved to another node, runAtSite returns the next placement instead of
+// verifying the heal.
 func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) (next *placement) {
 	defer a.close()
 	activeCtx, end := n.activeContext(ctx, l, inj)
@@ -236,7 +240,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	go func() { follow <- n.watchRole(activeCtx, l, a, end) }()
 	<-activeCtx.Done()
 
-	// The heal has priority: it ignores cancellation, and does not wait for a slow meter.
+	// Healing the fault has priority: it ignores cancellation, and does not wait for a slow meter.
 	var obs *observation
 	select {
 	case obs = <-observations:
@@ -246,10 +250,10 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrongDuration := false
 	if end, planned := activeCtx.Deadline(); planned && errors.Is(context.Cause(activeCtx), context.DeadlineExceeded) {
 		late := l.startDelay
-		if _, ok := inj.(fault.Finite); ok { // a late start also delays its end, so its duration is right
+		if _, ok := inj.(fault.Finite); ok { // such a fault also ends late if it starts late, so its duration is right
 			late = 0
 		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
-			late -= l.injectDuration // the shutdown or the restart is part of the fault
+			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault
 		}
 		timingNote, wrongDuration = checkTiming(l.End-l.Start, late, time.Since(end))
 	}
@@ -274,7 +278,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	} else if wrongDuration {
 		obs.verified = run.BitNo
 		obs.why = timingNote + "; measured: " + obs.why
-		if l.startDelay > (l.End-l.Start)/2 { // the injection itself was that slow, as a restart can be
+		if l.startDelay > (l.End-l.Start)/2 { // the injection itself caused the delay, as a slow restart can
 			obs.values = run.MarkTooShort(maps.Clone(obs.values), 3*l.startDelay)
 		} else {
 			obs.values = run.ProbeStarved.Mark(maps.Clone(obs.values))
@@ -404,14 +408,14 @@ func (n *Nemesis) heal(ctx context.Context, inj fault.Injection) (err error) {
 
 func (n *Nemesis) now() int64 { return int64(n.clock.Now()) }
 
-// A dueTime returns when something is due on the run's clock. It is a function because a planned time can be postponed
-// while a caller waits for it.
+// A dueTimeFunc returns a due time on the run's clock. It is a function because a planned time can be postponed while a
+// caller waits for it.
 type dueTime = func() time.Duration
 
-// fixedTime returns a dueTime that is never postponed.
+// fixedTime returns a dueTimeFunc for the time t that is never postponed.
 func fixedTime(t time.Duration) dueTime { return func() time.Duration { return t } }
 
-// planned converts a time of the plan to a dueTime on the run's clock.
+// plannedTime converts a time of the scenario's plan to a dueTimeFunc on the run's clock.
 func (n *Nemesis) planned(t time.Duration) dueTime {
 	return func() time.Duration { return n.line.At(t) }
 }
@@ -420,7 +424,7 @@ func (l *faultRun) planned(t time.Duration) dueTime {
 	return func() time.Duration { return l.line.At(t) }
 }
 
-// selectDeadline returns until when a fault waits for a node that has the role that it selects.
+// selectDeadline returns the time until which a fault waits for a node to take the role that the fault selects.
 func (n *Nemesis) selectDeadline(l *faultRun) dueTime {
 	return func() time.Duration { return l.line.At(l.Start) + selectTimeout }
 }

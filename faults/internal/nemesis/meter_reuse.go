@@ -15,18 +15,18 @@ import (
 	"brownout/internal/selector"
 )
 
-// Short faults may repeat on one site with gaps that are too short for a meter to verify one heal and take the next
-// baseline. Such a series shares one meter. It takes its baseline before the first fault, and verifies the heal after
-// the last.
+// Short faults may repeat on the same nodes or links with gaps that are too short for a meter to verify one heal and
+// take the next baseline. Such a series of faults shares one meter, which takes its baseline before the first fault and
+// verifies the heal after the last fault.
 
-// A reusableMeter can measure consecutive identical faults on one site.
+// A reusableMeter can measure consecutive identical faults on the same nodes or links.
 type reusableMeter interface {
 	// Again discards the measurements of the previous fault, but keeps the baseline.
 	Again()
 }
 
-// successors maps the index of a fault to the index of the fault that takes over its meter. That is the next identical
-// fault on the same site, if it begins too soon to take its own baseline.
+// meterSuccessors maps the index of a fault to the index of the fault that takes over its meter. The successor is the
+// next identical fault on the same nodes or links, if it begins too soon to take its own baseline.
 func successors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
 	taken := map[int]bool{}
@@ -69,15 +69,17 @@ func sortedIndexes(fs []plan.Fault, key func(*plan.Fault) time.Duration) []int {
 	return all
 }
 
-// baselineTimes returns when each fault selects its nodes and takes its baseline. Normally that is shortly before it
-// begins. It is earlier if the meter would otherwise see another fault that has ended by the fault's start.
+// baselineTimes returns when each fault selects its nodes and takes its baseline. Normally that is shortly before the
+// fault begins. The time is earlier if the baseline would otherwise include the effect of another fault that has ended
+// by the fault's start.
 func baselineTimes(fs []plan.Fault) []time.Duration {
 	byEnd := sortedIndexes(fs, func(f *plan.Fault) time.Duration { return f.End })
 	out := make([]time.Duration, len(fs))
 	for i, f := range fs {
 		at := f.Start - baselineLeadTime
 		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
-		for _, j := range slices.Backward(byEnd[:ended]) { // moving before one fault may land in an earlier one
+		// moving the baseline before one fault may move it into an earlier fault
+		for _, j := range slices.Backward(byEnd[:ended]) {
 			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
 			} else if i != j && g.Start < at+baselineLeadTime && mayDisturb(f, *g) {
@@ -89,7 +91,8 @@ func baselineTimes(fs []plan.Fault) []time.Duration {
 	return out
 }
 
-// mayDisturb reports whether the meter of f might see the fault g, judging by their unresolved selectors.
+// mayAffectMeter reports whether the fault g might change the readings of the meter of f, judging by the unresolved
+// selectors of both faults.
 func mayDisturb(f, g plan.Fault) bool {
 	if compensatesFor(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false
@@ -106,7 +109,7 @@ func mayDisturb(f, g plan.Fault) bool {
 	return disturbs(f.Kind, somewhere, g.Kind, somewhere)
 }
 
-// A handover passes the meter of a healed fault to its successor.
+// A meterHandover passes the meter of a healed fault to the next fault of a series.
 type handover struct {
 	offer      chan *placement // carries the placement with the meter; closed if there is no meter to pass
 	accepted   chan bool       // carries whether the successor accepted the meter
@@ -119,8 +122,8 @@ func newHandover() *handover {
 	return g
 }
 
-// inheritMeter waits for the meter of the preceding fault, and returns its placement. It returns nil if there is no
-// such meter, or if the selectors have come to select another site.
+// inheritMeter waits for the meter of the preceding fault, and returns the placement with that meter. It returns nil if
+// there is no such meter, or if the selectors select other nodes or links than they did for the preceding fault.
 func (n *Nemesis) inheritMeter(ctx context.Context, l *faultRun) *placement {
 	if l.handover == nil {
 		return nil
@@ -165,8 +168,8 @@ func (l *faultRun) passMeter(ctx context.Context, a *placement) bool {
 	return false
 }
 
-// meterReset returns a function that resets a meter for the next fault. ok is false if the meter, or the meter that it
-// wraps, is not a [reusableMeter].
+// meterResetFunc returns a function that resets a meter for the next fault. ok is false if the meter, or the meter that
+// it wraps, is not a [reusableMeter].
 func meterReset(m fault.Meter) (reset func(), ok bool) {
 	inner := m
 	if w, ok := m.(interface{ About() fault.Meter }); ok {
@@ -181,8 +184,8 @@ func meterReset(m fault.Meter) (reset func(), ok bool) {
 	}, ok
 }
 
-// verifyBySuccessor emits the heal verification of a fault that passed its meter on. It waits for the last fault of the
-// series, and reports that fault's result.
+// reportHealFromSuccessor emits the heal verification of a fault that passed its meter on. It waits for the last fault
+// of the series, and reports that fault's result.
 func (n *Nemesis) verifyBySuccessor(l *faultRun) {
 	<-l.successor.done
 	n.mu.Lock()

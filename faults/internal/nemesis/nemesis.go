@@ -1,5 +1,5 @@
-// Package nemesis runs the life cycle of faults: it chooses a provider, selects the nodes, takes a baseline, injects,
-// measures, heals and verifies the heal. It imports no fault family.
+// Package nemesis runs the life cycle of faults: it chooses a provider, selects the nodes, takes a baseline, injects
+// the fault, measures it, heals it and verifies the heal. It imports none of the packages that implement faults.
 package nemesis
 
 import (
@@ -23,9 +23,9 @@ import (
 
 // Timeouts, delays and retry limits of a fault's life cycle.
 const (
-	// time before a fault's start in which its nodes are selected and its baseline is taken
+	// baselineLeadTime is how long before a fault's start its nodes are selected and its baseline is taken.
 	baselineLeadTime = 800 * time.Millisecond
-	// how long after its start a fault waits for an election to fill the selected role
+	// selectTimeout is how long after its start a fault waits for an election to fill the selected role.
 	selectTimeout       = 2 * time.Second
 	maxBaselineAttempts = 3                     // limit on the baselines that are taken if the selected role keeps moving
 	settleTime          = 30 * time.Millisecond // time from the injection until the meter starts measuring
@@ -44,38 +44,38 @@ type environment interface {
 	Statuses(ctx context.Context) []cluster.Status
 	// Candidates returns the providers of a kind of fault, in order of preference.
 	Candidates(kind string) []fault.Candidate
-	// Meter creates a meter for one fault.
+	// Meter creates the meter that measures whether one fault takes effect.
 	Meter(kind string, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
-// A Nemesis runs faults. It resolves each fault's selectors when the fault is due, injects and measures it, always
-// heals it, and verifies the heal. It is safe for concurrent use.
+// A Nemesis runs faults. It resolves each fault's selectors when the fault is due, injects and measures the fault,
+// always heals it, and verifies the heal. It is safe for concurrent use.
 //
-// mu guards the fields from chosen on, and the fields of each faultRun that are marked so. emitMu only serializes the
-// calls of onEvent.
+// mu guards providerChoices and the fields below it, and the fields of each faultRun that are marked as guarded. emitMu
+// only serializes the calls of onEvent.
 type Nemesis struct {
 	env     environment
 	clock   clock.Clock
-	line    *clock.Line // maps the times of the plan to clock
+	line    *clock.Line // converts the times of the scenario's plan to times of clock
 	seed    uint64
 	onEvent func(run.Event)
 
 	ctx  context.Context // parent context of the faults started by Add
 	stop context.CancelFunc
-	wg   sync.WaitGroup // tracks the goroutines of those faults and of the watchers
+	wg   sync.WaitGroup // tracks the goroutines of the faults started by Add and of the watchers
 
 	actionMu sync.Mutex // held during an action, so that only one action runs at a time
-	healedAt sync.Map   // maps a node's name to the time.Time of its latest heal
+	healedAt sync.Map   // maps a node's name to the time.Time at which a fault was last healed there
 
 	mu            sync.Mutex
 	emitMu        sync.Mutex
-	chosen        map[string]providerChoice // provider of each fault, by fault id
-	gates         map[string]*gate          // gate of each fault that has a trigger, by fault id
+	chosen        map[string]providerChoice // the provider of each fault, by fault id
+	gates         map[string]*gate          // progress of each fault that has a trigger, by fault id
 	probeResults  map[string]error          // cached results of Provider.Probe, by kind and provider name
 	runs          []*faultRun               // active and pending faults, in order of their start
 	activeChanged chan struct{}             // closed and replaced when the active faults change
 	healErrs      []error                   // errors of failed heals, which Close returns
-	lastManualID  int                       // number in the last id that Add generated
+	lastManualID  int                       // the number in the last fault id that Add generated
 }
 
 // A providerChoice is the provider that was chosen for a fault, with the report of that choice.
@@ -88,11 +88,11 @@ type providerChoice struct {
 type State struct {
 	ID        string
 	Kind      string
-	Nodes     []string // nodes, or links as "n1>n2"; nil before the injection
+	Nodes     []string // the affected nodes, or links such as "n1>n2"; nil before the injection
 	Provider  string
 	Requested map[string]any
 	Measured  map[string]any
-	// Bit records whether the meter verified that the fault took effect, and Why gives the evidence.
+	// Bit records whether a measurement verified that the fault took effect, and Why gives the evidence.
 	Bit run.Bit
 	Why string
 }
@@ -100,14 +100,16 @@ type State struct {
 // A faultRun is the state of one fault, from its planned start until its heal is verified.
 type faultRun struct {
 	plan.Fault
-	provider      fault.Candidate
-	dose          fault.Dose    // parameters of each injection; equal to Params unless the fault runs in rounds
-	endless       bool          // the fault has no planned end: it is removed, or ends by itself
-	startDelay    time.Duration // time from the planned start until the first injection returned
-	siteStart     time.Duration // when the fault began at its current site; its periods count from then
-	cancel        context.CancelCauseFunc
-	result        *observation  // most significant result among the fault's sites; owned by runFault's goroutine
-	reportedEarly bool          // an early "verified" event was emitted; owned by the measuring goroutine
+	provider fault.Candidate
+	// parameters of each injection; equal to Params unless the fault is reinjected in rounds
+	dose       fault.Dose
+	endless    bool          // true if the fault has no planned end, and so is removed or ends by itself
+	startDelay time.Duration // time from the planned start until the first injection returned
+	siteStart  time.Duration // when the fault began on its current nodes or links; its periods count from then
+	cancel     context.CancelCauseFunc
+	result     *observation // the most significant measurement so far; owned by runFault's goroutine
+	// true once a preliminary "verified" event was emitted; owned by the measuring goroutine
+	reportedEarly bool
 	fired         chan struct{} // closed once the fault is injected, or when it never will be
 	done          chan struct{} // closed when the fault's life cycle has ended
 
@@ -118,26 +120,28 @@ type faultRun struct {
 	baselineAt     time.Duration // planned time at which the nodes are selected and the baseline is taken
 	changeMu       sync.Mutex    // held while a fix changes the active fault; see fixes.go
 
-	successor *faultRun // the fault that takes over this fault's meter, or nil; see successors
+	successor *faultRun // the fault that takes over this fault's meter, or nil; see meterSuccessors
 	handover  *handover // delivers the meter of the preceding fault; nil if there is none
 
-	line         *clock.Line // time line of Start and End; the plan's until the trigger fires
+	line         *clock.Line // converts Start and End to clock times; it is the plan's line until a trigger fires
 	injected     atomic.Bool
-	gate         *gate         // nil if the fault has no trigger
-	prerequisite *faultRun     // the fault that must be injected before this trigger is armed, or nil
-	chainedGates []*gate       // gates of the faults that come after this fault and are due no later than it
-	watch        *triggerWatch // the fault's trigger; nil until it has fired
+	gate         *gate     // progress of the fault's trigger; nil if the fault has no trigger
+	prerequisite *faultRun // the fault that must be injected before this fault's trigger is armed, or nil
+	// progress of the triggered faults that have this fault as prerequisite and are due no later than it
+	chainedGates []*gate
+	watch        *triggerWatch // the armed trigger of the fault; nil until the trigger has fired
 
 	// Guarded by Nemesis.mu.
 	healEvent        run.Event // the event with the result of the heal verification
 	healCheckedAfter string    // id of the fault after which healEvent was measured; "" if it was not
 	active           bool
-	healed           bool         // the fault has ended for good, and only the verification of its heal remains
-	handle           *faultHandle // nil while fixes cannot change the fault
-	severity         float64      // current severity, if the fault has a profile
-	site             fault.Site
-	state            State
-	failure          error
+	// true once the fault has ended for good, and only the verification of its heal remains
+	healed   bool
+	handle   *faultHandle // nil while fixes cannot change the fault
+	severity float64      // current severity, if the fault has a profile
+	site     fault.Site
+	state    State
+	failure  error
 }
 
 // New returns a nemesis. The watchers run in the background until it is closed.
@@ -165,8 +169,8 @@ func (n *Nemesis) Start(c clock.Clock) {
 	}
 }
 
-// Line returns the time line that maps planned times to the clock. Holding a phase on the line extends the faults of
-// that phase.
+// Line returns the time line that maps planned times to the clock. While a caller holds a phase open on the line, the
+// faults of that phase last longer.
 func (n *Nemesis) Line() *clock.Line { return n.line }
 
 func (n *Nemesis) emit(e run.Event) {
@@ -184,7 +188,7 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 	return errors.Join(n.finish(n.start(ctx, fs)), ctx.Err())
 }
 
-// start runs each of the prepared faults fs in its own goroutine.
+// startFaults runs each of the prepared faults fs in its own goroutine.
 func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun) {
 	var contexts []context.Context
 	baselines := baselineTimes(fs)
@@ -194,7 +198,8 @@ func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun)
 		faultRun.endless = f.End <= f.Start
 		faultRun.baselineAt = baselines[i]
 		if f.When != nil && f.When.After != "" {
-			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID)) // the fault of the same repetition
+			// id of the prerequisite in the same repetition
+			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID))
 			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
 				faultRun.prerequisite = runs[j]
 				if f.Start <= fs[j].Start {
@@ -215,7 +220,7 @@ func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun)
 	return runs
 }
 
-// finish waits until the faults' life cycles have ended, and returns the errors of their heals.
+// waitForFaults waits until the faults' life cycles have ended, and returns the errors of their heals.
 func (n *Nemesis) finish(runs []*faultRun) error {
 	for _, l := range runs {
 		<-l.done

@@ -20,12 +20,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A fakeEnv is an in-memory environment. It is also its own provider, which only logs its calls. Its meters verify a
-// fault while the provider has it injected.
+// A fakeEnv is an in-memory environment. It also acts as the fault provider, which only logs its calls. Its meters
+// report a fault as verified while the fault is injected.
 type fakeEnv struct {
 	mu           sync.Mutex
 	statuses     []cluster.Status
-	activeCount  map[string]int // number of active injections, by site
+	activeCount  map[string]int // number of active injections, keyed by the names of the nodes or links
 	log          []string
 	injectErr    error // error that Inject returns
 	failingHeals int   // number of Heal calls that fail before one succeeds

@@ -13,15 +13,15 @@ import (
 	"brownout/internal/selector"
 )
 
-// Planes of a network fault. The plane selects which traffic the fault affects.
+// The values of a network fault's plane, which selects the traffic that the fault affects.
 const (
-	PlanePeer   = "peer"   // between nodes (default)
-	PlaneClient = "client" // between nodes and the clients
+	PlanePeer   = "peer"   // traffic between nodes (the default)
+	PlaneClient = "client" // traffic between nodes and the clients
 	PlaneBoth   = "both"
 )
 
-// resolve returns the site of a fault, given the current statuses of the nodes. rng must be the same fresh stream on
-// each call, so that the same statuses yield the same site.
+// resolveSite returns the nodes or links that a fault selects, given the current statuses of the nodes. rng must be the
+// same fresh stream on each call, so that the same statuses yield the same site.
 func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
 	kind, ok := plan.KindNamed(f.Kind)
 	if !ok {
@@ -60,8 +60,9 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	return site, nil
 }
 
-// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. If spares is set, it
-// includes the nodes that are currently not members, because a node that joins during a partition must not bridge it.
+// allNodeNames returns the replicas and the auxiliary nodes, such as coordinators and proxies. If spares is set, it
+// includes the nodes that are currently not members, because a node that joins during a partition must not connect the
+// two sides.
 func everyNode(st []cluster.Status, spares bool) (names []string) {
 	for _, s := range st {
 		if spares || !s.Auxiliary || s.Group != "" {
@@ -71,16 +72,16 @@ func everyNode(st []cluster.Status, spares bool) (names []string) {
 	return names
 }
 
-// A picker returns the nodes that a selector currently matches. For "others" it returns [everyNode], and the caller
-// removes the nodes that it has already selected.
+// A nodePicker returns the nodes that a selector currently matches. For "others" it returns [allNodeNames], and the
+// caller removes the nodes that it has already selected.
 type picker func(selector.Selector) ([]string, error)
 
-// splitLinks returns all links between nodes of different groups of a split. The links go in both directions or, if the
-// fault is one_way, only from earlier groups to later ones.
+// linksAcrossSplit returns all links between nodes in different groups of a split, such as "n1 | n2,n3". The links go
+// in both directions or, if the fault is one_way, only from earlier groups to later groups.
 //
 // A node belongs to the first group that selects it. The last group may be "majority", "minority" or "others", which
-// all stand for the remaining nodes. On the client plane the client belongs to the last group, unless a group names it.
-// A bridge node belongs to no group.
+// all stand for the remaining nodes. If the fault affects client traffic, the client belongs to the last group, unless
+// a group names it. A bridge node belongs to no group.
 func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	if words := f.Params.String("isolate"); words != "" {
 		f.Split = words + " | others"
@@ -148,8 +149,8 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// randomHalves returns a random split of all replicas except the bridge into two groups of nearly equal size. Auxiliary
-// nodes join the second group.
+// splitIntoRandomHalves returns a random split of all replicas except the bridge nodes into two groups of nearly equal
+// size. Auxiliary nodes join the second group.
 func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
@@ -172,12 +173,12 @@ func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string
 	return strings.Join(one, ",") + "|" + selector.Others, nil
 }
 
-// maxRedraws limits the attempts to select a random "to" node that differs from the "from" node. If such a node exists,
-// at most one seed in 2^64 fails to find it.
+// maxReselections limits the attempts to select a random "to" node that differs from the "from" node. If such a node
+// exists, at most one seed in 2^64 fails to find it.
 const maxRedraws = 64
 
-// betweenLinks returns the links from every node of f.From to every node of f.To. A partition cuts them in both
-// directions unless it is one_way. On the client plane, the links lead from f.From to the clients and from the clients
+// linksFromTo returns the links from every node of f.From to every node of f.To. A partition cuts them in both
+// directions unless it is one_way. For client traffic, the links lead from f.From to the clients and from the clients
 // to f.To.
 func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	given := func(words string) bool { return words != "" && !selector.Parse(words).Is(selector.EveryPair) }
@@ -282,7 +283,7 @@ type roleHolder struct {
 // roleShards returns the shards whose roles a fault's selectors name.
 func roleShards(f plan.Fault) (shards []int) {
 	for _, w := range selectorWords(f) {
-		// Shard is -1 for the role of a group, which uses shard 0
+		// w.Shard is -1 for a role in a group of nodes, and such a role uses shard 0.
 		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) {
 			shards = append(shards, shard)
 		}
@@ -335,7 +336,7 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 	return strings.Join(changes, "; ")
 }
 
-// rivalsOf returns the statuses of a node and of the nodes that compete with it for the same leadership.
+// leadershipRivals returns the statuses of a node and of the nodes that compete with it for the same leadership.
 func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Node == node })
 	switch {
@@ -357,8 +358,8 @@ func highestTerm(st []cluster.Status) (term uint64) {
 	return term
 }
 
-// disturbs reports whether a fault of kind b at siteB changes what the meter of a fault of kind a at siteA sees. If so,
-// a can be measured only while b is in the same state as at a's baseline.
+// meterIsAffectedBy reports whether a fault of kind b at siteB changes the readings of the meter of a fault of kind a
+// at siteA. If so, a can be measured only while b is in the same state as during the baseline of a.
 func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")
@@ -387,7 +388,8 @@ func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 		return (family(b) == "disk" && shareNode) || family(b) == "neighbour"
 	case "cpu":
 		return family(b) == "neighbour" || (family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
-	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
+	case "lock":
+		// The probe's writes pass through the leader, a quorum and their disks, so a fault on any node affects them.
 		return family(b) != "clock"
 	default: // gc and process faults are probed by pings that the node itself answers
 		return (family(b) == "net" && shareLink(true)) ||

@@ -28,7 +28,7 @@ func TestResolve(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		f    plan.Fault
-		want string // the expected site, in order; or "!" followed by a part of the expected error
+		want string // the expected nodes or links in order, or "!" followed by a part of the expected error
 	}{
 		{"a fault on nodes hits what its selector means", plan.Fault{Kind: "disk.delay", On: "leader"}, "n2"},
 		{"a delay has one direction", plan.Fault{Kind: "net.delay", From: "leader", To: "n1,n3"}, "n2>n1 n2>n3"},
@@ -143,8 +143,8 @@ func TestMinorityMajoritySplitCoversAllNodes(t *testing.T) {
 	}
 }
 
-// TestBridgeJoinsTwoRandomHalves checks that the bridge keeps all its links, that the other nodes are split in half,
-// and that the halves depend on the seed.
+// TestBridgeNodeStaysConnectedToBothRandomHalvesOfAPartition checks that the bridge node keeps all its links, that the
+// other nodes are split in half, and that the halves depend on the seed.
 func TestBridgeJoinsTwoRandomHalves(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range uint64(20) {
@@ -287,7 +287,7 @@ func TestDisturbs(t *testing.T) {
 	}
 }
 
-// TestEveryPairSelectsAllLinksOfItsPlane checks that "every pair" includes both directions of each link.
+// TestEveryPairSelectorSelectsAllPeerOrClientLinks checks that "every pair" includes both directions of each link.
 func TestEveryPairSelectsAllLinksOfItsPlane(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {

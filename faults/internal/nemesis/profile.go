@@ -11,15 +11,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A profiledInjection is an injection whose severity follows a profile. At severity 0 the fault is healed, and it is
-// injected again when the severity rises.
+// A profiledInjection is an injected fault whose severity changes over time, as its profile specifies. At severity 0
+// the fault is healed, and it is injected again when the severity rises.
 type profiledInjection struct {
 	n    *Nemesis
 	l    *faultRun
 	site fault.Site
 	kind plan.Kind
 	stop context.CancelFunc
-	done chan struct{} // closed when the follow goroutine has returned
+	done chan struct{} // closed when the goroutine that runs followProfile has returned
 
 	mu              sync.Mutex
 	inj             fault.Injection // nil while the severity is 0
@@ -28,7 +28,8 @@ type profiledInjection struct {
 	err             error         // error that stopped the profile early
 }
 
-// inject injects a fault at site. If the fault has a profile, it also starts following the profile.
+// inject injects a fault at site. If the fault has a severity profile, it also starts a goroutine that applies the
+// profile.
 func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	if l.Profile == nil {
 		return l.provider.Inject(ctx, site, l.dose)
@@ -50,8 +51,8 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 	return c, nil
 }
 
-// follow changes the severity at the times that the profile specifies. until is the time of the next change, relative
-// to the fault's start.
+// followProfile changes the severity at the times that the profile specifies. until is the time of the next change,
+// relative to the fault's start.
 func (c *profiledInjection) follow(ctx context.Context, until time.Duration) {
 	defer close(c.done)
 	// A change that is due at the fault's very end is skipped, since the heal follows.
@@ -95,7 +96,7 @@ func (c *profiledInjection) setSeverity(ctx context.Context, severity float64) (
 	if err != nil {
 		return fmt.Errorf("severity %.0f%%: %w", severity*100, err)
 	}
-	if severity < c.severity { // date an increase before it is applied, and a decrease after
+	if severity < c.severity { // record an increase at the time before it was applied, and a decrease at the time after
 		at = c.n.now()
 	}
 	c.severity = severity
@@ -105,8 +106,8 @@ func (c *profiledInjection) setSeverity(ctx context.Context, severity float64) (
 	return nil
 }
 
-// severityChanged records a new severity, wakes the goroutines that wait for a change of the active faults, and emits
-// an event.
+// recordSeverityChange records a new severity, wakes the goroutines that wait for a change of the active faults, and
+// emits an event.
 func (n *Nemesis) severityChanged(l *faultRun, severity float64, at int64) {
 	n.mu.Lock()
 	l.severity = severity
@@ -122,7 +123,7 @@ func (n *Nemesis) severityChanged(l *faultRun, severity float64, at int64) {
 	n.emit(run.Event{T: at, Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Data: data})
 }
 
-// Set fails: only the profile changes the severity.
+// Set always returns an error, because only the profile may change the severity.
 func (c *profiledInjection) Set(context.Context, fault.Dose) error {
 	return fmt.Errorf("a fault with a profile cannot be changed")
 }
@@ -138,11 +139,11 @@ func (c *profiledInjection) Heal(ctx context.Context) error {
 	return c.inj.Heal(ctx)
 }
 
-// maxWindow is how far ahead nextWindow searches for the end of a window.
+// maxProfileLookahead is how far ahead awaitPeakOrOff searches for the next change of the severity.
 const maxWindow = time.Minute
 
-// nextWindow waits until the severity is at its peak or at 0; healthy reports the latter. The returned context ends
-// just before the severity changes, so that a meter that samples at the end of its context does not see the next
+// awaitPeakOrOff waits until the severity is at its peak or at 0; healthy is true if it is at 0. The returned context
+// ends just before the severity changes, so that a meter that samples at the end of its context does not see the next
 // severity.
 func (c *profiledInjection) nextWindow(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
@@ -171,14 +172,15 @@ func (c *profiledInjection) nextWindow(ctx context.Context) (_ context.Context, 
 	}
 }
 
-// offPeriods counts the off periods of a flapping fault in which the meter found the fault inactive or still active.
+// offPeriodCounts counts the off periods of a flapping fault in which the meter found the fault inactive or still
+// active.
 type offPeriods struct {
 	inactive, stillActive int
 	why                   string
 }
 
-// check asks the meter whether the fault is inactive during one off period, and counts the answer. The period ends with
-// ctx.
+// checkPeriod uses the meter to find out whether the fault is inactive during one off period, and counts the result.
+// The period ends with ctx.
 func (t *offPeriods) check(ctx context.Context, m fault.Meter) {
 	if !fault.Sleep(ctx, settleTime) {
 		return
@@ -195,7 +197,8 @@ func (t *offPeriods) check(ctx context.Context, m fault.Meter) {
 	<-ctx.Done()
 }
 
-// amend adds the counts to the observation. It revokes the verification if the fault stayed active in most off periods.
+// applyTo adds the counts to the observation's message. It marks the fault as not verified if the fault stayed active
+// in most off periods.
 func (t *offPeriods) amend(seen *observation) {
 	switch {
 	case t.stillActive > t.inactive && seen.verified == run.BitYes:

@@ -16,9 +16,9 @@ import (
 // takes a few milliseconds on a healthy host.
 const probeTimeout = 5 * time.Second
 
-// Choose returns the first candidate whose probe passes, and why each earlier one was rejected. If pin is not "", only
-// the provider of that name is considered. If no probe passes, the error is an [*Unsupported] with all reasons, unless
-// every probe failed for an unknown cause.
+// Choose returns the first candidate provider whose probe passes, and why each earlier candidate was rejected. If pin
+// is not "", only the provider of that name is considered. If no probe passes, the error is a [*fault.Unsupported] with
+// all reasons, unless every probe failed for an unknown cause.
 func Choose(
 	ctx context.Context, kind, pin string, cands []fault.Candidate,
 ) (fault.Candidate, map[string]string, error) {
@@ -71,7 +71,8 @@ func Choose(
 	}
 }
 
-// checkBound returns a [*fault.Unsupported] if the provider reports that this host cannot inject the intensity d.
+// checkIntensitySupported returns a [*fault.Unsupported] if the provider reports that this host cannot inject the
+// intensity d.
 func checkBound(kind, provider string, p fault.Provider, d fault.Dose) error {
 	b, ok := p.(fault.Bounded)
 	if !ok {
@@ -103,7 +104,8 @@ func joinRemedies(remedies []string) string {
 	return strings.Join(unique, ", or ")
 }
 
-// Survey reports which candidate would be chosen for a kind, and which others work.
+// Survey probes all candidate providers of a kind of fault. It reports which provider would be chosen, and which others
+// also work.
 func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
 	row := fault.Row{Kind: kind, Verdict: fault.RowUnavailable}
 	var refused []string
@@ -140,8 +142,8 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Fault + ": " + r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// Prepare chooses a provider for each fault. Its error joins a [*Refusal] for each fault that this host cannot inject,
-// and then matches [errors.ErrUnsupported].
+// Prepare chooses a provider for each fault. The returned error holds a [*Refusal] for each fault that this host cannot
+// inject, and in that case matches [errors.ErrUnsupported].
 func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.Provider, error) {
 	report := map[string]run.Provider{}
 	var errs []error
@@ -187,10 +189,10 @@ func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerCho
 	return n.chosen[f.ID], nil
 }
 
-// A cachedProbe is a provider whose Probe runs only once for each key.
+// A probeCachingProvider is a provider whose Probe runs only once for each key.
 type cachedProbe struct {
 	fault.Provider
-	results map[string]error // guarded by Nemesis.mu
+	results map[string]error // the cached results by key; guarded by Nemesis.mu
 	key     string
 }
 

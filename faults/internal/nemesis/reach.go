@@ -8,13 +8,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A reachWatcher is an environment that can detect which of the nodes' files a fault does not affect.
+// An unaffectedFileWatcher is an environment that can detect which of the nodes' files a fault does not affect.
 type reachWatcher interface {
 	WatchReach(f plan.Fault, site fault.Site) (missed func() string)
 }
 
-// watchReach returns a function to call at the end of a fault. If the nodes wrote files that the fault could not
-// affect, that function overrules the meter and marks the fault as not verified.
+// watchUnaffectedFiles returns a function to call at the end of a fault. If the nodes wrote files that the fault could
+// not affect, that function overrules the meter and marks the fault as not verified.
 func (n *Nemesis) watchReach(l *faultRun, site fault.Site) func(*observation) {
 	watcher, ok := n.env.(reachWatcher)
 	if !ok {

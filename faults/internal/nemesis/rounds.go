@@ -22,12 +22,13 @@ import (
 // killing a leader causes an election, the fault would kill the new leader at once, and the interval would be as short
 // as an election.
 
-// placementTime is how long it takes to select a site and take a baseline there.
+// placementTime is the time that is allowed for selecting a fault's nodes and taking a baseline there.
 const placementTime = 500 * time.Millisecond
 
-// runsInRounds reports whether a fault runs in rounds. That needs enough time between two rounds to select the nodes
-// again. A fault with a profile never does, since its severity follows its own schedule. A fault that repeats more
-// often stays at one site until the role moves; see [faultRun.periodTimes].
+// runsInRounds reports whether a periodic fault is injected anew for each period, on freshly selected nodes. That needs
+// enough time between two rounds to select the nodes again. A fault with a profile never runs in rounds, since its
+// severity follows its own schedule. A fault that repeats too often for rounds stays on the same nodes until the role
+// moves; see [faultRun.periodTimes].
 func runsInRounds(f plan.Fault) bool {
 	kind, ok := plan.KindNamed(f.Kind)
 	busy := f.Params.Duration("length")
@@ -49,8 +50,8 @@ func (l *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 	return max(last+l.Params.Duration("length"), now), last + every
 }
 
-// roundDose returns the parameters of a single round. A kind of fault that cannot occur just once keeps its interval,
-// and is healed before it repeats.
+// paramsForOneRound returns the parameters for injecting a periodic fault once. A kind of fault that cannot occur just
+// once keeps its interval, and is healed before it repeats.
 func roundDose(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.KindNamed(f.Kind); kind.Instant {
@@ -63,15 +64,15 @@ func roundDose(f plan.Fault, rng *rand.Rand) fault.Dose {
 	return d
 }
 
-// A round is the result of one round of a fault.
+// A roundResult is the result of one injection of a fault that runs in rounds.
 type round struct {
 	begun      time.Duration // when the round was injected
-	effectSeen time.Duration // when the meter first saw the effect; begun if that is unknown
+	effectSeen time.Duration // when the meter first saw the effect; equal to injectedAt if that is unknown
 	ended      time.Duration
 	nodes      []string
 	result     *observation
-	cutShort   bool // the fault ended before this round did
-	unaffected bool // the node did nothing during the round that the fault affects
+	cutShort   bool // true if the fault ended before this round did
+	unaffected bool // true if the node did nothing during the round that the fault affects
 }
 
 // An onsetMeter is a meter that knows when it first saw the effect of its fault.
@@ -142,7 +143,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 		T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values,
 		Bit: seen.verified, Text: seen.why,
 	})
-	// a GC pause cannot be cut short, so the last round may outlast the fault
+	// A GC pause cannot be cut short, so the last round may end after the fault's planned end.
 	n.markHealed(l, int64(max(endedAt, all[len(all)-1].ended)), affectedNodes(all))
 	n.verifyHeal(ctx, l, last)
 }
@@ -225,16 +226,16 @@ func affectedNodes(all []round) (nodes []string) {
 	return nodes
 }
 
-// Relative and absolute tolerance of the time from one round to the next. An election may be in progress when a round
-// is due.
+// The relative and absolute tolerance for the time from one round to the next. A round can be late because an election
+// is in progress when the round is due.
 const (
 	roundRelTolerance = 0.1
 	roundAbsTolerance = 100 * time.Millisecond
 )
 
 // summarizeRounds combines the rounds of a fault that lasted for length into one observation. It checks that the rounds
-// took effect and ran at the requested interval. A tenth of them may fail, to allow for a busy host. A random pause
-// that is longer than the interval postpones the next round.
+// took effect and ran at the requested interval. A tenth of the rounds may fail, to allow for a busy host. A pause of
+// random length that is longer than the interval postpones the next round.
 func summarizeRounds(all []round, every, length time.Duration) *observation {
 	seen := &observation{verified: run.BitYes}
 	var bad []string

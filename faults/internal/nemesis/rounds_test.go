@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestRoundsHitCurrentLeaderAtRequestedInterval kills the leader repeatedly. After each kill, another node wins an
-// election.
+// TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval kills the leader repeatedly. After each kill, another node wins
+// an election.
 func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -72,8 +72,9 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 	}
 }
 
-// TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves covers faults that do not run in rounds, and so stay on one site
-// until the role moves. A pause that is in progress at that time is not cut short.
+// TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves covers faults that do not select their nodes again for each
+// repetition, and so stay on the same nodes until the role moves. A pause that is in progress at that time is not cut
+// short.
 func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, tt := range []struct {

@@ -17,11 +17,12 @@ import (
 // minEndDeviation is the smallest difference between a planned and an actual end that is worth recording.
 const minEndDeviation = 200 * time.Millisecond
 
-// announceAfter is how long the FaultFired event is held back to wait for the outcome of the injection.
+// firedEventDelay is how long the FaultFired event is held back to wait for the outcome of the injection.
 const announceAfter = 250 * time.Millisecond
 
-// fire performs the first injection of a fault, and emits the FaultFired event that starts its span. An injection that
-// fails at once has no span. A slow injection is announced while it runs, and has a span even if it fails.
+// injectFirstTime performs the first injection of a fault, and emits the FaultFired event that starts the fault's
+// recorded span. An injection that fails at once has no span. For a slow injection, the event is emitted while the
+// injection still runs, so it has a span even if it fails.
 func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	e := run.Event{
 		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.provider.Name,
@@ -45,7 +46,8 @@ func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault
 	return inj, nil
 }
 
-// spanEnd returns the end of the span of an injection whose heal has just returned.
+// effectEndTime returns when the effect of an injection ended, given that its heal has just returned. That is the
+// current time, unless the fault had ended by itself earlier.
 func (n *Nemesis) spanEnd(inj fault.Injection) int64 {
 	if e, ok := inj.(fault.Ended); ok {
 		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > minEndDeviation {
@@ -55,7 +57,7 @@ func (n *Nemesis) spanEnd(inj fault.Injection) int64 {
 	return n.now()
 }
 
-// markHealed marks a fault as healed, and emits the FaultHealed event that ends its span.
+// markHealed marks a fault as healed, and emits the FaultHealed event that ends its recorded span.
 func (n *Nemesis) markHealed(l *faultRun, at int64, nodes []string) {
 	n.mu.Lock()
 	l.healed = true

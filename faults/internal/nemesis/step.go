@@ -22,15 +22,15 @@ type Step struct {
 	err error
 }
 
-// Err waits until the step is verified, and returns what [Nemesis.Play] would.
+// Err waits until the step's heals are verified, and returns the errors of the heals that failed.
 func (s *Step) Err() error {
 	<-s.Verified
 	return s.err
 }
 
-// StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. In a hurried
-// run (see [fault.Hurry]), meters end their baselines as soon as they have enough samples, and a store maintenance
-// action is abandoned once the faults of the step have ended.
+// StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. If
+// trials.Hurry is set (see [fault.Hurry]), meters end their baselines as soon as they have enough samples, and a store
+// maintenance action is abandoned once the faults of the step have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
@@ -84,8 +84,8 @@ func (n *Nemesis) StartStep(
 	return step
 }
 
-// awaitChained waits until the triggered faults that come after l have taken their baselines and are armed. It waits
-// only in a hurried step, whose plan leaves no time for these baselines.
+// awaitDependentTriggers waits until the triggered faults that come after l have taken their baselines and are armed.
+// It waits only if ctx carries a [fault.Hurry], because the plan then leaves no time for these baselines.
 func (l *faultRun) awaitChained(ctx context.Context) {
 	if !fault.Hurried(ctx) {
 		return

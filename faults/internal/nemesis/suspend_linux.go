@@ -11,7 +11,7 @@ import (
 )
 
 // A Held is an active fault that the caller of [Hold] can suspend and resume. The nemesis still heals the first
-// injection and verifies the heal when the fault ends, so [Held.Release] must come before that.
+// injection and verifies the heal when the fault ends, so the caller must call [Held.Release] before then.
 type Held struct {
 	plan.Fault
 	site     fault.Site
@@ -19,7 +19,7 @@ type Held struct {
 	inj      fault.Injection // nil while the fault is suspended everywhere
 }
 
-// Hold takes over all active faults and ends their verification.
+// Hold gives the caller control of all active faults, and stops measuring them.
 func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
 	n.stopMeasuring(ctx, nil, true)
 	n.mu.Lock()
@@ -32,13 +32,14 @@ func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
 	return all
 }
 
-// Parts returns the bench of a nemesis that runs on a cluster, and the function that emits its events.
+// Parts returns the shared fault environment of a nemesis that runs on a cluster, and the function that emits the
+// events of the nemesis.
 func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
 	return n.env.(interface{ Base() *fault.Bench }).Base(), n.emit
 }
 
-// Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns where the fault was
-// active.
+// Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns the nodes and links on
+// which it healed the fault.
 func (h *Held) Suspend(ctx context.Context, at fault.Site) (gone fault.Site, err error) {
 	var rest fault.Site
 	everywhere := len(at.Nodes)+len(at.Links) == 0
@@ -50,7 +51,7 @@ func (h *Held) Suspend(ctx context.Context, at fault.Site) (gone fault.Site, err
 	return gone, h.reinjectAt(ctx, rest)
 }
 
-// Resume injects the whole fault again.
+// Resume injects the fault again on all its nodes and links.
 func (h *Held) Resume(ctx context.Context) error { return h.reinjectAt(ctx, h.site) }
 
 // Release heals the fault.
@@ -58,7 +59,7 @@ func (h *Held) Release(ctx context.Context) error {
 	return h.reinjectAt(context.WithoutCancel(ctx), fault.Site{})
 }
 
-// reinjectAt heals the current injection, and injects the fault at the site to unless that is empty.
+// reinjectAt heals the current injection. Unless the site to is empty, it then injects the fault there.
 func (h *Held) reinjectAt(ctx context.Context, to fault.Site) error {
 	if h.inj != nil {
 		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
@@ -79,8 +80,8 @@ func (h *Held) reinjectAt(ctx context.Context, to fault.Site) error {
 	return nil
 }
 
-// partition splits all into the elements that are in some and those that are not. If everything is set, all elements
-// count as in.
+// partitionBy splits all into the elements that are in some and those that are not. If everything is set, all elements
+// count as being in some.
 func partition[T comparable](all, some []T, everything bool) (in, out []T) {
 	for _, x := range all {
 		if everything || slices.Contains(some, x) {

@@ -21,10 +21,11 @@ import (
 )
 
 const (
-	maxHoldTime   = 10 * time.Second      // longest time for which a node is blocked at an event
-	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs it to run
+	maxHoldTime   = 10 * time.Second      // longest time for which a node is blocked at the event of a trigger
+	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs the node to run
 	killHoldTime  = time.Second           // extra time to block a node that the injection kills in the background
-	// must be shorter than a brief downtime, after which an action would be sent again
+	// crashPollInterval must be shorter than a node's brief downtime, after which an action would be sent to the node
+	// again.
 	crashPollInterval   = 10 * time.Millisecond
 	recoveryGracePeriod = time.Second // how long a node that already serves clients may still be recovering
 	maxSimilarEvents    = 8
@@ -32,14 +33,16 @@ const (
 
 // A triggerArmer is an environment that can watch its nodes for the events that triggers wait for.
 type triggerArmer interface {
-	// PrepareTrigger returns why a trigger cannot work here, or nil. All nodes are running.
+	// PrepareTrigger returns an error if a trigger cannot work on this cluster. It is called while all nodes are
+	// running.
 	PrepareTrigger(t *plan.Trigger) error
-	// Arm watches a node, and calls fire at most once. fire does not block.
+	// Arm watches a node for the event of the fault's trigger, and calls fire at most once. fire does not block.
 	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.Armed, error)
 }
 
-// A gate lets other parts of the run wait for a triggered fault. armed ends when the trigger is armed, and finished
-// when the fault has lasted its time or has expired. Both contexts also end with the fault.
+// A triggerProgress lets other parts of the run wait for a triggered fault. The context armed ends when the trigger is
+// armed. The context finished ends when the fault has lasted its time or the trigger has expired. Both contexts also
+// end with the fault.
 type gate struct {
 	start                   time.Duration
 	armed, finished         context.Context
@@ -50,7 +53,7 @@ type gate struct {
 	crash bool // true if the fault takes down the node on which the event occurred
 }
 
-// prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
+// prepareTrigger checks a fault's trigger and creates its triggerProgress. The caller must hold n.mu.
 func (n *Nemesis) prepareTrigger(f plan.Fault) error {
 	armer, ok := n.env.(triggerArmer)
 	if !ok {
@@ -119,10 +122,10 @@ type triggerWatch struct {
 	releases     []func()         // releases[i] disarms armed[i]; safe to call repeatedly
 	fired        chan run.Trigger // receives the first event on any node
 	hasFired     atomic.Bool      // set by the first event
-	holdTimedOut atomic.Bool      // a node was released because it had been blocked for [maxHoldTime]
+	holdTimedOut atomic.Bool      // true if a node was released because it had been blocked for [maxHoldTime]
 }
 
-// release disarms the trigger on all nodes but the one named except, which may be "".
+// release disarms the trigger on all nodes except the node named except, which may be "".
 func (w *triggerWatch) release(except string) {
 	var wg sync.WaitGroup
 	for i, release := range w.releases {
@@ -223,8 +226,9 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	n.keepActive(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// expiry returns when a trigger stops waiting. A hurried run shares the host, so its timeout counts from when the
-// trigger was armed, or from when the store recovered from the fault that the trigger comes after.
+// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.Hurry] shares the host, so
+// there the timeout counts from when the trigger was armed, or from when the store recovered from the trigger's
+// prerequisite fault.
 func (n *Nemesis) expiry(ctx context.Context, l *faultRun) dueTime {
 	start := n.planned(l.Start)
 	hurry, hurried := fault.HurryOf(ctx)
@@ -305,14 +309,14 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
 	}
 }
 
-// awaitArmable waits until a trigger is due, and the fault that it comes after has been injected.
+// awaitArmable waits until a trigger is due and its prerequisite fault, if it has one, has been injected.
 func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	n.sleepUntil(ctx, l.planned(l.Start))
 	l.awaitChained(ctx)
 	if l.prerequisite == nil {
 		return nil
 	}
-	l.gate.markArmed() // unblock the actions, since the preceding fault may wait for one
+	l.gate.markArmed() // unblock the actions, since the prerequisite fault may wait for an action
 	select {
 	case <-l.prerequisite.fired:
 		if l.prerequisite.injected.Load() {
@@ -323,8 +327,8 @@ func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	return fmt.Errorf("%s was not injected", l.prerequisite.ID)
 }
 
-// awaitSelection returns the nodes that a fault's trigger selects and the site that the fault itself selects, as soon
-// as neither is empty and want accepts them. It returns nil, nil when ctx ends.
+// awaitSelection returns the nodes that a fault's trigger selects and the nodes or links that the fault itself selects,
+// as soon as neither list is empty and want accepts them. It returns nil, nil when ctx ends.
 func (n *Nemesis) awaitSelection(
 	ctx context.Context, f plan.Fault, want func(nodes, site []string) bool,
 ) (_, _ []string) {
@@ -345,7 +349,8 @@ func (n *Nemesis) awaitSelection(
 	}
 }
 
-// similarEvents lists the events that were closest to the one that did not occur, each with its node.
+// similarEvents lists the observed events that most resemble the awaited event, which did not occur. Each entry names
+// its node.
 func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []string) {
 	if e, ok := errors.AsType[*fault.NoEventError](err); ok {
 		return e.Similar[:min(len(e.Similar), maxSimilarEvents)]

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An observation is a meter's result for a fault.
+// An observation is the result of measuring whether a fault took effect.
 type observation struct {
 	values   map[string]any
 	verified run.Bit
@@ -25,8 +25,8 @@ type observation struct {
 	reverted bool // true if another program reverted the fault
 }
 
-// outweighs reports whether s is more significant than o, for a fault that was active at several sites in turn. An
-// observation that clearly found no effect wins. Otherwise the longer one does.
+// outweighs reports whether s is more significant than o, for a fault that moved between nodes and was measured on
+// each. An observation that clearly found no effect is more significant. Otherwise the longer observation is.
 func (s *observation) outweighs(o *observation) bool {
 	noEffect := func(l *observation) bool {
 		return l.verified == run.BitNo && (l.reverted || l.duration >= firstMeasureTime)
@@ -40,8 +40,8 @@ func (s *observation) outweighs(o *observation) bool {
 // healMargin is how long before the heal a measurement ends, so that the heal does not affect the last probes.
 const healMargin = 10 * time.Millisecond
 
-// measure runs the meter while the fault is active. It measures only while the other faults that the meter would also
-// see stay unchanged. A fault with a profile is measured at its peak, and checked for being inactive in its off
+// measure runs the meter while the fault is active. It measures only while the other faults that affect the meter stay
+// unchanged. A fault with a severity profile is measured at its peak, and checked for being inactive in its off
 // periods.
 func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *profiledInjection) *observation {
 	began := n.clock.Now()
@@ -71,7 +71,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	var lastGoodReading time.Time // when the latest successful reading ended
 	for {
 		if obs.verified != run.BitYes {
-			// Refresh the list: a fault that was about to end when this one began will not return.
+			// Refresh the list of other faults, because a fault that was about to end when this fault began will not
+			// become active again.
 			others = n.disturbingFaults(l, a.site)
 			note = overlapNote(l.Kind, a.baselineFaults, others)
 		}
@@ -107,8 +108,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		switch {
 		case isUnsure && (obs.verified == run.BitUnmeasured ||
 			(obs.verified == run.BitNo && run.CauseOf(obs.values) != "")):
-			// This replaces only a "no" with a known cause. A "no" without one is evidence against the fault, and
-			// stays.
+			// An inconclusive reading replaces a negative result only if that result has a known cause. A negative
+			// result without a cause is evidence that the fault had no effect, and is kept.
 			obs.values = r.Values
 			obs.verified = run.BitUnmeasured
 			obs.why = unsure.Why + note
@@ -146,7 +147,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			})
 		}
 		// Double the measurement time, unless the meter still waits for the fault to affect a node and should report
-		// that promptly.
+		// the first effect promptly.
 		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() {
 			length *= 2
 		}
@@ -179,9 +180,9 @@ func overlapNote(kind string, base, now []activeFault) string {
 		cmp.Or(listFaults(base), "none"), cmp.Or(listFaults(now), "none"))
 }
 
-// compensatesFor reports whether the meter of a kind of fault can subtract the effect of the faults that began or ended
-// since its baseline. Network meters can do so for other network faults, except for net.flood, which sends real
-// traffic.
+// canSubtractOtherFaults reports whether the meter of a kind of fault can subtract the effect of the faults that began
+// or ended since its baseline. Network meters can do so for other network faults, except for net.flood, which sends
+// real traffic.
 func compensatesFor(kind string, base, now []activeFault) bool {
 	predictable := func(kind string) bool { return strings.HasPrefix(kind, "net.") && kind != "net.flood" }
 	for _, f := range slices.Concat(base, now) {
@@ -233,7 +234,7 @@ func (n *Nemesis) setActive(l *faultRun, site fault.Site, on bool) {
 	n.activeChanged = make(chan struct{})
 }
 
-// exitGrace is how long after a heal a process may still exit because of the fault.
+// exitGracePeriod is how long after a heal a process may still exit because of the fault.
 const exitGrace = time.Second
 
 // Faulted reports whether a fault acts on a node, or has just been healed there.
@@ -256,7 +257,7 @@ func nodesAt(site fault.Site) (nodes []string) {
 	return nodes
 }
 
-// disturbingFaults returns the other active faults that a meter of l at site would see.
+// interferingFaults returns the other active faults that affect the readings of the meter of l at site.
 func (n *Nemesis) disturbingFaults(l *faultRun, site fault.Site) []activeFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -277,8 +278,8 @@ func (n *Nemesis) disturbingFaultsLocked(l *faultRun, site fault.Site) (others [
 	return others
 }
 
-// whileUndisturbed waits until the faults that disturb l are exactly others, and returns a context that ends when they
-// change.
+// contextWhileFaultsUnchanged waits until the faults that interfere with the meter of l are exactly others, and returns
+// a context that ends when those faults change.
 func (n *Nemesis) whileUndisturbed(
 	ctx context.Context, l *faultRun, site fault.Site, others []activeFault,
 ) (context.Context, context.CancelFunc) {
@@ -292,8 +293,8 @@ func (n *Nemesis) whileUndisturbed(
 	return ctx, cancel
 }
 
-// awaitDisturbing waits until wanted accepts the faults that disturb l at site, or until ctx ends. It returns those
-// faults.
+// awaitInterferingFaults waits until wanted accepts the faults that interfere with the meter of l at site, or until ctx
+// ends. It returns those faults.
 func (n *Nemesis) awaitDisturbing(
 	ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool,
 ) []activeFault {
@@ -313,8 +314,9 @@ func (n *Nemesis) awaitDisturbing(
 	}
 }
 
-// watchRole polls whether the nodes that were selected by role still have that role, and emits one event when it moves.
-// If the fault follows its role, watchRole then calls end to heal the fault at this site, and returns true.
+// watchRole polls whether the nodes that were selected by role still have that role, and emits one event when the role
+// moves. If the fault follows its role, watchRole then calls end to heal the fault on the current nodes, and returns
+// true.
 func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end context.CancelFunc) bool {
 	if a.roleHolders == nil {
 		return false
@@ -339,9 +341,9 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 	return false
 }
 
-// verifyHeal runs the meter until it finds the healed site healthy, or until a timeout. It first waits for the end of
-// other faults that the meter would see, except those that were already active at its baseline. If such a fault begins
-// or ends during a reading, that reading can show that the site is healthy, but not that it is unhealthy.
+// verifyHeal runs the meter until it finds the healed nodes or links healthy, or until a timeout. It first waits for
+// the end of other faults that affect the meter, except those that were already active during its baseline. If such a
+// fault begins or ends during a reading, that reading can show that the site is healthy, but not that it is unhealthy.
 func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	e := run.Event{Type: run.FaultVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
@@ -355,7 +357,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 		return
 	}
 	waitCtx := ctx
-	// removed by a user: the other faults may have no end either, so wait only briefly
+	// If a user removed the fault, the other faults may have no planned end either, so wait for them only briefly.
 	if errors.Is(context.Cause(ctx), errRemoved) {
 		ctx = context.WithoutCancel(ctx)
 		var stop context.CancelFunc
@@ -432,7 +434,7 @@ func (n *Nemesis) recordHealResult(l *faultRun, e run.Event) {
 	n.emit(e)
 }
 
-// A measureTimer is an environment that knows how long its meters need to verify a fault.
+// A measureTimeEstimator is an environment that knows how long its meters need to verify a fault.
 type measureTimer interface {
 	// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d.
 	LooksFor(kind string, d fault.Dose) time.Duration

@@ -10,7 +10,9 @@ import (
 )
 
 const (
-	revertConfirmations = 2 // consecutive checks that must find the fault reverted, since a mechanism may be updated in steps
+	// revertConfirmations is how many consecutive checks must find a fault reverted. One check is not enough, because a
+	// fault's mechanism may be updated in steps.
+	revertConfirmations = 2
 )
 
 // startWatchdog checks periodically, until ctx ends, whether another program has reverted an injected fault. The
@@ -69,7 +71,8 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 	}
 }
 
-// Undone forwards the call to the current injection, if there is one.
+// Undone returns why the current injection is no longer in effect. It returns "" if the injection is in effect, cannot
+// detect that, or does not exist.
 func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,9 +82,9 @@ func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 	return ""
 }
 
-// checkRelapse lets the meter observe for one period whether a healed periodic fault recurs, and returns its
-// description or "". If the observation is cut short, for example because another fault begins or ends, it returns the
-// previous result, before.
+// checkRecurrence lets the meter observe for one period whether a healed periodic fault recurs, and returns a
+// description of the recurrence or "". If the observation is cut short, for example because another fault begins or
+// ends, it returns before, which is the previous result.
 func (n *Nemesis) checkRelapse(
 	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
 ) string {
@@ -98,7 +101,7 @@ func (n *Nemesis) checkRelapse(
 	return why
 }
 
-// atPeak returns the parameters at the profile's peak, and reports whether the severity is currently at that peak.
+// peakParams returns the parameters at the profile's peak, and reports whether the severity is currently at that peak.
 func (c *profiledInjection) atPeak() (fault.Dose, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

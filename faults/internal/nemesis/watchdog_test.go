@@ -82,8 +82,8 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 	}
 }
 
-// TestFaultRevertedAtItsLastSiteIsNotVerified uses a fault that follows its role, and that was active for longer at its
-// first site.
+// TestFaultRevertedAfterMovingToNewLeaderIsNotVerified uses a fault that follows the leader, and that was active for
+// longer on the first leader.
 func TestFaultRevertedAtItsLastSiteIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
@@ -166,7 +166,7 @@ func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
 	}
 }
 
-// A relapseMeter reports that its healed fault recurs, until a given time.
+// A recurringFaultMeter reports that its healed fault recurs, until a given time.
 type relapseMeter struct {
 	*fakeMeter
 	until time.Time
