@@ -20,7 +20,7 @@ const actionRoleTimeout = 15 * time.Second
 // and does not stop the other actions. If ended is not nil, it is called after each action.
 func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func()) {
 	for _, a := range sortedByTime(all) {
-		if !n.sleepUntil(ctx, n.planned(a.At)) {
+		if !n.sleepUntil(ctx, n.plannedTime(a.At)) {
 			return
 		}
 		n.awaitArmed(ctx, a.At) // wait for triggers first, because the action may cause their event
@@ -63,7 +63,7 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		// These actions end a process, which would distort the measurements of some active faults.
 		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
 			site := fault.Site{Nodes: x.nodes}
-			n.stopMeasuring(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) },
+			n.stopMeasuring(ctx, func(l *faultRun) bool { return meterIsAffectedBy(l.Kind, l.site, "process.restart", site) },
 				true)
 		}
 		verify, err = applier.ApplyFix(ctx, a, x.nodes)
@@ -71,7 +71,7 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		err = errors.New("this cluster does not support actions")
 	}
 	e := n.withOutcome(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, verify, err)
-	if by, _ := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
+	if by, _ := n.describeTriggerFiredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
 		e.Bit = run.BitYes
 		e.Text = "interrupted as planned by " + by + "; " + e.Text
 	}
@@ -107,7 +107,7 @@ func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.Loo
 
 // findRemovedNode returns a node that was removed from the cluster, for a member.add action that names no node. The
 // status of a removed node is marked as auxiliary and has no group.
-func removedNode(st []cluster.Status) ([]string, error) {
+func findRemovedNode(st []cluster.Status) ([]string, error) {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Auxiliary && s.Group == "" })
 	if i < 0 {
 		return nil, errors.New("no node was removed that could be added again")

@@ -48,7 +48,7 @@ func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 // not stop the others.
 func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
 	for _, f := range sortedByTime(fs) {
-		if !n.sleepUntil(ctx, n.planned(f.At)) {
+		if !n.sleepUntil(ctx, n.plannedTime(f.At)) {
 			return
 		}
 		n.runFix(ctx, f)
@@ -63,8 +63,8 @@ func sortedByTime(fs []plan.Fix) []plan.Fix {
 // A fixRun is the state of one fix or action while it is being applied.
 type fixRun struct {
 	plan.Fix
-	nodes []string
-	began int64
+	nodes     []string
+	startedAt int64
 }
 
 // runFix applies and verifies one fix, and emits its events.
@@ -75,14 +75,14 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 		n.actionMu.Lock()
 		defer n.actionMu.Unlock()
 	}
-	x := &fixRun{Fix: f, began: n.now()}
+	x := &fixRun{Fix: f, startedAt: n.now()}
 	verify, err := n.applyFix(applyCtx, x)
 	cancel()
 	if err == nil {
 		n.emit(run.Event{
 			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes,
 			Requested: f.Requested(),
-			Data:      run.Pack(run.FixData{Began: x.began}),
+			Data:      run.Pack(run.FixData{Began: x.startedAt}),
 		})
 	}
 	if err != nil || verify != nil {
@@ -100,7 +100,7 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.Look, error) {
 	case kind.Changes == plan.LimitFault:
 		return n.raiseLimit(ctx, x)
 	case kind.Changes == plan.EndsFault:
-		return n.endEarly(ctx, x)
+		return n.healEarly(ctx, x)
 	case kind.On == "" && x.Kind != plan.MemberAdd:
 		return nil, nil // the load generator applies this fix, and the history shows its effect
 	}
@@ -116,7 +116,7 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.Look, error) {
 		n.stopMeasuring(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
 	}
 	if x.Kind == "codec.set" {
-		if err := n.removeKind(ctx, "codec.switch", x.nodes); err != nil {
+		if err := n.healFaultsOfKind(ctx, "codec.switch", x.nodes); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +127,7 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.Look, error) {
 // timeout.
 func (n *Nemesis) selectFixNodes(ctx context.Context, x *fixRun, timeout time.Duration) (err error) {
 	if x.On == "" {
-		x.nodes, err = removedNode(n.env.Statuses(ctx))
+		x.nodes, err = findRemovedNode(n.env.Statuses(ctx))
 		return err
 	}
 	for deadline := n.clock.Now() + timeout; ; {
@@ -185,7 +185,7 @@ func (n *Nemesis) revokeHandle(l *faultRun) {
 func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool) {
 	n.mu.Lock()
 	var all []*faultHandle
-	for _, l := range n.runs {
+	for _, l := range n.faultRuns {
 		if l.handle != nil && (match == nil || match(l)) {
 			all = append(all, l.handle)
 		}
@@ -211,12 +211,12 @@ func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool,
 func (n *Nemesis) targetFault(x *fixRun) (*faultRun, *faultHandle, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.runs, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
+	i := slices.IndexFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
 	if i < 0 {
 		return nil, nil, fmt.Errorf("%s is not active", x.Fault)
 	}
-	x.nodes = n.runs[i].site.Names()
-	return n.runs[i], n.runs[i].handle, nil
+	x.nodes = n.faultRuns[i].site.Names()
+	return n.faultRuns[i], n.faultRuns[i].handle, nil
 }
 
 // raiseLimit changes the value of an active limit, and returns a function that verifies the change.
@@ -265,9 +265,9 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error)
 		}
 		ctx, cancel := context.WithTimeout(ctx, raiseVerifyTimeout)
 		defer cancel()
-		if !l.endless { // finish before the fault's planned end, so that healing the fault is not delayed
+		if !l.hasNoPlannedEnd { // finish before the fault's planned end, so that healing the fault is not delayed
 			var cancelAtEnd context.CancelFunc
-			ctx, cancelAtEnd = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - healMargin })
+			ctx, cancelAtEnd = l.timeline.Until(ctx, func() time.Duration { return l.timeline.At(l.End) - healMargin })
 			defer cancelAtEnd()
 		}
 		fault.Sleep(ctx, settleTime)
@@ -283,7 +283,7 @@ func (n *Nemesis) handleIsValid(l *faultRun, h *faultHandle) bool {
 }
 
 // healEarly heals the fault that the fix x names before its planned end, and returns a function that verifies the heal.
-func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
+func (n *Nemesis) healEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
 	l, _, err := n.targetFault(x)
 	if err != nil {
 		return nil, err
@@ -322,10 +322,10 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
 }
 
 // healFaultsOfKind heals the active faults of a kind on the given nodes.
-func (n *Nemesis) removeKind(ctx context.Context, kind string, nodes []string) error {
+func (n *Nemesis) healFaultsOfKind(ctx context.Context, kind string, nodes []string) error {
 	n.mu.Lock()
 	var ids []string
-	for _, l := range n.runs {
+	for _, l := range n.faultRuns {
 		if l.Kind == kind && l.active && slices.ContainsFunc(nodes, l.site.Touches) {
 			ids = append(ids, l.ID)
 		}

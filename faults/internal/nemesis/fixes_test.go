@@ -32,15 +32,15 @@ func (o *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fa
 // A raisableMeter is a fakeMeter that also verifies a raised limit, and records the new value.
 type raisableMeter struct {
 	*fakeMeter
-	raised fault.Dose
+	raisedLimit fault.Dose
 }
 
 func (g *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	g.raised = d
+	g.raisedLimit = d
 	return fault.Yes(d, "more gets through")
 }
 
-func TestFixesChangeActiveFaults(t *testing.T) {
+func TestFixesCanRaiseLimitMoveLeaderAndHealActiveFault(t *testing.T) {
 	o := &fixableEnv{fakeEnv: newFakeEnv()}
 	leader := ""
 	for _, st := range o.statuses {
@@ -49,7 +49,7 @@ func TestFixesChangeActiveFaults(t *testing.T) {
 		}
 	}
 	g := &raisableMeter{fakeMeter: &fakeMeter{o.fakeEnv, fault.Site{Nodes: []string{leader}}}}
-	o.meterOf = func(string) fault.Meter { return g }
+	o.newMeter = func(string) fault.Meter { return g }
 	recorder := &eventRecorder{}
 	n := New(t.Context(), o, clock.At(clock.Raw()), 1, recorder.emit)
 	const ms = time.Millisecond
@@ -68,8 +68,8 @@ func TestFixesChangeActiveFaults(t *testing.T) {
 		t.Error(err)
 	}
 	<-done
-	if g.raised.Float("percent") != 200 || g.raised.Has("of_demand") || !g.raised.Has("period_ns") {
-		t.Errorf("the limit became %v, want 200 %% in place of the share of the demand", g.raised)
+	if g.raisedLimit.Float("percent") != 200 || g.raisedLimit.Has("of_demand") || !g.raisedLimit.Has("period_ns") {
+		t.Errorf("the limit became %v, want 200 %% in place of the share of the demand", g.raisedLimit)
 	}
 	if want := []string{"leader.move " + leader}; !slices.Equal(o.appliedFixes, want) {
 		t.Errorf("fixed %q, want %q", o.appliedFixes, want)

@@ -14,27 +14,27 @@ import (
 	"brownout/internal/seed"
 )
 
-// register creates the state of a fault and adds it to n.runs. The returned context ends when the fault is cancelled.
-func (n *Nemesis) register(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
+// registerFault creates the state of a fault and adds it to n.runs. The returned context ends when the fault is cancelled.
+func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	provider := n.chosen[f.ID].Candidate
+	provider := n.providerChoices[f.ID].Candidate
 	l := &faultRun{
-		Fault: f, provider: provider, dose: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel,
-		fired: make(chan struct{}), done: make(chan struct{}),
+		Fault: f, provider: provider, injectionParams: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel,
+		injectionDone: make(chan struct{}), done: make(chan struct{}),
 		state: State{ID: f.ID, Kind: f.Kind, Provider: provider.Name, Bit: run.BitUnmeasured},
 	}
-	l.ended, l.markEnded = context.WithCancel(context.Background())
-	l.line = n.line
-	l.gate = n.gates[f.ID]
-	l.state.Requested = l.requested()
-	n.runs = append(n.runs, l)
+	l.activeCtx, l.markEnded = context.WithCancel(context.Background())
+	l.timeline = n.timeline
+	l.progress = n.triggerProgress[f.ID]
+	l.state.Requested = l.requestedParams()
+	n.faultRuns = append(n.faultRuns, l)
 	return l, ctx
 }
 
 // requestedParams returns the fault's parameters and its severity profile, as events and results report them.
-func (l *faultRun) requested() fault.Dose {
+func (l *faultRun) requestedParams() fault.Dose {
 	if l.Profile == nil {
 		return l.Params
 	}
@@ -51,11 +51,11 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	defer func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.runs = slices.DeleteFunc(n.runs, func(o *faultRun) bool { return o == l })
+		n.faultRuns = slices.DeleteFunc(n.faultRuns, func(o *faultRun) bool { return o == l })
 		select {
-		case <-l.fired:
+		case <-l.injectionDone:
 		default:
-			close(l.fired) // the fault was never injected, so unblock the goroutines that wait for that
+			close(l.injectionDone) // the fault was never injected, so unblock the goroutines that wait for that
 		}
 	}()
 	if l.successor != nil {
@@ -71,18 +71,18 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	}
 	a := n.inheritMeter(ctx, l)
 	var err error
-	if a == nil && n.sleepUntil(ctx, l.planned(l.baselineAt)) {
-		a, err = n.place(ctx, l, l.planned(l.Start), n.selectDeadline(l))
+	if a == nil && n.sleepUntil(ctx, l.plannedTime(l.baselineAt)) {
+		a, err = n.selectAndBaseline(ctx, l, l.plannedTime(l.Start), n.selectDeadline(l))
 	}
 	if ctx.Err() != nil {
 		a.close()
 		return
 	}
 	if err != nil {
-		n.fail(l, fmt.Errorf("%w: %w", errNotApplied, err))
+		n.recordFailure(l, fmt.Errorf("%w: %w", errNotApplied, err))
 		return
 	}
-	switch resetMeter, ok := meterReset(a.meter); {
+	switch resetMeter, ok := meterResetFunc(a.meter); {
 	case l.successor == nil:
 	case !ok:
 		l.successor.handover.closeOffer()
@@ -90,12 +90,12 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 		// This is the first fault of a series that shares a meter. Reset the meter as the later faults will.
 		resetMeter()
 	}
-	l.awaitChained(ctx)
-	n.keepActive(ctx, l, a)
+	l.awaitDependentTriggers(ctx)
+	n.injectUntilEnd(ctx, l, a)
 }
 
-// fail records that a fault could not be applied or healed.
-func (n *Nemesis) fail(l *faultRun, err error) {
+// recordFailure records that a fault could not be applied or healed.
+func (n *Nemesis) recordFailure(l *faultRun, err error) {
 	n.mu.Lock()
 	l.failure = err
 	if !errors.Is(err, errNotApplied) {
@@ -128,18 +128,18 @@ func (a *placement) close() {
 // selectAndBaseline resolves the fault's selectors, takes the meter's baseline, and waits until the time due. It then
 // resolves the selectors again, because a fault must hit the node that has the role at that time. If the selected nodes
 // or links have changed, it starts over. Selectors that match no node are retried until the deadline.
-func (n *Nemesis) place(ctx context.Context, l *faultRun, due, deadline dueTime) (*placement, error) {
+func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadline dueTimeFunc) (*placement, error) {
 	for try := 1; ; try++ {
-		a, err := n.resolve(ctx, l, deadline)
+		a, err := n.resolvePlacement(ctx, l, deadline)
 		if err != nil {
 			return nil, err
 		}
-		a.meter, err = n.env.Meter(l.Kind, a.site, l.dose)
+		a.meter, err = n.env.Meter(l.Kind, a.site, l.injectionParams)
 		if err != nil {
 			a.noMeterReason = "no probe: " + err.Error()
 		} else {
 			baselineCtx, cancel := context.WithTimeout(ctx, fault.BaseWithin)
-			a.baselineFaults = n.disturbingFaults(l, a.site)
+			a.baselineFaults = n.interferingFaults(l, a.site)
 			if _, err = a.meter.Baseline(baselineCtx); err != nil {
 				a.close()
 				a.meter = nil
@@ -150,7 +150,7 @@ func (n *Nemesis) place(ctx context.Context, l *faultRun, due, deadline dueTime)
 		if !n.sleepUntil(ctx, due) || !dependsOnRoles(l.Fault) || try == maxBaselineAttempts {
 			return a, ctx.Err()
 		}
-		current, err := n.resolve(ctx, l, deadline)
+		current, err := n.resolvePlacement(ctx, l, deadline)
 		if err != nil {
 			a.close()
 			return nil, err
@@ -165,14 +165,14 @@ func (n *Nemesis) place(ctx context.Context, l *faultRun, due, deadline dueTime)
 
 // resolvePlacement reads the nodes' statuses and applies the fault's selectors. If the selectors match no node, an
 // election may be in progress, so it retries until the deadline.
-func (n *Nemesis) resolve(ctx context.Context, l *faultRun, deadline dueTime) (*placement, error) {
+func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline dueTimeFunc) (*placement, error) {
 	for {
 		st := n.env.Statuses(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		// Each attempt restarts the same random stream, so the same roles select the same nodes.
-		site, err := resolve(l.Fault, st, seed.Stream(n.seed, "fault/"+l.ID))
+		site, err := resolveSite(l.Fault, st, seed.Stream(n.seed, "fault/"+l.ID))
 		if err == nil {
 			return &placement{site: site, roleHolders: roleHoldersOf(l.Fault, site, st)}, nil
 		}
@@ -186,10 +186,10 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, deadline dueTime) (*
 }
 
 // injectUntilEnd injects a fault, keeps it active until its end, and always heals it.
-func (n *Nemesis) keepActive(ctx context.Context, l *faultRun, a *placement) {
-	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= l.line.At(l.End) && ctx.Err() == nil {
+func (n *Nemesis) injectUntilEnd(ctx context.Context, l *faultRun, a *placement) {
+	if !l.hasNoPlannedEnd && !endsItself(l.Fault) && n.clock.Now() >= l.timeline.At(l.End) && ctx.Err() == nil {
 		a.close()
-		n.fail(l, tooLateError(n.clock.Now()-l.line.At(l.Start), l.End-l.Start))
+		n.recordFailure(l, tooLateError(n.clock.Now()-l.timeline.At(l.Start), l.End-l.Start))
 		return
 	}
 	for first := true; a != nil; first = false {
@@ -202,14 +202,14 @@ func (n *Nemesis) keepActive(ctx context.Context, l *faultRun, a *placement) {
 		l.siteStart = n.clock.Now()
 		inject := n.inject
 		if first {
-			inject = n.fire
+			inject = n.injectFirstTime
 		}
 		inj, err := inject(ctx, l, a.site)
 		if err != nil {
 			n.setActive(l, a.site, false)
 			a.close()
 			if ctx.Err() == nil {
-				n.fail(l, fmt.Errorf("%w: %w", errNotApplied, err))
+				n.recordFailure(l, fmt.Errorf("%w: %w", errNotApplied, err))
 			}
 			return
 		}
@@ -230,7 +230,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	defer a.close()
 	activeCtx, end := n.activeContext(ctx, l, inj)
 	defer end()
-	checkReach := n.watchReach(l, a.site)
+	checkUnaffectedFiles := n.watchUnaffectedFiles(l, a.site)
 	observations := make(chan *observation, 1)
 	c, _ := inj.(*profiledInjection)
 	h := n.publishHandle(activeCtx, l, a, inj)
@@ -261,7 +261,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	err := n.heal(ctx, inj)
 	healed := n.now()
 	if err == nil {
-		healed = n.spanEnd(inj)
+		healed = n.effectEndTime(inj)
 	}
 	n.setActive(l, a.site, false)
 	if obs == nil {
@@ -272,7 +272,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		obs.why = why + "; before that: " + obs.why
 		obs.reverted = true
 		obs.values = run.Undone.Mark(maps.Clone(obs.values))
-	} else if l.watch != nil && l.watch.holdTimedOut.Load() {
+	} else if l.triggerWatch != nil && l.triggerWatch.holdTimedOut.Load() {
 		obs.verified = run.BitNo
 		obs.why = "the injection took so long that the node continued past the event; " + obs.why
 	} else if wrongDuration {
@@ -292,18 +292,18 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 			obs.why += "; " + timingNote
 		}
 	}
-	checkReach(obs)
+	checkUnaffectedFiles(obs)
 	if l.result == nil || obs.outweighs(l.result) {
 		l.result = obs
 	}
 	_, due := l.periodTimes(n.clock.Now())
-	follows := <-follow && err == nil && ctx.Err() == nil && (l.endless || due < l.line.At(l.End))
+	follows := <-follow && err == nil && ctx.Err() == nil && (l.hasNoPlannedEnd || due < l.timeline.At(l.End))
 	if follows {
-		if next, err = n.place(ctx, l, fixedTime(due), fixedTime(due+selectTimeout)); err == nil {
+		if next, err = n.selectAndBaseline(ctx, l, fixedTime(due), fixedTime(due+selectTimeout)); err == nil {
 			return next
 		}
 		if ctx.Err() == nil {
-			n.fail(l, fmt.Errorf("%w: follow %s: %w", errNotApplied, l.Follow, err))
+			n.recordFailure(l, fmt.Errorf("%w: follow %s: %w", errNotApplied, l.Follow, err))
 		}
 	}
 	n.emit(run.Event{
@@ -311,12 +311,12 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		Measured: l.result.values, Bit: l.result.verified, Text: l.result.why,
 	})
 	if err != nil && !follows {
-		n.fail(l, fmt.Errorf("heal: %w", err))
+		n.recordFailure(l, fmt.Errorf("heal: %w", err))
 		return nil
 	}
 	n.markHealed(l, healed, a.site.Names())
 	if l.passMeter(ctx, a) {
-		n.verifyBySuccessor(l)
+		n.reportHealFromSuccessor(l)
 		return nil
 	}
 	n.verifyHeal(ctx, l, a)
@@ -331,14 +331,14 @@ func (n *Nemesis) activeContext(
 	fin, ok := inj.(fault.Finite)
 	switch {
 	case l.End > l.Start && ok: // keep the requested duration, however late the fault began
-		return l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) + l.startDelay })
+		return l.timeline.Until(ctx, func() time.Duration { return l.timeline.At(l.End) + l.startDelay })
 	case l.End > l.Start && restartsNodes(l.Fault):
 		// A shutdown may outlast the planned duration, and the meter must see the node down.
-		return l.line.Until(ctx, func() time.Duration {
-			return max(l.line.At(l.End), l.line.At(l.Start)+l.startDelay+2*settleTime)
+		return l.timeline.Until(ctx, func() time.Duration {
+			return max(l.timeline.At(l.End), l.timeline.At(l.Start)+l.startDelay+2*settleTime)
 		})
 	case l.End > l.Start:
-		return l.line.Until(ctx, l.planned(l.End))
+		return l.timeline.Until(ctx, l.plannedTime(l.End))
 	case ok:
 		ctx, cancel := context.WithCancel(ctx)
 		go func() {
@@ -349,7 +349,7 @@ func (n *Nemesis) activeContext(
 			}
 		}()
 		return ctx, cancel
-	case l.endless:
+	case l.hasNoPlannedEnd:
 		return context.WithCancel(ctx)
 	default:
 		return context.WithDeadline(ctx, n.clock.Time(l.End)) // a fault without a duration ends at once
@@ -410,24 +410,26 @@ func (n *Nemesis) now() int64 { return int64(n.clock.Now()) }
 
 // A dueTimeFunc returns a due time on the run's clock. It is a function because a planned time can be postponed while a
 // caller waits for it.
-type dueTime = func() time.Duration
+type dueTimeFunc = func() time.Duration
 
 // fixedTime returns a dueTimeFunc for the time t that is never postponed.
-func fixedTime(t time.Duration) dueTime { return func() time.Duration { return t } }
+func fixedTime(t time.Duration) dueTimeFunc { return func() time.Duration { return t } }
 
 // plannedTime converts a time of the scenario's plan to a dueTimeFunc on the run's clock.
-func (n *Nemesis) planned(t time.Duration) dueTime {
-	return func() time.Duration { return n.line.At(t) }
+func (n *Nemesis) plannedTime(t time.Duration) dueTimeFunc {
+	return func() time.Duration { return n.timeline.At(t) }
 }
 
-func (l *faultRun) planned(t time.Duration) dueTime {
-	return func() time.Duration { return l.line.At(t) }
+func (l *faultRun) plannedTime(t time.Duration) dueTimeFunc {
+	return func() time.Duration { return l.timeline.At(t) }
 }
 
 // selectDeadline returns the time until which a fault waits for a node to take the role that the fault selects.
-func (n *Nemesis) selectDeadline(l *faultRun) dueTime {
-	return func() time.Duration { return l.line.At(l.Start) + selectTimeout }
+func (n *Nemesis) selectDeadline(l *faultRun) dueTimeFunc {
+	return func() time.Duration { return l.timeline.At(l.Start) + selectTimeout }
 }
 
 // sleepUntil waits until the time due. It returns false if ctx ends first.
-func (n *Nemesis) sleepUntil(ctx context.Context, due dueTime) bool { return n.line.Wait(ctx, due) }
+func (n *Nemesis) sleepUntil(ctx context.Context, due dueTimeFunc) bool {
+	return n.timeline.Wait(ctx, due)
+}

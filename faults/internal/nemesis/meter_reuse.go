@@ -27,7 +27,7 @@ type reusableMeter interface {
 
 // meterSuccessors maps the index of a fault to the index of the fault that takes over its meter. The successor is the
 // next identical fault on the same nodes or links, if it begins too soon to take its own baseline.
-func successors(fs []plan.Fault) map[int]int {
+func meterSuccessors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
 	taken := map[int]bool{}
 	same := func(f, g *plan.Fault) bool {
@@ -82,7 +82,7 @@ func baselineTimes(fs []plan.Fault) []time.Duration {
 		for _, j := range slices.Backward(byEnd[:ended]) {
 			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
-			} else if i != j && g.Start < at+baselineLeadTime && mayDisturb(f, *g) {
+			} else if i != j && g.Start < at+baselineLeadTime && mayAffectMeter(f, *g) {
 				at = g.Start - baselineLeadTime
 			}
 		}
@@ -93,8 +93,8 @@ func baselineTimes(fs []plan.Fault) []time.Duration {
 
 // mayAffectMeter reports whether the fault g might change the readings of the meter of f, judging by the unresolved
 // selectors of both faults.
-func mayDisturb(f, g plan.Fault) bool {
-	if compensatesFor(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
+func mayAffectMeter(f, g plan.Fault) bool {
+	if canSubtractOtherFaults(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false
 	}
 	if f.On != "" && g.On != "" && !dependsOnRoles(f) && !dependsOnRoles(g) {
@@ -106,18 +106,18 @@ func mayDisturb(f, g plan.Fault) bool {
 		}
 	}
 	somewhere := fault.Site{Nodes: []string{"n"}, Links: []fault.Link{{From: "n", To: "client"}}}
-	return disturbs(f.Kind, somewhere, g.Kind, somewhere)
+	return meterIsAffectedBy(f.Kind, somewhere, g.Kind, somewhere)
 }
 
 // A meterHandover passes the meter of a healed fault to the next fault of a series.
-type handover struct {
+type meterHandover struct {
 	offer      chan *placement // carries the placement with the meter; closed if there is no meter to pass
 	accepted   chan bool       // carries whether the successor accepted the meter
 	closeOffer func()          // closes offer; safe to call repeatedly
 }
 
-func newHandover() *handover {
-	g := &handover{offer: make(chan *placement), accepted: make(chan bool)}
+func newMeterHandover() *meterHandover {
+	g := &meterHandover{offer: make(chan *placement), accepted: make(chan bool)}
 	g.closeOffer = sync.OnceFunc(func() { close(g.offer) })
 	return g
 }
@@ -133,13 +133,13 @@ func (n *Nemesis) inheritMeter(ctx context.Context, l *faultRun) *placement {
 		if !ok {
 			return nil
 		}
-		n.sleepUntil(ctx, n.planned(l.Start))
-		current, err := n.resolve(ctx, l, n.selectDeadline(l))
+		n.sleepUntil(ctx, n.plannedTime(l.Start))
+		current, err := n.resolvePlacement(ctx, l, n.selectDeadline(l))
 		if err != nil || !slices.Equal(current.site.Names(), a.site.Names()) {
 			l.handover.accepted <- false
 			return nil
 		}
-		resetMeter, _ := meterReset(a.meter)
+		resetMeter, _ := meterResetFunc(a.meter)
 		resetMeter()
 		l.handover.accepted <- true
 		a.site = current.site
@@ -152,7 +152,7 @@ func (n *Nemesis) inheritMeter(ctx context.Context, l *faultRun) *placement {
 
 // passMeter offers the meter of a healed fault to its successor, and reports whether the successor accepted it.
 func (l *faultRun) passMeter(ctx context.Context, a *placement) bool {
-	if _, ok := meterReset(a.meter); !ok || l.successor == nil {
+	if _, ok := meterResetFunc(a.meter); !ok || l.successor == nil {
 		return false
 	}
 	offered := *a
@@ -170,7 +170,7 @@ func (l *faultRun) passMeter(ctx context.Context, a *placement) bool {
 
 // meterResetFunc returns a function that resets a meter for the next fault. ok is false if the meter, or the meter that
 // it wraps, is not a [reusableMeter].
-func meterReset(m fault.Meter) (reset func(), ok bool) {
+func meterResetFunc(m fault.Meter) (reset func(), ok bool) {
 	inner := m
 	if w, ok := m.(interface{ About() fault.Meter }); ok {
 		inner = w.About()
@@ -186,7 +186,7 @@ func meterReset(m fault.Meter) (reset func(), ok bool) {
 
 // reportHealFromSuccessor emits the heal verification of a fault that passed its meter on. It waits for the last fault
 // of the series, and reports that fault's result.
-func (n *Nemesis) verifyBySuccessor(l *faultRun) {
+func (n *Nemesis) reportHealFromSuccessor(l *faultRun) {
 	<-l.successor.done
 	n.mu.Lock()
 	l.healEvent = l.successor.healEvent

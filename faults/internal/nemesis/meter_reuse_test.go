@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSuccessorsAndBaselineTimes(t *testing.T) {
+func TestBackToBackFaultsShareABaselineOrTakeItEarlier(t *testing.T) {
 	const ms = time.Millisecond
 	f := func(kind, on string, baseline, to, add time.Duration) plan.Fault {
 		f := plan.Fault{Kind: kind, On: on, Start: baseline * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
@@ -37,7 +37,7 @@ func TestSuccessorsAndBaselineTimes(t *testing.T) {
 		{"elsewhere", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n2", 1200, 1600, 1)}, map[int]int{}, []int{-800, 400}},
 		{"one that goes on meanwhile", []plan.Fault{f("disk.delay", "n1", 0, 9000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
 	} {
-		if diff := cmp.Diff(tt.successors, successors(tt.fs)); diff != "" {
+		if diff := cmp.Diff(tt.successors, meterSuccessors(tt.fs)); diff != "" {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)
 		}
 		for i, want := range tt.baseline {
@@ -51,15 +51,15 @@ func TestSuccessorsAndBaselineTimes(t *testing.T) {
 // A fakeReusableMeter is a fakeMeter that consecutive faults can share.
 type fakeReusableMeter struct{ *fakeMeter }
 
-func (m fakeReusableMeter) Again() { m.s.logf("again") }
+func (m fakeReusableMeter) Again() { m.env.logf("again") }
 
-func TestRepeatedFaultsShareOneMeter(t *testing.T) {
+func TestRapidlyRepeatedFaultsShareOneBaselineMeasurement(t *testing.T) {
 	const ms = time.Millisecond
 	for _, reusable := range []bool{true, false} {
 		t.Run(fmt.Sprint("lasts ", reusable), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
-				s.meterOf = func(string) fault.Meter {
+				s.newMeter = func(string) fault.Meter {
 					m := &fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}
 					if reusable {
 						return fakeReusableMeter{m}

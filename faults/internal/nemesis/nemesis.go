@@ -54,11 +54,11 @@ type environment interface {
 // mu guards providerChoices and the fields below it, and the fields of each faultRun that are marked as guarded. emitMu
 // only serializes the calls of onEvent.
 type Nemesis struct {
-	env     environment
-	clock   clock.Clock
-	line    *clock.Line // converts the times of the scenario's plan to times of clock
-	seed    uint64
-	onEvent func(run.Event)
+	env      environment
+	clock    clock.Clock
+	timeline *clock.Line // converts the times of the scenario's plan to times of clock
+	seed     uint64
+	onEvent  func(run.Event)
 
 	ctx  context.Context // parent context of the faults started by Add
 	stop context.CancelFunc
@@ -67,15 +67,15 @@ type Nemesis struct {
 	actionMu sync.Mutex // held during an action, so that only one action runs at a time
 	healedAt sync.Map   // maps a node's name to the time.Time at which a fault was last healed there
 
-	mu            sync.Mutex
-	emitMu        sync.Mutex
-	chosen        map[string]providerChoice // the provider of each fault, by fault id
-	gates         map[string]*gate          // progress of each fault that has a trigger, by fault id
-	probeResults  map[string]error          // cached results of Provider.Probe, by kind and provider name
-	runs          []*faultRun               // active and pending faults, in order of their start
-	activeChanged chan struct{}             // closed and replaced when the active faults change
-	healErrs      []error                   // errors of failed heals, which Close returns
-	lastManualID  int                       // the number in the last fault id that Add generated
+	mu              sync.Mutex
+	emitMu          sync.Mutex
+	providerChoices map[string]providerChoice   // the provider of each fault, by fault id
+	triggerProgress map[string]*triggerProgress // progress of each fault that has a trigger, by fault id
+	probeResults    map[string]error            // cached results of Provider.Probe, by kind and provider name
+	faultRuns       []*faultRun                 // active and pending faults, in order of their start
+	activeChanged   chan struct{}               // closed and replaced when the active faults change
+	healErrs        []error                     // errors of failed heals, which Close returns
+	lastManualID    int                         // the number in the last fault id that Add generated
 }
 
 // A providerChoice is the provider that was chosen for a fault, with the report of that choice.
@@ -102,34 +102,34 @@ type faultRun struct {
 	plan.Fault
 	provider fault.Candidate
 	// parameters of each injection; equal to Params unless the fault is reinjected in rounds
-	dose       fault.Dose
-	endless    bool          // true if the fault has no planned end, and so is removed or ends by itself
-	startDelay time.Duration // time from the planned start until the first injection returned
-	siteStart  time.Duration // when the fault began on its current nodes or links; its periods count from then
-	cancel     context.CancelCauseFunc
-	result     *observation // the most significant measurement so far; owned by runFault's goroutine
+	injectionParams fault.Dose
+	hasNoPlannedEnd bool          // true if the fault has no planned end, and so is removed or ends by itself
+	startDelay      time.Duration // time from the planned start until the first injection returned
+	siteStart       time.Duration // when the fault began on its current nodes or links; its periods count from then
+	cancel          context.CancelCauseFunc
+	result          *observation // the most significant measurement so far; owned by runFault's goroutine
 	// true once a preliminary "verified" event was emitted; owned by the measuring goroutine
 	reportedEarly bool
-	fired         chan struct{} // closed once the fault is injected, or when it never will be
+	injectionDone chan struct{} // closed once the fault is injected, or when it never will be
 	done          chan struct{} // closed when the fault's life cycle has ended
 
-	ended     context.Context // ends when the fault is healed, before the heal is verified
+	activeCtx context.Context // ends when the fault is healed, before the heal is verified
 	markEnded context.CancelFunc
 
 	injectDuration time.Duration // the part of startDelay that the injection itself took
 	baselineAt     time.Duration // planned time at which the nodes are selected and the baseline is taken
 	changeMu       sync.Mutex    // held while a fix changes the active fault; see fixes.go
 
-	successor *faultRun // the fault that takes over this fault's meter, or nil; see meterSuccessors
-	handover  *handover // delivers the meter of the preceding fault; nil if there is none
+	successor *faultRun      // the fault that takes over this fault's meter, or nil; see meterSuccessors
+	handover  *meterHandover // delivers the meter of the preceding fault; nil if there is none
 
-	line         *clock.Line // converts Start and End to clock times; it is the plan's line until a trigger fires
+	timeline     *clock.Line // converts Start and End to clock times; it is the plan's line until a trigger fires
 	injected     atomic.Bool
-	gate         *gate     // progress of the fault's trigger; nil if the fault has no trigger
-	prerequisite *faultRun // the fault that must be injected before this fault's trigger is armed, or nil
+	progress     *triggerProgress // progress of the fault's trigger; nil if the fault has no trigger
+	prerequisite *faultRun        // the fault that must be injected before this fault's trigger is armed, or nil
 	// progress of the triggered faults that have this fault as prerequisite and are due no later than it
-	chainedGates []*gate
-	watch        *triggerWatch // the armed trigger of the fault; nil until the trigger has fired
+	dependentTriggers []*triggerProgress
+	triggerWatch      *triggerWatch // the armed trigger of the fault; nil until the trigger has fired
 
 	// Guarded by Nemesis.mu.
 	healEvent        run.Event // the event with the result of the heal verification
@@ -149,8 +149,8 @@ func New(
 	ctx context.Context, env environment, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context),
 ) *Nemesis {
 	n := &Nemesis{
-		env: env, clock: c, line: clock.NewLine(c), seed: seed, onEvent: emit,
-		chosen: map[string]providerChoice{}, gates: map[string]*gate{}, probeResults: map[string]error{},
+		env: env, clock: c, timeline: clock.NewLine(c), seed: seed, onEvent: emit,
+		providerChoices: map[string]providerChoice{}, triggerProgress: map[string]*triggerProgress{}, probeResults: map[string]error{},
 		activeChanged: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)
@@ -163,15 +163,15 @@ func New(
 // Start sets the run's clock, which begins only after setup and load calibration. It must be called before
 // [Nemesis.Play] and [Nemesis.Add].
 func (n *Nemesis) Start(c clock.Clock) {
-	n.clock, n.line = c, clock.NewLine(c)
+	n.clock, n.timeline = c, clock.NewLine(c)
 	if starter, ok := n.env.(interface{ Start(*clock.Line) }); ok {
-		starter.Start(n.line)
+		starter.Start(n.timeline)
 	}
 }
 
 // Line returns the time line that maps planned times to the clock. While a caller holds a phase open on the line, the
 // faults of that phase last longer.
-func (n *Nemesis) Line() *clock.Line { return n.line }
+func (n *Nemesis) Line() *clock.Line { return n.timeline }
 
 func (n *Nemesis) emit(e run.Event) {
 	n.emitMu.Lock()
@@ -185,17 +185,17 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 	if _, err := n.Prepare(ctx, fs); err != nil {
 		return err
 	}
-	return errors.Join(n.finish(n.start(ctx, fs)), ctx.Err())
+	return errors.Join(n.waitForFaults(n.startFaults(ctx, fs)), ctx.Err())
 }
 
 // startFaults runs each of the prepared faults fs in its own goroutine.
-func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun) {
+func (n *Nemesis) startFaults(ctx context.Context, fs []plan.Fault) (runs []*faultRun) {
 	var contexts []context.Context
 	baselines := baselineTimes(fs)
 	for i, f := range fs {
-		faultRun, ctx := n.register(ctx, f)
+		faultRun, ctx := n.registerFault(ctx, f)
 		// A fault without a planned duration ends when its injection reports that it is done.
-		faultRun.endless = f.End <= f.Start
+		faultRun.hasNoPlannedEnd = f.End <= f.Start
 		faultRun.baselineAt = baselines[i]
 		if f.When != nil && f.When.After != "" {
 			// id of the prerequisite in the same repetition
@@ -203,16 +203,16 @@ func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun)
 			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
 				faultRun.prerequisite = runs[j]
 				if f.Start <= fs[j].Start {
-					runs[j].chainedGates = append(runs[j].chainedGates, faultRun.gate)
+					runs[j].dependentTriggers = append(runs[j].dependentTriggers, faultRun.progress)
 				}
 			}
 		}
 		runs = append(runs, faultRun)
 		contexts = append(contexts, ctx)
 	}
-	for i, next := range successors(fs) {
+	for i, next := range meterSuccessors(fs) {
 		runs[i].successor = runs[next]
-		runs[next].handover = newHandover()
+		runs[next].handover = newMeterHandover()
 	}
 	for i, faultRun := range runs {
 		go n.runFault(contexts[i], faultRun)
@@ -221,7 +221,7 @@ func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun)
 }
 
 // waitForFaults waits until the faults' life cycles have ended, and returns the errors of their heals.
-func (n *Nemesis) finish(runs []*faultRun) error {
+func (n *Nemesis) waitForFaults(runs []*faultRun) error {
 	for _, l := range runs {
 		<-l.done
 	}
@@ -253,22 +253,22 @@ func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 	}
 	length := f.End - f.Start
 	n.mu.Lock()
-	for f.ID == "" || slices.ContainsFunc(n.runs, func(l *faultRun) bool { return l.ID == f.ID }) {
+	for f.ID == "" || slices.ContainsFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == f.ID }) {
 		n.lastManualID++
 		f.ID = fmt.Sprintf("h%d", n.lastManualID)
 	}
-	delete(n.chosen, f.ID)
+	delete(n.providerChoices, f.ID)
 	n.mu.Unlock()
 	if _, err := n.chooseProvider(ctx, f); err != nil {
 		return "", err
 	}
 	f.Start = n.clock.Now()
 	f.End = f.Start + max(length, 0)
-	l, faultCtx := n.register(n.ctx, f)
-	l.endless = length <= 0
+	l, faultCtx := n.registerFault(n.ctx, f)
+	l.hasNoPlannedEnd = length <= 0
 	n.wg.Go(func() { n.runFault(faultCtx, l) })
 	select {
-	case <-l.fired:
+	case <-l.injectionDone:
 	case <-ctx.Done():
 		l.cancel(errRemoved)
 		<-l.done
@@ -284,7 +284,7 @@ func (n *Nemesis) List() []State {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var out []State
-	for _, l := range n.runs {
+	for _, l := range n.faultRuns {
 		s := l.state
 		s.Requested = maps.Clone(s.Requested)
 		s.Measured = maps.Clone(s.Measured)
@@ -296,16 +296,16 @@ func (n *Nemesis) List() []State {
 // Remove heals a fault early and returns when it is gone.
 func (n *Nemesis) Remove(ctx context.Context, id string) error {
 	n.mu.Lock()
-	i := slices.IndexFunc(n.runs, func(l *faultRun) bool { return l.ID == id })
+	i := slices.IndexFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == id })
 	if i < 0 {
 		var ids []string
-		for _, l := range n.runs {
+		for _, l := range n.faultRuns {
 			ids = append(ids, l.ID)
 		}
 		n.mu.Unlock()
 		return fmt.Errorf("no active fault %q (active: %s)", id, cmp.Or(strings.Join(ids, ", "), "none"))
 	}
-	l := n.runs[i]
+	l := n.faultRuns[i]
 	n.mu.Unlock()
 	l.cancel(errRemoved)
 	select {
@@ -322,7 +322,7 @@ func (n *Nemesis) Remove(ctx context.Context, id string) error {
 func (n *Nemesis) HealNow() {
 	var active []State
 	n.mu.Lock()
-	for _, l := range n.runs {
+	for _, l := range n.faultRuns {
 		if l.state.Nodes != nil && !l.healed {
 			active = append(active, l.state)
 			defer l.cancel(errRemoved) // deferred, so that the FaultRemoved event is emitted first
@@ -338,7 +338,7 @@ func (n *Nemesis) HealNow() {
 func (n *Nemesis) Close(ctx context.Context) error {
 	n.stop()
 	n.mu.Lock()
-	runs := slices.Clone(n.runs)
+	runs := slices.Clone(n.faultRuns)
 	n.mu.Unlock()
 	for _, l := range runs {
 		l.cancel(errClosed)

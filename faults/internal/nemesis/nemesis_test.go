@@ -23,20 +23,22 @@ import (
 // A fakeEnv is an in-memory environment. It also acts as the fault provider, which only logs its calls. Its meters
 // report a fault as verified while the fault is injected.
 type fakeEnv struct {
-	mu           sync.Mutex
-	statuses     []cluster.Status
-	activeCount  map[string]int // number of active injections, keyed by the names of the nodes or links
-	log          []string
-	injectErr    error // error that Inject returns
-	failingHeals int   // number of Heal calls that fail before one succeeds
-	endsAfter    time.Duration
-	meterOf      func(kind string) fault.Meter
-	wrap         func(fault.Injection) fault.Injection
-	probeErr     error
-	boundErr     error // error that Bound returns
+	mu            sync.Mutex
+	statuses      []cluster.Status
+	activeCount   map[string]int // number of active injections, keyed by the names of the nodes or links
+	log           []string
+	injectErr     error // error that Inject returns
+	failingHeals  int   // number of Heal calls that fail before one succeeds
+	endsAfter     time.Duration
+	newMeter      func(kind string) fault.Meter
+	wrapInjection func(fault.Injection) fault.Injection
+	probeErr      error
+	boundErr      error // error that Bound returns
 }
 
-func newFakeEnv() *fakeEnv { return &fakeEnv{statuses: fiveNodes(), activeCount: map[string]int{}} }
+func newFakeEnv() *fakeEnv {
+	return &fakeEnv{statuses: fiveNodeStatuses(), activeCount: map[string]int{}}
+}
 
 func (s *fakeEnv) logf(format string, a ...any) {
 	s.mu.Lock()
@@ -66,8 +68,8 @@ func (s *fakeEnv) Candidates(string) []fault.Candidate {
 }
 
 func (s *fakeEnv) Meter(kind string, site fault.Site, _ fault.Dose) (fault.Meter, error) {
-	if s.meterOf != nil {
-		return s.meterOf(kind), nil
+	if s.newMeter != nil {
+		return s.newMeter(kind), nil
 	}
 	return &fakeMeter{s, site}, nil
 }
@@ -86,23 +88,23 @@ func (s *fakeEnv) Inject(_ context.Context, site fault.Site, d fault.Dose) (faul
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.activeCount[name]++
-	i := &fakeInjection{s: s, name: name}
+	i := &fakeInjection{env: s, name: name}
 	if s.endsAfter > 0 {
 		return fakeFiniteInjection{i, s.endsAfter}, nil
 	}
-	if s.wrap != nil {
-		return s.wrap(i), nil
+	if s.wrapInjection != nil {
+		return s.wrapInjection(i), nil
 	}
 	return i, nil
 }
 
 type fakeInjection struct {
-	s    *fakeEnv
+	env  *fakeEnv
 	name string
 }
 
 func (i *fakeInjection) Set(_ context.Context, d fault.Dose) error {
-	i.s.logf("set %s %v", i.name, d.Duration("add"))
+	i.env.logf("set %s %v", i.name, d.Duration("add"))
 	return nil
 }
 
@@ -110,14 +112,14 @@ func (i *fakeInjection) Heal(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	i.s.mu.Lock()
-	defer i.s.mu.Unlock()
-	if i.s.failingHeals > 0 {
-		i.s.failingHeals--
+	i.env.mu.Lock()
+	defer i.env.mu.Unlock()
+	if i.env.failingHeals > 0 {
+		i.env.failingHeals--
 		return errors.New("stuck")
 	}
-	i.s.log = append(i.s.log, "heal "+i.name)
-	i.s.activeCount[i.name]--
+	i.env.log = append(i.env.log, "heal "+i.name)
+	i.env.activeCount[i.name]--
 	return nil
 }
 
@@ -133,33 +135,33 @@ func (i fakeFiniteInjection) Done() <-chan struct{} {
 }
 
 type fakeMeter struct {
-	s    *fakeEnv
+	env  *fakeEnv
 	site fault.Site
 }
 
-func (m *fakeMeter) active() bool {
-	m.s.mu.Lock()
-	defer m.s.mu.Unlock()
-	return m.s.activeCount[strings.Join(m.site.Names(), " ")] > 0
+func (m *fakeMeter) faultIsActive() bool {
+	m.env.mu.Lock()
+	defer m.env.mu.Unlock()
+	return m.env.activeCount[strings.Join(m.site.Names(), " ")] > 0
 }
 
 func (m *fakeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.s.logf("baseline %s", strings.Join(m.site.Names(), " "))
-	if m.active() {
-		m.s.logf("the baseline is not healthy")
+	m.env.logf("baseline %s", strings.Join(m.site.Names(), " "))
+	if m.faultIsActive() {
+		m.env.logf("the baseline is not healthy")
 	}
 	fault.Sleep(ctx, 300*time.Millisecond)
 	return fault.Reading{}, ctx.Err()
 }
 
 func (m *fakeMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	yes := m.active()
+	yes := m.faultIsActive()
 	<-ctx.Done()
 	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: yes, Why: "as asked"}, nil
 }
 
 func (m *fakeMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return fault.Reading{}, fault.Answer{Yes: !m.active(), Why: "looked"}, nil
+	return fault.Reading{}, fault.Answer{Yes: !m.faultIsActive(), Why: "looked"}, nil
 }
 func (m *fakeMeter) Close() error { return nil }
 
@@ -233,7 +235,7 @@ func assertEqual(t *testing.T, what string, got, want []string) {
 
 const second = time.Second
 
-func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
+func TestFaultIsInjectedMeasuredHealedAndVerifiedInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder, err := playFaults(t, s, t.Context(),
@@ -248,7 +250,7 @@ func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
 	})
 }
 
-func TestFaultSelectsRoleHolderAtInjectionTime(t *testing.T) {
+func TestFaultOnLeaderHitsTheNodeThatLeadsAtInjectionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		time.AfterFunc(1900*time.Millisecond, func() { s.setLeader("n4", 8) }) // after the baseline was taken
@@ -261,7 +263,7 @@ func TestFaultSelectsRoleHolderAtInjectionTime(t *testing.T) {
 	})
 }
 
-func TestRoleMoveIsReportedOnceAndFollowedOnlyOnRequest(t *testing.T) {
+func TestLeaderChangeIsReportedOnceAndMovesTheFaultOnlyOnRequest(t *testing.T) {
 	for _, tt := range []struct {
 		follow string
 		want   []string
@@ -337,7 +339,7 @@ func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 	})
 }
 
-func TestFailedInjectionEmitsEventWithoutFailingPlay(t *testing.T) {
+func TestFailedInjectionEmitsEventAndReturnsNoError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.injectErr = errors.New("no room")
@@ -386,7 +388,7 @@ func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		var spans sync.Map
-		s.meterOf = func(kind string) fault.Meter {
+		s.newMeter = func(kind string) fault.Meter {
 			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// f2 begins and ends within f1, on the same disk.
@@ -421,7 +423,7 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		var spans sync.Map
-		s.meterOf = func(kind string) fault.Meter {
+		s.newMeter = func(kind string) fault.Meter {
 			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// By the time f2's heal can be verified, f1, which was active at f2's baseline, has ended. f4 begins just as f1
@@ -455,7 +457,7 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 	})
 }
 
-func TestRemoveDoesNotWaitForOtherFaults(t *testing.T) {
+func TestRemovingAFaultDoesNotWaitForOtherFaultsToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := new(eventRecorder)
@@ -541,7 +543,7 @@ func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
 	}
 }
 
-func TestAddListAndRemoveFaults(t *testing.T) {
+func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := &eventRecorder{}
@@ -586,7 +588,7 @@ func TestAddListAndRemoveFaults(t *testing.T) {
 	})
 }
 
-func TestCheckTiming(t *testing.T) {
+func TestCheckTimingReportsFaultsThatStartOrEndLate(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		length, begun, ended time.Duration
@@ -634,12 +636,12 @@ func (slowMeterEnv) LooksFor(string, fault.Dose) time.Duration { return 2 * seco
 // A failingMeter takes n samples and reports that the fault had no effect.
 type failingMeter struct {
 	fakeMeter
-	n int
+	samples int
 }
 
 func (m *failingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	return fault.No(map[string]any{"n": m.n}, "only so many probes")
+	return fault.No(map[string]any{"n": m.samples}, "only so many probes")
 }
 
 func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
@@ -657,7 +659,7 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, recorder := newFakeEnv(), &eventRecorder{}
-			s.meterOf = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
+			s.newMeter = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
 			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, recorder.emit)
 			if err := n.Play(t.Context(),
 				[]plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
@@ -673,7 +675,7 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 	}
 }
 
-func TestHoldingPhaseExtendsItsFaultsAndPostponesLaterOnes(t *testing.T) {
+func TestProlongingAPhaseExtendsItsFaultsAndPostponesLaterFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)

@@ -22,14 +22,14 @@ const (
 
 // resolveSite returns the nodes or links that a fault selects, given the current statuses of the nodes. rng must be the
 // same fresh stream on each call, so that the same statuses yield the same site.
-func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
+func resolveSite(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
 	kind, ok := plan.KindNamed(f.Kind)
 	if !ok {
 		return fault.Site{}, fmt.Errorf("unknown kind of fault %q", f.Kind)
 	}
 	pick := func(s selector.Selector) ([]string, error) {
 		if s.Is(selector.Others) {
-			return everyNode(st, kind.Where == plan.Cut), nil
+			return allNodeNames(st, kind.Where == plan.Cut), nil
 		}
 		return cluster.SelectParsed(s, st, rng)
 	}
@@ -42,14 +42,14 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 			err = errors.New("on: client: the client is not a node")
 		}
 	case f.Split != "" || f.Params.Has("isolate"):
-		site.Links, err = splitLinks(f, pick)
+		site.Links, err = linksAcrossSplit(f, pick)
 	case f.Params.Has("bridge"):
-		f.Split, err = randomHalves(selector.Parse(f.Params.String("bridge")), pick, rng)
+		f.Split, err = splitIntoRandomHalves(selector.Parse(f.Params.String("bridge")), pick, rng)
 		if err == nil {
-			site.Links, err = splitLinks(f, pick)
+			site.Links, err = linksAcrossSplit(f, pick)
 		}
 	default:
-		site.Links, err = betweenLinks(f, pick)
+		site.Links, err = linksFromTo(f, pick)
 	}
 	if err != nil {
 		return fault.Site{}, err
@@ -63,7 +63,7 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 // allNodeNames returns the replicas and the auxiliary nodes, such as coordinators and proxies. If spares is set, it
 // includes the nodes that are currently not members, because a node that joins during a partition must not connect the
 // two sides.
-func everyNode(st []cluster.Status, spares bool) (names []string) {
+func allNodeNames(st []cluster.Status, spares bool) (names []string) {
 	for _, s := range st {
 		if spares || !s.Auxiliary || s.Group != "" {
 			names = append(names, s.Node)
@@ -74,7 +74,7 @@ func everyNode(st []cluster.Status, spares bool) (names []string) {
 
 // A nodePicker returns the nodes that a selector currently matches. For "others" it returns [allNodeNames], and the
 // caller removes the nodes that it has already selected.
-type picker func(selector.Selector) ([]string, error)
+type nodePicker func(selector.Selector) ([]string, error)
 
 // linksAcrossSplit returns all links between nodes in different groups of a split, such as "n1 | n2,n3". The links go
 // in both directions or, if the fault is one_way, only from earlier groups to later groups.
@@ -82,7 +82,7 @@ type picker func(selector.Selector) ([]string, error)
 // A node belongs to the first group that selects it. The last group may be "majority", "minority" or "others", which
 // all stand for the remaining nodes. If the fault affects client traffic, the client belongs to the last group, unless
 // a group names it. A bridge node belongs to no group.
-func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
+func linksAcrossSplit(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 	if words := f.Params.String("isolate"); words != "" {
 		f.Split = words + " | others"
 	}
@@ -151,7 +151,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 
 // splitIntoRandomHalves returns a random split of all replicas except the bridge nodes into two groups of nearly equal
 // size. Auxiliary nodes join the second group.
-func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
+func splitIntoRandomHalves(bridge selector.Selector, pick nodePicker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
 		return "", fmt.Errorf("bridge: %w", err)
@@ -175,12 +175,12 @@ func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string
 
 // maxReselections limits the attempts to select a random "to" node that differs from the "from" node. If such a node
 // exists, at most one seed in 2^64 fails to find it.
-const maxRedraws = 64
+const maxReselections = 64
 
 // linksFromTo returns the links from every node of f.From to every node of f.To. A partition cuts them in both
 // directions unless it is one_way. For client traffic, the links lead from f.From to the clients and from the clients
 // to f.To.
-func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
+func linksFromTo(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 	given := func(words string) bool { return words != "" && !selector.Parse(words).Is(selector.EveryPair) }
 	side := func(words string) ([]string, error) {
 		if !given(words) {
@@ -194,7 +194,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	}
 	to, err := side(f.To)
 	// If the same random selector chose the same node twice, select again: no link leads from a node to itself.
-	for range maxRedraws {
+	for range maxReselections {
 		if err != nil || len(from) != 1 || !slices.Equal(from, to) || f.From != f.To {
 			break
 		}
@@ -297,7 +297,7 @@ func roleHoldersOf(f plan.Fault, site fault.Site, st []cluster.Status) (out []ro
 		all := cluster.Shard(st, shard)
 		for _, s := range all {
 			if s.Role != "" && site.Touches(s.Node) {
-				out = append(out, roleHolder{s.Node, s.Role, shard, highestTerm(rivalsOf(s.Node, all))})
+				out = append(out, roleHolder{s.Node, s.Role, shard, highestTerm(leadershipRivals(s.Node, all))})
 			}
 		}
 	}
@@ -312,7 +312,7 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 	for _, w := range holders {
 		leader := ""
 		term := w.term
-		for _, s := range rivalsOf(w.node, cluster.Shard(st, w.shard)) {
+		for _, s := range leadershipRivals(w.node, cluster.Shard(st, w.shard)) {
 			if s.Err == nil && s.Role == "leader" && (s.Term > term || (leader == "" && s.Term == term)) {
 				leader = s.Node
 				term = s.Term
@@ -337,7 +337,7 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 }
 
 // leadershipRivals returns the statuses of a node and of the nodes that compete with it for the same leadership.
-func rivalsOf(node string, st []cluster.Status) []cluster.Status {
+func leadershipRivals(node string, st []cluster.Status) []cluster.Status {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Node == node })
 	switch {
 	case i < 0:
@@ -360,7 +360,7 @@ func highestTerm(st []cluster.Status) (term uint64) {
 
 // meterIsAffectedBy reports whether a fault of kind b at siteB changes the readings of the meter of a fault of kind a
 // at siteA. If so, a can be measured only while b is in the same state as during the baseline of a.
-func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
+func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")
 		if f == "power" {

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// fiveNodes returns the statuses of five nodes, of which n2 is the leader in term 7.
-func fiveNodes() []cluster.Status {
+// fiveNodeStatuses returns the statuses of five nodes, of which n2 is the leader in term 7.
+func fiveNodeStatuses() []cluster.Status {
 	st := make([]cluster.Status, 5)
 	for i := range st {
 		st[i] = cluster.Status{Node: cluster.NodeName(i), Ready: true, Role: "follower", Leader: "n2", Term: 7}
@@ -24,7 +24,7 @@ func fiveNodes() []cluster.Status {
 	return st
 }
 
-func TestResolve(t *testing.T) {
+func TestFaultSelectorsResolveToNodesAndLinks(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		f    plan.Fault
@@ -110,7 +110,7 @@ func TestResolve(t *testing.T) {
 		{"an unknown kind is an error", plan.Fault{Kind: "net.magic"}, "!unknown kind"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			site, err := resolve(tt.f, fiveNodes(), seed.Stream(1, "test"))
+			site, err := resolveSite(tt.f, fiveNodeStatuses(), seed.Stream(1, "test"))
 			if want, ok := strings.CutPrefix(tt.want, "!"); ok {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("resolve = %v, %v; want an error with %q", site.Names(), err, want)
@@ -124,9 +124,9 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-func TestLinkBetweenRandomFollowersHasDistinctEnds(t *testing.T) {
+func TestLinkBetweenRandomFollowersConnectsTwoDifferentNodes(t *testing.T) {
 	for s := range uint64(40) {
-		site, err := resolve(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, fiveNodes()[:3],
+		site, err := resolveSite(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, fiveNodeStatuses()[:3],
 			seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 1 {
 			t.Fatalf("seed %d: %v, %v; want one link", s, site.Names(), err)
@@ -134,9 +134,9 @@ func TestLinkBetweenRandomFollowersHasDistinctEnds(t *testing.T) {
 	}
 }
 
-func TestMinorityMajoritySplitCoversAllNodes(t *testing.T) {
+func TestMinorityMajorityPartitionIncludesAllNodes(t *testing.T) {
 	for s := range uint64(20) {
-		site, err := resolve(plan.Fault{Kind: "net.partition", Split: "minority | majority", Params: plan.Params{"one_way": true}}, fiveNodes(), seed.Stream(s, "test"))
+		site, err := resolveSite(plan.Fault{Kind: "net.partition", Split: "minority | majority", Params: plan.Params{"one_way": true}}, fiveNodeStatuses(), seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 6 { // 2 minority nodes × 3 majority nodes
 			t.Fatalf("seed %d: %v, %v; want 6 links", s, site.Names(), err)
 		}
@@ -145,11 +145,11 @@ func TestMinorityMajoritySplitCoversAllNodes(t *testing.T) {
 
 // TestBridgeNodeStaysConnectedToBothRandomHalvesOfAPartition checks that the bridge node keeps all its links, that the
 // other nodes are split in half, and that the halves depend on the seed.
-func TestBridgeJoinsTwoRandomHalves(t *testing.T) {
+func TestBridgeNodeStaysConnectedToBothRandomHalvesOfAPartition(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range uint64(20) {
 		f := plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "leader"}}
-		site, err := resolve(f, fiveNodes(), seed.Stream(s, "test"))
+		site, err := resolveSite(f, fiveNodeStatuses(), seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 8 || site.Touches("n2") { // 2 × 2 nodes, in both directions
 			t.Fatalf("seed %d: %v, %v; want 8 links without n2", s, site.Names(), err)
 		}
@@ -160,19 +160,19 @@ func TestBridgeJoinsTwoRandomHalves(t *testing.T) {
 	}
 }
 
-func TestResolveIsDeterministic(t *testing.T) {
+func TestSameSeedSelectsSameRandomNode(t *testing.T) {
 	f := plan.Fault{Kind: "disk.delay", On: "one follower"}
-	a, err := resolve(f, fiveNodes(), seed.Stream(7, "fault/f1"))
+	a, err := resolveSite(f, fiveNodeStatuses(), seed.Stream(7, "fault/f1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _ := resolve(f, fiveNodes(), seed.Stream(7, "fault/f1"))
+	b, _ := resolveSite(f, fiveNodeStatuses(), seed.Stream(7, "fault/f1"))
 	if diff := cmp.Diff(a, b); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestIsolateAndBridgeSelectorsCanDependOnRoles(t *testing.T) {
+func TestPartitionThatIsolatesOrBridgesByRoleTracksThatRole(t *testing.T) {
 	for name, tt := range map[string]struct {
 		params plan.Params
 		bound  bool
@@ -182,20 +182,20 @@ func TestIsolateAndBridgeSelectorsCanDependOnRoles(t *testing.T) {
 		"bridge one follower": {plan.Params{"bridge": "one follower"}, true},
 	} {
 		f := plan.Fault{ID: "f1", Kind: "net.partition", Params: tt.params}
-		site, err := resolve(f, fiveNodes(), seed.Stream(1, "f1"))
+		site, err := resolveSite(f, fiveNodeStatuses(), seed.Stream(1, "f1"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := dependsOnRoles(f); got != tt.bound {
 			t.Errorf("%s is bound to roles: %v, want %v", name, got, tt.bound)
 		}
-		if got := roleHoldersOf(f, site, fiveNodes()) != nil; got != tt.bound {
+		if got := roleHoldersOf(f, site, fiveNodeStatuses()) != nil; got != tt.bound {
 			t.Errorf("%s has seats: %v, want %v", name, got, tt.bound)
 		}
 	}
 }
 
-func TestDescribeRoleChanges(t *testing.T) {
+func TestDescribeRoleChangesReportsOnlyNewLeaders(t *testing.T) {
 	was := []roleHolder{{"n2", "leader", 0, 7}, {"n3", "follower", 0, 7}}
 	for _, tt := range []struct {
 		name   string
@@ -215,7 +215,7 @@ func TestDescribeRoleChanges(t *testing.T) {
 		{"an old leader that does not know yet changes nothing", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := fiveNodes()
+			st := fiveNodeStatuses()
 			tt.change(st)
 			if got := describeRoleChanges(was, st); got != tt.want {
 				t.Errorf("moved = %q, want %q", got, tt.want)
@@ -224,9 +224,9 @@ func TestDescribeRoleChanges(t *testing.T) {
 	}
 }
 
-func TestDescribeRoleChangesPerShard(t *testing.T) {
+func TestDescribeRoleChangesIgnoresOtherShards(t *testing.T) {
 	shards := func() []cluster.Status {
-		st := fiveNodes() // n2 leads shard 0 in term 7
+		st := fiveNodeStatuses() // n2 leads shard 0 in term 7
 		for i := range st {
 			st[i].Shards = []cluster.ShardStatus{{Role: st[i].Role, Leader: "n2", Term: 7}, {Role: "follower", Leader: "n4", Term: 3}}
 		}
@@ -234,7 +234,7 @@ func TestDescribeRoleChangesPerShard(t *testing.T) {
 		return st
 	}
 	f := plan.Fault{Kind: "disk.delay", On: "leader of shard 1"}
-	site, err := resolve(f, shards(), seed.Stream(7, "fault/f1"))
+	site, err := resolveSite(f, shards(), seed.Stream(7, "fault/f1"))
 	if err != nil || len(site.Nodes) != 1 || site.Nodes[0] != "n4" {
 		t.Fatalf("site = %v, %v; want n4", site.Nodes, err)
 	}
@@ -255,7 +255,7 @@ func TestDescribeRoleChangesPerShard(t *testing.T) {
 	}
 }
 
-func TestDisturbs(t *testing.T) {
+func TestWhichFaultsInterfereWithMeasuringAnotherFault(t *testing.T) {
 	nodes := func(names ...string) fault.Site { return fault.Site{Nodes: names} }
 	links := func(from, to string) fault.Site { return fault.Site{Links: []fault.Link{{From: from, To: to}}} }
 	for _, tt := range []struct {
@@ -280,7 +280,7 @@ func TestDisturbs(t *testing.T) {
 		{"a frozen node cannot be throttled", "cpu.quota", nodes("n1"), "process.pause", nodes("n1"), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := disturbs(tt.a, tt.at, tt.b, tt.bt); got != tt.expect {
+			if got := meterIsAffectedBy(tt.a, tt.at, tt.b, tt.bt); got != tt.expect {
 				t.Errorf("disturbs = %v, want %v", got, tt.expect)
 			}
 		})
@@ -288,11 +288,11 @@ func TestDisturbs(t *testing.T) {
 }
 
 // TestEveryPairSelectorSelectsAllPeerOrClientLinks checks that "every pair" includes both directions of each link.
-func TestEveryPairSelectsAllLinksOfItsPlane(t *testing.T) {
+func TestEveryPairSelectorSelectsAllPeerOrClientLinks(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {
 		for _, from := range []string{"", selector.EveryPair, " every  pair"} {
-			site, err := resolve(plan.Fault{Kind: "net.delay", From: from, Plane: plane}, st,
+			site, err := resolveSite(plan.Fault{Kind: "net.delay", From: from, Plane: plane}, st,
 				seed.Stream(1, "fault/f1"))
 			if err != nil || len(site.Links) != want {
 				t.Errorf("from %q, plane %s: %d links (%v), want %d", from, plane, len(site.Links), err, want)
@@ -301,7 +301,7 @@ func TestEveryPairSelectsAllLinksOfItsPlane(t *testing.T) {
 	}
 }
 
-func TestSelectorsAcceptGroupNames(t *testing.T) {
+func TestNodeSelectorsAcceptNamesOfNodeGroups(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store", Role: cluster.RoleFollower, Leader: "n2", Term: 3},
 		{Node: "n2", Group: "store", Role: cluster.RoleLeader, Leader: "n2", Term: 3},
@@ -312,7 +312,7 @@ func TestSelectorsAcceptGroupNames(t *testing.T) {
 		roles int
 	}{"proxy": {"proxy1", 0}, "all": {"n1 n2", 0}, "leader of store": {"n2", 1}} {
 		f := plan.Fault{Kind: "cpu.quota", On: on}
-		site, err := resolve(f, st, seed.Stream(1, "fault"))
+		site, err := resolveSite(f, st, seed.Stream(1, "fault"))
 		if got := strings.Join(site.Nodes, " "); err != nil || got != want.nodes {
 			t.Errorf("on: %s selects %q, %v; want %q", on, got, err, want.nodes)
 		}
@@ -322,7 +322,7 @@ func TestSelectorsAcceptGroupNames(t *testing.T) {
 	}
 }
 
-func TestImplicitOtherNodesIncludeAuxiliaryNodes(t *testing.T) {
+func TestNetworkFaultAgainstAllOtherNodesIncludesNonReplicaNodes(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store"},
 		{Node: "n2", Group: "store"},
@@ -344,7 +344,7 @@ func TestImplicitOtherNodesIncludeAuxiliaryNodes(t *testing.T) {
 		{plan.Fault{Kind: "net.delay", From: "every pair"}, 3, 0},
 		{plan.Fault{Kind: "net.delay", From: "n1", To: "all"}, 0, 0},
 	} {
-		site, err := resolve(tt.f, st, seed.Stream(1, "fault"))
+		site, err := resolveSite(tt.f, st, seed.Stream(1, "fault"))
 		to := map[string]int{}
 		for _, l := range site.Links {
 			to[l.To]++

@@ -19,7 +19,7 @@ func diskDelayWithProfile(p plan.Profile) plan.Fault {
 	}
 }
 
-func TestProfileChangesSeverityAndIsMeasuredAtPeak(t *testing.T) {
+func TestFaultSeverityFollowsItsScheduleAndIsMeasuredAtItsPeak(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		profile plan.Profile
@@ -69,7 +69,7 @@ func (m neverHealedMeter) Healed(context.Context) (fault.Reading, fault.Answer, 
 func TestFlappingFaultActiveInOffPeriodsIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		s.meterOf = func(string) fault.Meter { return neverHealedMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
+		s.newMeter = func(string) fault.Meter { return neverHealedMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
 		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
 		words := recorder.summaries("")
 		if !slices.Contains(words, "9.99s measured no") ||
@@ -85,13 +85,13 @@ type lateSamplingMeter struct{ *fakeMeter }
 func (m lateSamplingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	fault.Sleep(context.WithoutCancel(ctx), meterGracePeriod)
-	return fault.Reading{}, fault.Answer{Yes: m.active(), Why: "looked last"}, nil
+	return fault.Reading{}, fault.Answer{Yes: m.faultIsActive(), Why: "looked last"}, nil
 }
 
-func TestMeterSamplingAtWindowEndStillSeesPeakSeverity(t *testing.T) {
+func TestLateSampleOfFlappingFaultIsTakenBeforeItSwitchesOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		s.meterOf = func(string) fault.Meter { return lateSamplingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
+		s.newMeter = func(string) fault.Meter { return lateSamplingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
 		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
 		if words := recorder.summaries(""); !slices.Contains(words, "9.99s measured yes") {
 			t.Errorf("events = %q, %q", words, recorder.lastText(run.FaultMeasured))
@@ -99,7 +99,7 @@ func TestMeterSamplingAtWindowEndStillSeesPeakSeverity(t *testing.T) {
 	})
 }
 
-func TestInterruptStopsProfile(t *testing.T) {
+func TestInterruptStopsScheduledSeverityChangesAndHealsTheFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*second+second/2)

@@ -73,7 +73,7 @@ func Choose(
 
 // checkIntensitySupported returns a [*fault.Unsupported] if the provider reports that this host cannot inject the
 // intensity d.
-func checkBound(kind, provider string, p fault.Provider, d fault.Dose) error {
+func checkIntensitySupported(kind, provider string, p fault.Provider, d fault.Dose) error {
 	b, ok := p.(fault.Bounded)
 	if !ok {
 		return nil
@@ -163,18 +163,18 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerChoice, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if c, ok := n.chosen[f.ID]; ok {
+	if c, ok := n.providerChoices[f.ID]; ok {
 		return c, nil
 	}
 	cands := n.env.Candidates(f.Kind)
 	uncached := map[string]fault.Provider{}
 	for i, c := range cands {
 		uncached[c.Name] = c.Provider
-		cands[i].Provider = cachedProbe{c.Provider, n.probeResults, f.Kind + " " + c.Name}
+		cands[i].Provider = probeCachingProvider{c.Provider, n.probeResults, f.Kind + " " + c.Name}
 	}
 	c, refused, err := Choose(ctx, f.Kind, f.Provider, cands)
 	if err == nil {
-		err = checkBound(f.Kind, c.Name, uncached[c.Name], f.Params)
+		err = checkIntensitySupported(f.Kind, c.Name, uncached[c.Name], f.Params)
 	}
 	if p, ok := uncached[c.Name].(fault.Preparer); ok && err == nil {
 		err = p.Prepare(ctx, f.Params)
@@ -185,18 +185,18 @@ func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerCho
 	if err != nil {
 		return providerChoice{}, err
 	}
-	n.chosen[f.ID] = providerChoice{c, run.Provider{Name: c.Name, Refused: refused}}
-	return n.chosen[f.ID], nil
+	n.providerChoices[f.ID] = providerChoice{c, run.Provider{Name: c.Name, Refused: refused}}
+	return n.providerChoices[f.ID], nil
 }
 
 // A probeCachingProvider is a provider whose Probe runs only once for each key.
-type cachedProbe struct {
+type probeCachingProvider struct {
 	fault.Provider
 	results map[string]error // the cached results by key; guarded by Nemesis.mu
 	key     string
 }
 
-func (r cachedProbe) Probe(ctx context.Context) error {
+func (r probeCachingProvider) Probe(ctx context.Context) error {
 	err, ok := r.results[r.key]
 	if !ok {
 		err = r.Provider.Probe(ctx)

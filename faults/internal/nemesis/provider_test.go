@@ -17,7 +17,7 @@ func (p probeOnlyProvider) Inject(context.Context, fault.Site, fault.Dose) (faul
 	return nil, errors.ErrUnsupported
 }
 
-func TestChoose(t *testing.T) {
+func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	unknown := errors.New("probe timed out")
 	for _, tt := range []struct {
@@ -57,7 +57,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestSurveyReportsReasonsAndRemedies(t *testing.T) {
+func TestUnavailableFaultProvidersAreListedWithReasonsAndRemedies(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	got := Survey(t.Context(), "k",
 		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})

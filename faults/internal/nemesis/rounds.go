@@ -52,7 +52,7 @@ func (l *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 
 // paramsForOneRound returns the parameters for injecting a periodic fault once. A kind of fault that cannot occur just
 // once keeps its interval, and is healed before it repeats.
-func roundDose(f plan.Fault, rng *rand.Rand) fault.Dose {
+func paramsForOneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.KindNamed(f.Kind); kind.Instant {
 		delete(d, "every_ns")
@@ -65,14 +65,14 @@ func roundDose(f plan.Fault, rng *rand.Rand) fault.Dose {
 }
 
 // A roundResult is the result of one injection of a fault that runs in rounds.
-type round struct {
-	begun      time.Duration // when the round was injected
-	effectSeen time.Duration // when the meter first saw the effect; equal to injectedAt if that is unknown
-	ended      time.Duration
-	nodes      []string
-	result     *observation
-	cutShort   bool // true if the fault ended before this round did
-	unaffected bool // true if the node did nothing during the round that the fault affects
+type roundResult struct {
+	injectedAt   time.Duration // when the round was injected
+	effectSeenAt time.Duration // when the meter first saw the effect; equal to injectedAt if that is unknown
+	endedAt      time.Duration
+	nodes        []string
+	result       *observation
+	cutShort     bool // true if the fault ended before this round did
+	unaffected   bool // true if the node did nothing during the round that the fault affects
 }
 
 // An onsetMeter is a meter that knows when it first saw the effect of its fault.
@@ -85,32 +85,32 @@ type onsetMeter interface {
 func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	every := l.Params.Duration("every")
 	rng := seed.Stream(n.seed, "rounds/"+l.ID)
-	end := n.planned(l.End)
-	if l.endless {
+	end := n.plannedTime(l.End)
+	if l.hasNoPlannedEnd {
 		end = fixedTime(clock.Never)
 	}
-	var all []round
+	var all []roundResult
 	var last *placement
 	defer func() { last.close() }()
-	baselineTime := func(due dueTime) dueTime { return func() time.Duration { return due() - baselineLeadTime } }
-	for due := n.planned(l.Start); due() < end() &&
-		n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].begun + every) {
+	baselineTime := func(due dueTimeFunc) dueTimeFunc { return func() time.Duration { return due() - baselineLeadTime } }
+	for due := n.plannedTime(l.Start); due() < end() &&
+		n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].injectedAt + every) {
 		deadline := end // later rounds wait until the fault's end for a node with the role
 		if all == nil {
 			deadline = n.selectDeadline(l)
 		}
-		l.dose = roundDose(l.Fault, rng)
-		a, err := n.place(ctx, l, due, deadline)
+		l.injectionParams = paramsForOneRound(l.Fault, rng)
+		a, err := n.selectAndBaseline(ctx, l, due, deadline)
 		switch now := n.clock.Now(); {
 		case err != nil:
 			err = fmt.Errorf("%w: %w", errNotApplied, err)
 		case now >= end():
-			err = tooLateError(now-n.line.At(l.Start), l.End-l.Start)
+			err = tooLateError(now-n.timeline.At(l.Start), l.End-l.Start)
 		}
 		if err == nil {
 			last.close()
 			last = a
-			var r round
+			var r roundResult
 			if r, err = n.runRound(ctx, l, a, all); err == nil {
 				all = append(all, r)
 				continue
@@ -119,44 +119,44 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 			a.close()
 		}
 		if ctx.Err() == nil && (all == nil || (!errors.Is(err, errNotApplied) && n.clock.Now() < end())) {
-			n.fail(l, err)
+			n.recordFailure(l, err)
 		}
 		break
 	}
 	if all == nil {
 		return
 	}
-	if !l.endless {
+	if !l.hasNoPlannedEnd {
 		n.sleepUntil(ctx, end)
 	}
-	start := n.line.At(l.Start)
+	start := n.timeline.At(l.Start)
 	endedAt := min(n.clock.Now(), end())
-	seen := summarizeRounds(all, every, endedAt-start)
-	if timingNote, wrong := checkTiming(end()-start, all[0].begun-start, 0); timingNote != "" {
-		seen.why += "; " + timingNote
+	obs := summarizeRounds(all, every, endedAt-start)
+	if timingNote, wrong := checkTiming(end()-start, all[0].injectedAt-start, 0); timingNote != "" {
+		obs.why += "; " + timingNote
 		if wrong {
-			seen.verified = run.BitNo
+			obs.verified = run.BitNo
 		}
 	}
-	n.updateState(l, seen)
+	n.updateState(l, obs)
 	n.emit(run.Event{
-		T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values,
-		Bit: seen.verified, Text: seen.why,
+		T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: obs.values,
+		Bit: obs.verified, Text: obs.why,
 	})
 	// A GC pause cannot be cut short, so the last round may end after the fault's planned end.
-	n.markHealed(l, int64(max(endedAt, all[len(all)-1].ended)), affectedNodes(all))
+	n.markHealed(l, int64(max(endedAt, all[len(all)-1].endedAt)), affectedNodes(all))
 	n.verifyHeal(ctx, l, last)
 }
 
 // runRound injects, measures and heals one round. before holds the earlier rounds.
-func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, before []round) (r round, err error) {
-	r = round{begun: n.clock.Now(), nodes: a.site.Names()}
-	r.effectSeen = r.begun
+func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, before []roundResult) (r roundResult, err error) {
+	r = roundResult{injectedAt: n.clock.Now(), nodes: a.site.Names()}
+	r.effectSeenAt = r.injectedAt
 	n.setActive(l, a.site, true)
 	defer n.setActive(l, a.site, false)
 	inject := n.inject
 	if before == nil {
-		inject = n.fire
+		inject = n.injectFirstTime
 	}
 	inj, err := inject(ctx, l, a.site)
 	switch {
@@ -167,14 +167,14 @@ func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, befor
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
-			T: int64(r.begun), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes,
+			T: int64(r.injectedAt), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes,
 			Text: "followed its role",
 		})
 	}
 	roundCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if !l.endless {
-		roundCtx, cancel = n.line.Until(roundCtx, n.planned(l.End))
+	if !l.hasNoPlannedEnd {
+		roundCtx, cancel = n.timeline.Until(roundCtx, n.plannedTime(l.End))
 		defer cancel()
 	}
 	fin, isFinite := inj.(fault.Finite)
@@ -201,7 +201,7 @@ func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, befor
 	}
 	if m, ok := a.meter.(onsetMeter); ok {
 		if at, ok := m.Shown(); ok {
-			r.effectSeen = n.clock.Now() - time.Since(at)
+			r.effectSeenAt = n.clock.Now() - time.Since(at)
 		}
 	}
 	if m, ok := a.meter.(interface{ Spared() bool }); ok {
@@ -210,12 +210,12 @@ func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, befor
 	if err := n.heal(ctx, inj); err != nil {
 		return r, fmt.Errorf("heal: %w", err)
 	}
-	r.ended = n.clock.Now()
+	r.endedAt = n.clock.Now()
 	return r, nil
 }
 
 // affectedNodes returns the nodes that the rounds were injected on, without duplicates.
-func affectedNodes(all []round) (nodes []string) {
+func affectedNodes(all []roundResult) (nodes []string) {
 	for _, r := range all {
 		for _, name := range r.nodes {
 			if !slices.Contains(nodes, name) {
@@ -236,8 +236,8 @@ const (
 // summarizeRounds combines the rounds of a fault that lasted for length into one observation. It checks that the rounds
 // took effect and ran at the requested interval. A tenth of the rounds may fail, to allow for a busy host. A pause of
 // random length that is longer than the interval postpones the next round.
-func summarizeRounds(all []round, every, length time.Duration) *observation {
-	seen := &observation{verified: run.BitYes}
+func summarizeRounds(all []roundResult, every, length time.Duration) *observation {
+	obs := &observation{verified: run.BitYes}
 	var bad []string
 	var intervals, lengths []time.Duration
 	missed := 0
@@ -246,8 +246,8 @@ func summarizeRounds(all []round, every, length time.Duration) *observation {
 	for i, r := range all {
 		if i > 0 {
 			before := all[i-1]
-			gap := r.effectSeen - before.effectSeen
-			longest := max(every, before.ended-before.begun+placementTime)
+			gap := r.effectSeenAt - before.effectSeenAt
+			longest := max(every, before.endedAt-before.injectedAt+placementTime)
 			length -= longest - every
 			intervals = append(intervals, gap)
 			if slack := fault.Tolerance(every, roundRelTolerance, roundAbsTolerance); gap < every-slack ||
@@ -273,38 +273,38 @@ func summarizeRounds(all []round, every, length time.Duration) *observation {
 		}
 	}
 	requested := max(1+int((length-1)/every), 1)
-	seen.values = map[string]any{"n": len(all), "asked": requested, "nodes": strings.Join(affectedNodes(all), ",")}
-	seen.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.Short(every))
+	obs.values = map[string]any{"n": len(all), "asked": requested, "nodes": strings.Join(affectedNodes(all), ",")}
+	obs.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.Short(every))
 	if intervals != nil {
-		seen.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
-		seen.values["every_min_ns"], seen.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))
-		seen.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(intervals, 0.5)),
+		obs.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
+		obs.values["every_min_ns"], obs.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))
+		obs.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(intervals, 0.5)),
 			fault.Short(slices.Min(intervals)), fault.Short(slices.Max(intervals)))
 	}
 	if lengths != nil {
-		seen.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
+		obs.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
 	}
-	seen.why += ", on " + strings.Join(affectedNodes(all), ", ")
+	obs.why += ", on " + strings.Join(affectedNodes(all), ", ")
 	if unaffected > 0 {
-		seen.values["spared"] = unaffected
-		seen.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", unaffected)
+		obs.values["spared"] = unaffected
+		obs.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", unaffected)
 	}
 	if missed > len(all)/10 || unaffected == len(all) {
-		seen.verified = run.BitNo
-		seen.why += fmt.Sprintf("; %d not verified: %s", missed+unaffected, strings.Join(bad, "; "))
+		obs.verified = run.BitNo
+		obs.why += fmt.Sprintf("; %d not verified: %s", missed+unaffected, strings.Join(bad, "; "))
 	}
 	if badIntervals > len(intervals)/10 {
-		seen.verified = run.BitNo
-		seen.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
+		obs.verified = run.BitNo
+		obs.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
 			"or the previous round took too long", badIntervals, len(intervals))
 	}
 	if len(all) < requested-max(requested/10, 1) {
-		seen.verified = run.BitNo
-		seen.why += "; the other rounds did not run"
+		obs.verified = run.BitNo
+		obs.why += "; the other rounds did not run"
 	}
 	if i := slices.IndexFunc(all,
-		func(r round) bool { return r.result.verified == run.BitYes }); seen.verified == run.BitYes && i >= 0 {
-		seen.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
+		func(r roundResult) bool { return r.result.verified == run.BitYes }); obs.verified == run.BitYes && i >= 0 {
+		obs.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
 	}
-	return seen
+	return obs
 }

@@ -15,7 +15,7 @@ import (
 
 // TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval kills the leader repeatedly. After each kill, another node wins
 // an election.
-func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
+func TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		election time.Duration
@@ -40,7 +40,7 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 				s, begun := newFakeEnv(), time.Now()
 				var got []string
 				leader, term := 2, uint64(7)
-				s.wrap = func(i fault.Injection) fault.Injection {
+				s.wrapInjection = func(i fault.Injection) fault.Injection {
 					got = append(got, fmt.Sprintf("%v n%d", time.Since(begun).Round(10*time.Millisecond), leader))
 					go s.setLeader("", term+1)
 					leader, term = leader%5+1, term+2
@@ -93,7 +93,7 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, begun := newFakeEnv(), time.Now()
 				var got []string
-				s.wrap = func(i fault.Injection) fault.Injection {
+				s.wrapInjection = func(i fault.Injection) fault.Injection {
 					name, _, _ := strings.Cut(i.(*fakeInjection).name, ">")
 					got = append(got, fmt.Sprintf("%v %s", time.Since(begun).Round(10*time.Millisecond), name))
 					return i
@@ -112,11 +112,11 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 	}
 }
 
-func TestSummarizeRounds(t *testing.T) {
-	rounds := func(every time.Duration, bits string) (all []round) {
+func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) {
+	rounds := func(every time.Duration, bits string) (all []roundResult) {
 		for i, b := range bits {
-			r := round{
-				effectSeen: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
+			r := roundResult{
+				effectSeenAt: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
 				result: &observation{verified: run.BitYes, why: "as asked"},
 			}
 			r.cutShort, r.unaffected = b == 'c', b == 's'
@@ -128,10 +128,10 @@ func TestSummarizeRounds(t *testing.T) {
 		return all
 	}
 	long := rounds(5*second, "yyy")
-	long[0].ended, long[1].effectSeen, long[2].effectSeen = 9*second, 9400*time.Millisecond, 14400*time.Millisecond
+	long[0].endedAt, long[1].effectSeenAt, long[2].effectSeenAt = 9*second, 9400*time.Millisecond, 14400*time.Millisecond
 	for _, tt := range []struct {
 		name string
-		all  []round
+		all  []roundResult
 		want run.Bit
 		why  string
 	}{

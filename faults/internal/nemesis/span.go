@@ -18,18 +18,18 @@ import (
 const minEndDeviation = 200 * time.Millisecond
 
 // firedEventDelay is how long the FaultFired event is held back to wait for the outcome of the injection.
-const announceAfter = 250 * time.Millisecond
+const firedEventDelay = 250 * time.Millisecond
 
 // injectFirstTime performs the first injection of a fault, and emits the FaultFired event that starts the fault's
 // recorded span. An injection that fails at once has no span. For a slow injection, the event is emitted while the
 // injection still runs, so it has a span even if it fails.
-func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
+func (n *Nemesis) injectFirstTime(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	e := run.Event{
 		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.provider.Name,
-		Requested: l.requested(), Text: describeSelectors(l.Fault),
+		Requested: l.requestedParams(), Text: describeSelectors(l.Fault),
 	}
 	announce := sync.OnceFunc(func() { n.emit(e) })
-	timer := time.AfterFunc(announceAfter, announce)
+	timer := time.AfterFunc(firedEventDelay, announce)
 	inj, err := n.inject(ctx, l, site)
 	if quick := timer.Stop(); quick && err != nil {
 		return nil, err
@@ -39,16 +39,16 @@ func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault
 		n.markHealed(l, n.now(), e.Nodes)
 		return nil, err
 	}
-	l.startDelay = max(n.clock.Now()-l.line.At(l.Start), 0)
+	l.startDelay = max(n.clock.Now()-l.timeline.At(l.Start), 0)
 	l.injectDuration = n.clock.Now() - time.Duration(e.T)
 	l.injected.Store(true)
-	close(l.fired)
+	close(l.injectionDone)
 	return inj, nil
 }
 
 // effectEndTime returns when the effect of an injection ended, given that its heal has just returned. That is the
 // current time, unless the fault had ended by itself earlier.
-func (n *Nemesis) spanEnd(inj fault.Injection) int64 {
+func (n *Nemesis) effectEndTime(inj fault.Injection) int64 {
 	if e, ok := inj.(fault.Ended); ok {
 		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > minEndDeviation {
 			return n.now() - int64(time.Since(at))
@@ -63,12 +63,12 @@ func (n *Nemesis) markHealed(l *faultRun, at int64, nodes []string) {
 	l.healed = true
 	n.mu.Unlock()
 	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.provider.Name}
-	if time.Duration(at) > l.line.At(l.End)+minEndDeviation {
+	if time.Duration(at) > l.timeline.At(l.End)+minEndDeviation {
 		e.Data = run.Pack(run.HealData{Overran: true})
 	}
 	n.emit(e)
 	l.markEnded()
-	if l.gate != nil {
-		l.gate.markFinished()
+	if l.progress != nil {
+		l.progress.markFinished()
 	}
 }

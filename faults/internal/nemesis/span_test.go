@@ -17,9 +17,9 @@ import (
 // A slowInjectEnv is a fakeEnv whose provider takes a while to return from Inject.
 type slowInjectEnv struct {
 	*fakeEnv
-	injectTime time.Duration
-	err        error
-	lasts      time.Duration // if positive, the injection ends by itself this long after Inject
+	injectTime    time.Duration
+	err           error
+	faultDuration time.Duration // if positive, the injection ends by itself this long after Inject
 }
 
 func (s slowInjectEnv) Candidates(string) []fault.Candidate {
@@ -32,33 +32,33 @@ func (s slowInjectEnv) Inject(ctx context.Context, site fault.Site, d fault.Dose
 		return nil, s.err
 	}
 	inj, err := s.fakeEnv.Inject(ctx, site, d)
-	if s.lasts > 0 {
-		inj = endedInjection{fakeFiniteInjection{inj.(*fakeInjection), s.lasts}, time.Now().Add(s.lasts)}
+	if s.faultDuration > 0 {
+		inj = endedInjection{fakeFiniteInjection{inj.(*fakeInjection), s.faultDuration}, time.Now().Add(s.faultDuration)}
 	}
 	return inj, err
 }
 
 type endedInjection struct {
 	fakeFiniteInjection
-	at time.Time
+	endTime time.Time
 }
 
-func (e endedInjection) EndedAt() time.Time { return e.at }
+func (e endedInjection) EndedAt() time.Time { return e.endTime }
 
-func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
+func TestRecordedStartAndEndOfFaultCoverItsWholeEffect(t *testing.T) {
 	const ms = time.Millisecond
 	restart := plan.Params{"restart_ns": int64(500 * ms)}
 	for _, tt := range []struct {
 		name    string
 		fault   plan.Fault
-		stage   slowInjectEnv
+		env     slowInjectEnv
 		want    []string
 		overran bool
 	}{
 		{
 			"a slow shutdown",
 			plan.Fault{Kind: "process.term", End: 2500 * ms, Params: restart},
-			slowInjectEnv{injectTime: 1200 * ms, lasts: 500 * ms},
+			slowInjectEnv{injectTime: 1200 * ms, faultDuration: 500 * ms},
 			[]string{"2s fired n2", "3.69s measured yes", "3.7s healed"},
 			true,
 		},
@@ -79,7 +79,7 @@ func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 		{
 			"a restart long before the end of for",
 			plan.Fault{Kind: "process.kill", End: 3 * second, Params: restart},
-			slowInjectEnv{lasts: 500 * ms},
+			slowInjectEnv{faultDuration: 500 * ms},
 			[]string{"2s fired n2", "2.99s measured yes", "2.5s healed"},
 			false,
 		},
@@ -107,14 +107,14 @@ func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				tt.stage.fakeEnv = newFakeEnv()
+				tt.env.fakeEnv = newFakeEnv()
 				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*second
 				c, recorder := clock.At(clock.Raw()), &eventRecorder{}
-				n := New(t.Context(), tt.stage, c, 1, func(e run.Event) {
+				n := New(t.Context(), tt.env, c, 1, func(e run.Event) {
 					if e.T == 0 {
 						e.T = int64(c.Now())
 					}
-					if late := c.Now() - time.Duration(e.T); e.Type == run.FaultFired && late > announceAfter {
+					if late := c.Now() - time.Duration(e.T); e.Type == run.FaultFired && late > firedEventDelay {
 						t.Errorf("the start was announced %v late", late)
 					}
 					if e.Type != run.FaultVerified {

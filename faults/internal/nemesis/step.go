@@ -38,7 +38,7 @@ func (n *Nemesis) StartStep(
 	if trials.Hurry {
 		ctx = fault.WithHurry(ctx, fault.Hurry{HealWithin: trials.Heal, AwaitServing: awaitServing})
 	}
-	runs := n.start(ctx, fs)
+	runs := n.startFaults(ctx, fs)
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	step := &Step{Triggered: triggered, Ended: ended, Verified: verified}
 	maintenance, abandon := context.WithCancelCause(ctx)
@@ -49,12 +49,12 @@ func (n *Nemesis) StartStep(
 			if strings.HasPrefix(a.Kind, "store.") {
 				ctx = maintenance
 			}
-			if !n.sleepUntil(ctx, n.planned(a.At)) {
+			if !n.sleepUntil(ctx, n.plannedTime(a.At)) {
 				return
 			}
 			for i, l := range runs {
-				if l.gate != nil && fs[i].Start <= a.At {
-					<-l.gate.armed.Done() // the action may cause the event that the trigger waits for
+				if l.progress != nil && fs[i].Start <= a.At {
+					<-l.progress.armed.Done() // the action may cause the event that the trigger waits for
 				}
 			}
 			n.runAction(ctx, a)
@@ -63,22 +63,22 @@ func (n *Nemesis) StartStep(
 	go func() {
 		defer abandon(nil)
 		for _, l := range slices.Backward(runs) {
-			if l.gate != nil {
-				<-l.ended.Done()
+			if l.progress != nil {
+				<-l.activeCtx.Done()
 				step.Fired = l.injected.Load()
 				break
 			}
 		}
 		close(triggered)
 		for _, l := range runs {
-			<-l.ended.Done()
+			<-l.activeCtx.Done()
 		}
 		if trials.Hurry && len(runs) > 0 {
 			abandon(errors.New("the trial has ended"))
 		}
 		acting.Wait()
 		close(ended)
-		step.err = n.finish(runs)
+		step.err = n.waitForFaults(runs)
 		close(verified)
 	}()
 	return step
@@ -86,11 +86,11 @@ func (n *Nemesis) StartStep(
 
 // awaitDependentTriggers waits until the triggered faults that come after l have taken their baselines and are armed.
 // It waits only if ctx carries a [fault.Hurry], because the plan then leaves no time for these baselines.
-func (l *faultRun) awaitChained(ctx context.Context) {
+func (l *faultRun) awaitDependentTriggers(ctx context.Context) {
 	if !fault.Hurried(ctx) {
 		return
 	}
-	for _, g := range l.chainedGates {
+	for _, g := range l.dependentTriggers {
 		select {
 		case <-g.armed.Done():
 		case <-ctx.Done():

@@ -24,7 +24,7 @@ func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
 	n.stopMeasuring(ctx, nil, true)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, l := range n.runs {
+	for _, l := range n.faultRuns {
 		if l.handle != nil {
 			all = append(all, &Held{Fault: l.Fault, site: l.site, provider: l.provider, inj: l.handle.inj})
 		}
@@ -40,15 +40,15 @@ func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
 
 // Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns the nodes and links on
 // which it healed the fault.
-func (h *Held) Suspend(ctx context.Context, at fault.Site) (gone fault.Site, err error) {
+func (h *Held) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, err error) {
 	var rest fault.Site
 	everywhere := len(at.Nodes)+len(at.Links) == 0
-	gone.Nodes, rest.Nodes = partition(h.site.Nodes, at.Nodes, everywhere)
-	gone.Links, rest.Links = partition(h.site.Links, at.Links, everywhere)
-	if len(gone.Names()) == 0 {
-		return gone, nil
+	healed.Nodes, rest.Nodes = partitionBy(h.site.Nodes, at.Nodes, everywhere)
+	healed.Links, rest.Links = partitionBy(h.site.Links, at.Links, everywhere)
+	if len(healed.Names()) == 0 {
+		return healed, nil
 	}
-	return gone, h.reinjectAt(ctx, rest)
+	return healed, h.reinjectAt(ctx, rest)
 }
 
 // Resume injects the fault again on all its nodes and links.
@@ -82,7 +82,7 @@ func (h *Held) reinjectAt(ctx context.Context, to fault.Site) error {
 
 // partitionBy splits all into the elements that are in some and those that are not. If everything is set, all elements
 // count as being in some.
-func partition[T comparable](all, some []T, everything bool) (in, out []T) {
+func partitionBy[T comparable](all, some []T, everything bool) (in, out []T) {
 	for _, x := range all {
 		if everything || slices.Contains(some, x) {
 			in = append(in, x)

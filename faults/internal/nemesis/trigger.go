@@ -43,14 +43,14 @@ type triggerArmer interface {
 // A triggerProgress lets other parts of the run wait for a triggered fault. The context armed ends when the trigger is
 // armed. The context finished ends when the fault has lasted its time or the trigger has expired. Both contexts also
 // end with the fault.
-type gate struct {
-	start                   time.Duration
+type triggerProgress struct {
+	plannedStart            time.Duration
 	armed, finished         context.Context
 	markArmed, markFinished context.CancelFunc
 
 	// The fields below are set when the trigger fires, and guarded by Nemesis.mu.
-	event run.Trigger
-	crash bool // true if the fault takes down the node on which the event occurred
+	event       run.Trigger
+	crashesNode bool // true if the fault takes down the node on which the event occurred
 }
 
 // prepareTrigger checks a fault's trigger and creates its triggerProgress. The caller must hold n.mu.
@@ -62,29 +62,29 @@ func (n *Nemesis) prepareTrigger(f plan.Fault) error {
 	if err := armer.PrepareTrigger(f.When); err != nil {
 		return err
 	}
-	g := &gate{start: f.Start}
+	g := &triggerProgress{plannedStart: f.Start}
 	g.finished, g.markFinished = context.WithCancel(context.Background())
 	g.armed, g.markArmed = context.WithCancel(g.finished)
-	n.gates[f.ID] = g
+	n.triggerProgress[f.ID] = g
 	return nil
 }
 
 // AwaitTriggers returns when each prepared fault with a trigger has lasted its time or has expired, or when ctx ends.
 func (n *Nemesis) AwaitTriggers(ctx context.Context) {
-	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.finished })
+	n.awaitTriggerState(ctx, clock.Never, func(g *triggerProgress) context.Context { return g.finished })
 }
 
 // awaitArmed waits until all triggers whose planned start is not after due are armed.
 func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
-	n.awaitGates(ctx, due, func(g *gate) context.Context { return g.armed })
+	n.awaitTriggerState(ctx, due, func(g *triggerProgress) context.Context { return g.armed })
 }
 
-func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(*gate) context.Context) {
+func (n *Nemesis) awaitTriggerState(ctx context.Context, due time.Duration, state func(*triggerProgress) context.Context) {
 	n.mu.Lock()
-	gates := slices.Collect(maps.Values(n.gates))
+	gates := slices.Collect(maps.Values(n.triggerProgress))
 	n.mu.Unlock()
 	for _, g := range gates {
-		if g.start <= due {
+		if g.plannedStart <= due {
 			select {
 			case <-state(g).Done():
 			case <-ctx.Done():
@@ -93,14 +93,14 @@ func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(
 	}
 }
 
-// triggeredSince describes a fault whose trigger has fired on one of the nodes since the given time, or returns "" if
+// describeTriggerFiredSince describes a fault whose trigger has fired on one of the nodes since the given time, or returns "" if
 // there is none. crash reports whether that fault took the node down.
-func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash bool) {
+func (n *Nemesis) describeTriggerFiredSince(since int64, nodes []string) (by string, crash bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(n.gates)) {
-		if g := n.gates[id]; g.event.At >= since && slices.Contains(nodes, g.event.Node) {
-			return fmt.Sprintf("%s (%s)", id, g.event.Event), g.crash
+	for _, id := range slices.Sorted(maps.Keys(n.triggerProgress)) {
+		if g := n.triggerProgress[id]; g.event.At >= since && slices.Contains(nodes, g.event.Node) {
+			return fmt.Sprintf("%s (%s)", id, g.event.Event), g.crashesNode
 		}
 	}
 	return "", false
@@ -109,7 +109,7 @@ func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash 
 // cancelOnCrash calls cancel once a triggered fault has crashed one of the nodes since the given time.
 func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
 	for fault.Sleep(ctx, crashPollInterval) {
-		if _, crash := n.triggeredSince(since, nodes); crash {
+		if _, crash := n.describeTriggerFiredSince(since, nodes); crash {
 			cancel(errors.New("the node crashed"))
 		}
 	}
@@ -117,12 +117,12 @@ func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseF
 
 // A triggerWatch is one trigger that is armed on several nodes.
 type triggerWatch struct {
-	nodes        []string
-	armed        []fault.Armed
-	releases     []func()         // releases[i] disarms armed[i]; safe to call repeatedly
-	fired        chan run.Trigger // receives the first event on any node
-	hasFired     atomic.Bool      // set by the first event
-	holdTimedOut atomic.Bool      // true if a node was released because it had been blocked for [maxHoldTime]
+	nodes         []string
+	armedTriggers []fault.Armed
+	releases      []func()         // releases[i] disarms armed[i]; safe to call repeatedly
+	firstEvent    chan run.Trigger // receives the first event on any node
+	hasFired      atomic.Bool      // set by the first event
+	holdTimedOut  atomic.Bool      // true if a node was released because it had been blocked for [maxHoldTime]
 }
 
 // release disarms the trigger on all nodes except the node named except, which may be "".
@@ -136,15 +136,15 @@ func (w *triggerWatch) release(except string) {
 	wg.Wait()
 }
 
-// arm arms a fault's trigger on nodes. The caller must release the watch even after an error.
-func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*triggerWatch, error) {
-	w := &triggerWatch{nodes: nodes, fired: make(chan run.Trigger, 1)}
+// armTrigger arms a fault's trigger on nodes. The caller must release the watch even after an error.
+func (n *Nemesis) armTrigger(ctx context.Context, l *faultRun, nodes []string) (*triggerWatch, error) {
+	w := &triggerWatch{nodes: nodes, firstEvent: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
 		held := make(chan struct{})
 		armed, err := n.env.(triggerArmer).Arm(ctx, l.Fault, node, func(event string) {
 			close(held)
 			if !w.hasFired.Swap(true) {
-				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
+				w.firstEvent <- run.Trigger{At: n.now(), Node: node, Event: event}
 			}
 		})
 		if err != nil {
@@ -157,7 +157,7 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*trigge
 			defer cancel()
 			armed.Release(ctx)
 		})
-		w.armed = append(w.armed, armed)
+		w.armedTriggers = append(w.armedTriggers, armed)
 		w.releases = append(w.releases, release)
 		// Limit how long the node is blocked: a baseline or the injection may need a lock that the blocked call holds.
 		go func() {
@@ -176,11 +176,11 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*trigge
 
 // runTriggered waits for the event of a fault's trigger, and then runs the fault.
 func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
-	defer l.gate.markFinished()
-	if !n.sleepUntil(ctx, l.planned(l.baselineAt)) {
+	defer l.progress.markFinished()
+	if !n.sleepUntil(ctx, l.plannedTime(l.baselineAt)) {
 		return
 	}
-	a, w, outcome, err := n.awaitEvent(ctx, l, n.expiry(ctx, l))
+	a, w, outcome, err := n.awaitEvent(ctx, l, n.triggerDeadline(ctx, l))
 	defer w.release("")
 	e := run.Event{T: outcome.At, Type: run.TriggerFired, Fault: l.ID, Kind: l.Kind, Node: outcome.Node}
 	if err != nil {
@@ -199,8 +199,8 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	go w.release(outcome.Node)
 	n.mu.Lock()
 	crashes := restartsNodes(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
-	l.gate.event = outcome
-	l.gate.crash = crashes && slices.Contains(a.site.Nodes, outcome.Node)
+	l.progress.event = outcome
+	l.progress.crashesNode = crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
@@ -208,37 +208,37 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	// From here on, the fault's Start and End are times of the run's clock, because the plan is paused until the fault
 	// ends.
 	now := n.clock.Now()
-	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
-	if !l.endless {
-		defer time.AfterFunc(l.End-l.Start, l.gate.markFinished).Stop()
+	l.timeline, l.triggerWatch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
+	if !l.hasNoPlannedEnd {
+		defer time.AfterFunc(l.End-l.Start, l.progress.markFinished).Stop()
 	}
 	kind, _ := plan.KindNamed(l.Kind)
 	if l.Kind == "process.term" || (kind.Asks != "" && l.provider.Name != "emulated") {
 		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
 	}
 	go func() {
-		<-l.fired
-		if l.Kind == "process.restart" && l.gate.crash {
+		<-l.injectionDone
+		if l.Kind == "process.restart" && l.progress.crashesNode {
 			fault.Sleep(ctx, killHoldTime)
 		}
 		w.release("")
 	}()
-	n.keepActive(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
+	n.injectUntilEnd(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
 // triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.Hurry] shares the host, so
 // there the timeout counts from when the trigger was armed, or from when the store recovered from the trigger's
 // prerequisite fault.
-func (n *Nemesis) expiry(ctx context.Context, l *faultRun) dueTime {
-	start := n.planned(l.Start)
+func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
+	start := n.plannedTime(l.Start)
 	hurry, hurried := fault.HurryOf(ctx)
 	if !hurried {
 		return func() time.Duration { return start() + l.When.Within }
 	}
-	from, timeout := l.gate.armed, l.When.Within
+	from, timeout := l.progress.armed, l.When.Within
 	if l.prerequisite != nil {
-		serving, recovered := context.WithCancel(l.gate.finished)
-		context.AfterFunc(l.prerequisite.ended, func() {
+		serving, recovered := context.WithCancel(l.progress.finished)
+		context.AfterFunc(l.prerequisite.activeCtx, func() {
 			defer recovered()
 			hurry.AwaitServing(serving)
 		})
@@ -256,12 +256,12 @@ func (n *Nemesis) expiry(ctx context.Context, l *faultRun) dueTime {
 
 // awaitEvent takes the fault's baseline, arms its trigger and waits for the event. If a selected role moves, it takes
 // the baseline or arms the trigger again. The caller closes the placement and releases the watch, even after an error.
-func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
+func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTimeFunc) (
 	a *placement, w *triggerWatch, outcome run.Trigger, err error,
 ) {
 	w = &triggerWatch{}
 	outcome = run.Trigger{When: l.When.String()}
-	waiting, stop := n.line.Until(ctx, expiry)
+	waiting, stop := n.timeline.Until(ctx, expiry)
 	defer stop()
 	nodes, site := n.awaitSelection(waiting, l.Fault, func(_, _ []string) bool { return true })
 	if nodes == nil {
@@ -270,7 +270,7 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
 	for {
 		if a == nil || !slices.Equal(site, a.site.Names()) {
 			a.close()
-			if a, err = n.place(fault.WithTrigger(ctx), l, fixedTime(0), expiry); err != nil {
+			if a, err = n.selectAndBaseline(fault.WithTrigger(ctx), l, fixedTime(0), expiry); err != nil {
 				return a, w, outcome, err
 			}
 		}
@@ -280,10 +280,10 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
 				return a, w, outcome, err
 			}
 			outcome.Armed = cmp.Or(outcome.Armed, n.now())
-			if w, err = n.arm(ctx, l, nodes); err != nil {
+			if w, err = n.armTrigger(ctx, l, nodes); err != nil {
 				return a, w, outcome, err
 			}
-			l.gate.markArmed()
+			l.progress.markArmed()
 		}
 		moved := make(chan struct{})
 		watched := w.nodes
@@ -296,7 +296,7 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
 			})
 		}()
 		select {
-		case event := <-w.fired:
+		case event := <-w.firstEvent:
 			outcome.At = event.At
 			outcome.Node = event.Node
 			outcome.Event = event.Event
@@ -311,14 +311,14 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
 
 // awaitArmable waits until a trigger is due and its prerequisite fault, if it has one, has been injected.
 func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
-	n.sleepUntil(ctx, l.planned(l.Start))
-	l.awaitChained(ctx)
+	n.sleepUntil(ctx, l.plannedTime(l.Start))
+	l.awaitDependentTriggers(ctx)
 	if l.prerequisite == nil {
 		return nil
 	}
-	l.gate.markArmed() // unblock the actions, since the prerequisite fault may wait for an action
+	l.progress.markArmed() // unblock the actions, since the prerequisite fault may wait for an action
 	select {
-	case <-l.prerequisite.fired:
+	case <-l.prerequisite.injectionDone:
 		if l.prerequisite.injected.Load() {
 			return nil
 		}
@@ -336,7 +336,7 @@ func (n *Nemesis) awaitSelection(
 		st := n.env.Statuses(ctx)
 		// Both calls use the fault's random stream, so that the same selector yields the same node.
 		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
-		site, err2 := resolve(f, st, seed.Stream(n.seed, "fault/"+f.ID))
+		site, err2 := resolveSite(f, st, seed.Stream(n.seed, "fault/"+f.ID))
 		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
 			return nodes, site.Names()
 		}
@@ -355,9 +355,9 @@ func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []stri
 	if e, ok := errors.AsType[*fault.NoEventError](err); ok {
 		return e.Similar[:min(len(e.Similar), maxSimilarEvents)]
 	}
-	for i, armed := range w.armed {
+	for i, armed := range w.armedTriggers {
 		events := armed.Similar(ctx)
-		for _, event := range events[:min(len(events), max(maxSimilarEvents/len(w.armed), 1))] {
+		for _, event := range events[:min(len(events), max(maxSimilarEvents/len(w.armedTriggers), 1))] {
 			all = append(all, w.nodes[i]+": "+event)
 		}
 	}

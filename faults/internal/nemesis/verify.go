@@ -61,10 +61,10 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	}
 	var others []activeFault
 	var note string
-	dose := l.dose
-	var offChecks offPeriods
+	dose := l.injectionParams
+	var offChecks offPeriodCounts
 	if c != nil {
-		defer func() { offChecks.amend(obs); n.updateState(l, obs) }()
+		defer func() { offChecks.applyTo(obs); n.updateState(l, obs) }()
 		dose = c.kind.At(dose, l.Profile.Peak())
 	}
 	length := firstMeasureTime
@@ -73,19 +73,19 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		if obs.verified != run.BitYes {
 			// Refresh the list of other faults, because a fault that was about to end when this fault began will not
 			// become active again.
-			others = n.disturbingFaults(l, a.site)
+			others = n.interferingFaults(l, a.site)
 			note = overlapNote(l.Kind, a.baselineFaults, others)
 		}
-		window, cancel := n.whileUndisturbed(ctx, l, a.site, others)
+		window, cancel := n.contextWhileFaultsUnchanged(ctx, l, a.site, others)
 		if c != nil {
-			profileWindow, healthy, endWindow := c.nextWindow(window)
+			profileWindow, healthy, endWindow := c.awaitPeakOrOff(window)
 			if ctx.Err() != nil && obs.verified != run.BitUnmeasured { // the fault ended before its next peak
 				endWindow()
 				cancel()
 				return obs
 			}
 			if healthy {
-				offChecks.check(profileWindow, a.meter)
+				offChecks.checkPeriod(profileWindow, a.meter)
 				endWindow()
 				cancel()
 				if ctx.Err() != nil {
@@ -155,12 +155,12 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 }
 
 // updateState stores an observation in the fault's state, which [Nemesis.List] returns.
-func (n *Nemesis) updateState(l *faultRun, seen *observation) {
+func (n *Nemesis) updateState(l *faultRun, obs *observation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l.state.Measured = maps.Clone(seen.values)
-	l.state.Bit = seen.verified
-	l.state.Why = seen.why
+	l.state.Measured = maps.Clone(obs.values)
+	l.state.Bit = obs.verified
+	l.state.Why = obs.why
 }
 
 // overlapNote returns a suffix for a meter's message that names the other faults that were active at the baseline and
@@ -172,7 +172,7 @@ func overlapNote(kind string, base, now []activeFault) string {
 		}
 		return "; on top of " + listFaults(now) + ", already active at baseline"
 	}
-	if compensatesFor(kind, base, now) {
+	if canSubtractOtherFaults(kind, base, now) {
 		return fmt.Sprintf("; other active faults: %s (at baseline: %s); their effect is subtracted",
 			cmp.Or(listFaults(now), "none"), cmp.Or(listFaults(base), "none"))
 	}
@@ -183,7 +183,7 @@ func overlapNote(kind string, base, now []activeFault) string {
 // canSubtractOtherFaults reports whether the meter of a kind of fault can subtract the effect of the faults that began
 // or ended since its baseline. Network meters can do so for other network faults, except for net.flood, which sends
 // real traffic.
-func compensatesFor(kind string, base, now []activeFault) bool {
+func canSubtractOtherFaults(kind string, base, now []activeFault) bool {
 	predictable := func(kind string) bool { return strings.HasPrefix(kind, "net.") && kind != "net.flood" }
 	for _, f := range slices.Concat(base, now) {
 		unchanged := slices.Contains(base, f) && slices.Contains(now, f)
@@ -196,13 +196,13 @@ func compensatesFor(kind string, base, now []activeFault) bool {
 
 // An activeFault is another active fault that affects the meter of the fault being measured.
 type activeFault struct {
-	id, kind string
-	profiled bool
-	percent  int // current intensity in percent of the full one, if the fault has a profile
+	id, kind   string
+	hasProfile bool
+	percent    int // current intensity in percent of the full one, if the fault has a profile
 }
 
 func (f activeFault) String() string {
-	if f.profiled {
+	if f.hasProfile {
 		return fmt.Sprintf("%s %s at %d%%", f.id, f.kind, f.percent)
 	}
 	return f.id + " " + f.kind
@@ -235,16 +235,16 @@ func (n *Nemesis) setActive(l *faultRun, site fault.Site, on bool) {
 }
 
 // exitGracePeriod is how long after a heal a process may still exit because of the fault.
-const exitGrace = time.Second
+const exitGracePeriod = time.Second
 
 // Faulted reports whether a fault acts on a node, or has just been healed there.
 func (n *Nemesis) Faulted(node string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if at, ok := n.healedAt.Load(node); ok && time.Since(at.(time.Time)) < exitGrace {
+	if at, ok := n.healedAt.Load(node); ok && time.Since(at.(time.Time)) < exitGracePeriod {
 		return true
 	}
-	return slices.ContainsFunc(n.runs, func(l *faultRun) bool {
+	return slices.ContainsFunc(n.faultRuns, func(l *faultRun) bool {
 		return l.active && slices.Contains(nodesAt(l.site), node)
 	})
 }
@@ -258,17 +258,17 @@ func nodesAt(site fault.Site) (nodes []string) {
 }
 
 // interferingFaults returns the other active faults that affect the readings of the meter of l at site.
-func (n *Nemesis) disturbingFaults(l *faultRun, site fault.Site) []activeFault {
+func (n *Nemesis) interferingFaults(l *faultRun, site fault.Site) []activeFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.disturbingFaultsLocked(l, site)
+	return n.interferingFaultsLocked(l, site)
 }
 
-func (n *Nemesis) disturbingFaultsLocked(l *faultRun, site fault.Site) (others []activeFault) {
-	for _, o := range n.runs {
-		if o != l && o.active && disturbs(l.Kind, site, o.Kind, o.site) {
-			f := activeFault{id: o.ID, kind: o.Kind, profiled: o.Profile != nil}
-			if f.profiled {
+func (n *Nemesis) interferingFaultsLocked(l *faultRun, site fault.Site) (others []activeFault) {
+	for _, o := range n.faultRuns {
+		if o != l && o.active && meterIsAffectedBy(l.Kind, site, o.Kind, o.site) {
+			f := activeFault{id: o.ID, kind: o.Kind, hasProfile: o.Profile != nil}
+			if f.hasProfile {
 				f.percent = int(math.Round(o.severity * 100))
 			}
 			others = append(others, f)
@@ -280,14 +280,14 @@ func (n *Nemesis) disturbingFaultsLocked(l *faultRun, site fault.Site) (others [
 
 // contextWhileFaultsUnchanged waits until the faults that interfere with the meter of l are exactly others, and returns
 // a context that ends when those faults change.
-func (n *Nemesis) whileUndisturbed(
+func (n *Nemesis) contextWhileFaultsUnchanged(
 	ctx context.Context, l *faultRun, site fault.Site, others []activeFault,
 ) (context.Context, context.CancelFunc) {
 	unchanged := func(now []activeFault) bool { return slices.Equal(now, others) }
-	n.awaitDisturbing(ctx, l, site, unchanged)
+	n.awaitInterferingFaults(ctx, l, site, unchanged)
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		n.awaitDisturbing(ctx, l, site, func(now []activeFault) bool { return !unchanged(now) })
+		n.awaitInterferingFaults(ctx, l, site, func(now []activeFault) bool { return !unchanged(now) })
 		cancel()
 	}()
 	return ctx, cancel
@@ -295,12 +295,12 @@ func (n *Nemesis) whileUndisturbed(
 
 // awaitInterferingFaults waits until wanted accepts the faults that interfere with the meter of l at site, or until ctx
 // ends. It returns those faults.
-func (n *Nemesis) awaitDisturbing(
+func (n *Nemesis) awaitInterferingFaults(
 	ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool,
 ) []activeFault {
 	for {
 		n.mu.Lock()
-		now := n.disturbingFaultsLocked(l, site)
+		now := n.interferingFaultsLocked(l, site)
 		change := n.activeChanged
 		n.mu.Unlock()
 		if wanted(now) {
@@ -367,7 +367,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	allInBaseline := func(now []activeFault) bool {
 		return !slices.ContainsFunc(now, func(o activeFault) bool { return !slices.Contains(a.baselineFaults, o) })
 	}
-	others := n.awaitDisturbing(waitCtx, l, a.site, allInBaseline)
+	others := n.awaitInterferingFaults(waitCtx, l, a.site, allInBaseline)
 	if ctx.Err() == nil && !allInBaseline(others) {
 		e.T = n.now()
 		e.Text = "not checked: other faults are still active here (" + listFaults(others) + ")"
@@ -387,9 +387,9 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	if ctx.Err() == nil { // an interrupt during the verification also shortens its timeout
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(shortVerifyTimeout, cancel) })()
 	}
-	relapse := ""
+	recurrence := ""
 	for {
-		unchangedCtx, stop := n.whileUndisturbed(verifyCtx, l, a.site, n.disturbingFaults(l, a.site))
+		unchangedCtx, stop := n.contextWhileFaultsUnchanged(verifyCtx, l, a.site, n.interferingFaults(l, a.site))
 		r, answer, err := a.meter.Healed(verifyCtx)
 		_, isFinal := errors.AsType[*fault.FinalError](err)
 		changed := unchangedCtx.Err() != nil && verifyCtx.Err() == nil
@@ -410,10 +410,10 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 			e.Text = answer.Why + note
 			if answer.Yes {
 				e.Healed = run.HealedYes
-				relapse = n.checkRelapse(verifyCtx, l, a, others, relapse)
-				if relapse != "" {
+				recurrence = n.checkRecurrence(verifyCtx, l, a, others, recurrence)
+				if recurrence != "" {
 					e.Healed = run.HealedNo
-					e.Text = relapse
+					e.Text = recurrence
 				}
 			}
 		}
@@ -435,7 +435,7 @@ func (n *Nemesis) recordHealResult(l *faultRun, e run.Event) {
 }
 
 // A measureTimeEstimator is an environment that knows how long its meters need to verify a fault.
-type measureTimer interface {
+type measureTimeEstimator interface {
 	// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d.
 	LooksFor(kind string, d fault.Dose) time.Duration
 }
@@ -443,27 +443,27 @@ type measureTimer interface {
 // checkTooShort returns a reason if a fault ended long before its meter could verify it, and marks the observation's
 // values accordingly. It returns "" if the meter had enough time or verified the fault. A measurement that was too
 // short is no evidence against the fault.
-func (n *Nemesis) checkTooShort(l *faultRun, a *placement, seen *observation) string {
-	timer, ok := n.env.(measureTimer)
-	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.verified == run.BitYes ||
-		len(n.disturbingFaults(l, a.site)) > 0 {
+func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) string {
+	timer, ok := n.env.(measureTimeEstimator)
+	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) || obs.verified == run.BitYes ||
+		len(n.interferingFaults(l, a.site)) > 0 {
 		return ""
 	}
-	if c := run.CauseOf(seen.values); c != "" && c != run.TooShort && !takesEffectGradually(l.Kind) {
+	if c := run.CauseOf(obs.values); c != "" && c != run.TooShort && !takesEffectGradually(l.Kind) {
 		return ""
 	}
-	need := timer.LooksFor(l.Kind, l.dose)
-	if seen.duration >= need/2 ||
-		(seen.verified == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
+	need := timer.LooksFor(l.Kind, l.injectionParams)
+	if obs.duration >= need/2 ||
+		(obs.verified == run.BitNo && fault.Dose(obs.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
 		return ""
 	}
-	seen.values = run.MarkTooShort(maps.Clone(seen.values), need)
+	obs.values = run.MarkTooShort(maps.Clone(obs.values), need)
 	line := ""
 	if l.Line > 0 {
 		line = fmt.Sprintf("line %d: ", l.Line)
 	}
 	return fmt.Sprintf("%sthe fault is too short to verify: measured for %s, and its probe needs %s", line,
-		fault.Short(seen.duration), fault.Short(need))
+		fault.Short(obs.duration), fault.Short(need))
 }
 
 // takesEffectGradually reports whether faults of a kind take effect slowly, so that even many samples from a short time

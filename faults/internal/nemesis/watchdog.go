@@ -37,7 +37,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 			dose := l.Params
 			if c != nil {
 				var ok bool
-				if dose, ok = c.atPeak(); !ok {
+				if dose, ok = c.peakParams(); !ok {
 					revertedChecks = 0
 					continue
 				}
@@ -85,14 +85,14 @@ func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 // checkRecurrence lets the meter observe for one period whether a healed periodic fault recurs, and returns a
 // description of the recurrence or "". If the observation is cut short, for example because another fault begins or
 // ends, it returns before, which is the previous result.
-func (n *Nemesis) checkRelapse(
+func (n *Nemesis) checkRecurrence(
 	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
 ) string {
 	m, ok := a.meter.(fault.Recurring)
 	if !ok {
 		return ""
 	}
-	ctx, cancel := n.whileUndisturbed(ctx, l, a.site, others)
+	ctx, cancel := n.contextWhileFaultsUnchanged(ctx, l, a.site, others)
 	defer cancel()
 	why := m.Relapse(ctx)
 	if ctx.Err() != nil {
@@ -102,9 +102,9 @@ func (n *Nemesis) checkRelapse(
 }
 
 // peakParams returns the parameters at the profile's peak, and reports whether the severity is currently at that peak.
-func (c *profiledInjection) atPeak() (fault.Dose, bool) {
+func (c *profiledInjection) peakParams() (fault.Dose, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	peak := c.l.Profile.Peak()
-	return c.kind.At(c.l.Params, peak), c.severity == peak
+	peak := c.faultRun.Profile.Peak()
+	return c.kind.At(c.faultRun.Params, peak), c.severity == peak
 }

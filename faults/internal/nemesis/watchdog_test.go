@@ -17,8 +17,8 @@ import (
 // A revertDetectingMeter verifies its fault at once. Afterwards it only reports whether the fault was reverted.
 type revertDetectingMeter struct {
 	*fakeMeter
-	revertedAt func(at time.Duration) bool
-	from       time.Time
+	isRevertedAt func(at time.Duration) bool
+	startTime    time.Time
 }
 
 func (m *revertDetectingMeter) Measure(context.Context, fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -26,7 +26,7 @@ func (m *revertDetectingMeter) Measure(context.Context, fault.Dose) (fault.Readi
 }
 
 func (m *revertDetectingMeter) Undone(context.Context, fault.Dose) string {
-	if m.revertedAt(time.Since(m.from)) {
+	if m.isRevertedAt(time.Since(m.startTime)) {
 		return "it is away"
 	}
 	return ""
@@ -64,7 +64,7 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				from := time.Now()
-				s.meterOf = func(string) fault.Meter {
+				s.newMeter = func(string) fault.Meter {
 					return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.gone, from}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 5.0}, Profile: tt.profile}
@@ -84,13 +84,13 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 
 // TestFaultRevertedAfterMovingToNewLeaderIsNotVerified uses a fault that follows the leader, and that was active for
 // longer on the first leader.
-func TestFaultRevertedAtItsLastSiteIsNotVerified(t *testing.T) {
+func TestFaultRevertedAfterMovingToNewLeaderIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("n1", 3)
 		from := time.Now()
 		time.AfterFunc(6*second, func() { s.setLeader("n2", 4) })
-		s.meterOf = func(string) fault.Meter {
+		s.newMeter = func(string) fault.Meter {
 			return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, func(at time.Duration) bool { return at > 7*second }, from}
 		}
 		f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "leader", Follow: "role", Start: second, End: 10 * second, Params: plan.Params{"percent": 5.0}}
@@ -127,7 +127,7 @@ func (m *failsLaterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	return m.fakeMeter.Measure(ctx, d)
 }
 
-func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
+func TestFaultIsNotVerifiedIfItsProcessesExitOrMeasuringFails(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		helpers       time.Duration // how long the helper processes run
@@ -147,8 +147,8 @@ func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				start := time.Now().Add(2 * second)
-				s.wrap = func(i fault.Injection) fault.Injection { return helperInjection{i, start.Add(tt.helpers)} }
-				s.meterOf = func(string) fault.Meter {
+				s.wrapInjection = func(i fault.Injection) fault.Injection { return helperInjection{i, start.Add(tt.helpers)} }
+				s.newMeter = func(string) fault.Meter {
 					return &failsLaterMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, start.Add(tt.meterWorksFor)}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.steal", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 50.0}}
@@ -167,19 +167,19 @@ func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
 }
 
 // A recurringFaultMeter reports that its healed fault recurs, until a given time.
-type relapseMeter struct {
+type recurringFaultMeter struct {
 	*fakeMeter
-	until time.Time
+	recursUntil time.Time
 }
 
-func (m *relapseMeter) Relapse(ctx context.Context) string {
-	if fault.Sleep(ctx, second); time.Now().Before(m.until) {
+func (m *recurringFaultMeter) Relapse(ctx context.Context) string {
+	if fault.Sleep(ctx, second); time.Now().Before(m.recursUntil) {
 		return "it came again"
 	}
 	return ""
 }
 
-func TestFaultThatKeepsRecurringIsNotHealed(t *testing.T) {
+func TestFaultThatKeepsRecurringIsNotReportedAsHealed(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		again time.Duration // how long after the heal the fault keeps recurring
@@ -193,8 +193,8 @@ func TestFaultThatKeepsRecurringIsNotHealed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				until := time.Now().Add(4*second + tt.again)
-				s.meterOf = func(string) fault.Meter {
-					return &relapseMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, until}
+				s.newMeter = func(string) fault.Meter {
+					return &recurringFaultMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, until}
 				}
 				f := plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: 2 * second, End: 4 * second, Params: plan.Params{}}
 				recorder, err := playFaults(t, s, t.Context(), f)
