@@ -31,11 +31,11 @@ func TestBackToBackFaultsShareABaselineOrTakeItEarlier(t *testing.T) {
 		baseline   []int // expected baseline time of each fault, in milliseconds
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
-		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
-		{"another dose", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, -800}},
-		{"another dose of links, which is taken off", []plan.Fault{f("net.delay", "n1", 0, 1000, 1), f("net.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
-		{"elsewhere", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n2", 1200, 1600, 1)}, map[int]int{}, []int{-800, 400}},
-		{"one that goes on meanwhile", []plan.Fault{f("disk.delay", "n1", 0, 9000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
+		{"enough time between two faults", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
+		{"different intensity", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, -800}},
+		{"different network delay, whose effect can be subtracted", []plan.Fault{f("net.delay", "n1", 0, 1000, 1), f("net.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
+		{"different node", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n2", 1200, 1600, 1)}, map[int]int{}, []int{-800, 400}},
+		{"first fault stays active throughout", []plan.Fault{f("disk.delay", "n1", 0, 9000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
 	} {
 		if diff := cmp.Diff(tt.successors, meterSuccessors(tt.fs)); diff != "" {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)

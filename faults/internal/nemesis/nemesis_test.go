@@ -364,7 +364,7 @@ func TestFailedHealIsRetriedThenReported(t *testing.T) {
 		name  string
 		stuck int
 		fails bool
-	}{{"twice stuck", 2, false}, {"stuck for good", 1000, true}} {
+	}{{"heal fails twice", 2, false}, {"heal always fails", 1000, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()

@@ -30,24 +30,24 @@ func TestFaultSelectorsResolveToNodesAndLinks(t *testing.T) {
 		f    plan.Fault
 		want string // the expected nodes or links in order, or "!" followed by a part of the expected error
 	}{
-		{"a fault on nodes hits what its selector means", plan.Fault{Kind: "disk.delay", On: "leader"}, "n2"},
+		{"a node fault hits the selected node", plan.Fault{Kind: "disk.delay", On: "leader"}, "n2"},
 		{"a delay has one direction", plan.Fault{Kind: "net.delay", From: "leader", To: "n1,n3"}, "n2>n1 n2>n3"},
 		{"no link leads from a node to itself", plan.Fault{Kind: "net.delay", From: "n1,n2", To: "n1,n2"}, "n1>n2 n2>n1"},
-		{"what is not said means all", plan.Fault{Kind: "net.delay", To: "leader"}, "n1>n2 n3>n2 n4>n2 n5>n2"},
+		{"an omitted side means all nodes", plan.Fault{Kind: "net.delay", To: "leader"}, "n1>n2 n3>n2 n4>n2 n5>n2"},
 		{"a partition cuts both directions", plan.Fault{Kind: "net.partition", From: "n1", To: "n2"}, "n1>n2 n2>n1"},
-		{"unless it is one_way", plan.Fault{Kind: "net.partition", From: "n1", To: "n2", Params: plan.Params{"one_way": true}}, "n1>n2"},
+		{"a one_way partition cuts one direction", plan.Fault{Kind: "net.partition", From: "n1", To: "n2", Params: plan.Params{"one_way": true}}, "n1>n2"},
 		{
-			"the client plane of a leader is what it sends to clients",
+			"client traffic from the leader",
 			plan.Fault{Kind: "net.delay", From: "leader", Plane: "client"},
 			"n2>client",
 		},
 		{
-			"and what clients send to it",
+			"client traffic to the leader",
 			plan.Fault{Kind: "net.delay", To: "leader", Plane: "client"},
 			"client>n2",
 		},
 		{
-			"both planes of a link to the leader",
+			"peer and client traffic to the leader",
 			plan.Fault{Kind: "net.delay", From: "n1", To: "leader", Plane: "both"},
 			"n1>n2 n1>client client>n2",
 		},
@@ -58,7 +58,7 @@ func TestFaultSelectorsResolveToNodesAndLinks(t *testing.T) {
 			"n1>n2 n1>n3 n2>n1 n3>n1",
 		},
 		{
-			"a one-way split silences the first group",
+			"a one-way split cuts only links from the first group",
 			plan.Fault{Kind: "net.partition", Split: "n1 | n2,n3", Params: plan.Params{"one_way": true}},
 			"n1>n2 n1>n3",
 		},
@@ -68,22 +68,22 @@ func TestFaultSelectorsResolveToNodesAndLinks(t *testing.T) {
 			"n1>n2 n1>client n2>n1 client>n1",
 		},
 		{
-			"or to the one that names it",
+			"the client belongs to the group that names it",
 			plan.Fault{Kind: "net.partition", Split: "n1,client | n2", Plane: "client"},
 			"client>n2 n2>client",
 		},
 		{
-			"a node belongs to the first group that means it",
+			"a node belongs to the first group that selects it",
 			plan.Fault{Kind: "net.partition", Split: "leader | all", Params: plan.Params{"one_way": true}},
 			"n2>n1 n2>n3 n2>n4 n2>n5",
 		},
 		{
-			"isolated from everybody",
+			"isolation from all nodes and the client",
 			plan.Fault{Kind: "net.partition", Plane: "both", Params: plan.Params{"isolate": "leader"}},
 			"n2>n1 n2>n3 n2>n4 n2>n5 n2>client n1>n2 n3>n2 n4>n2 n5>n2 client>n2",
 		},
 		{
-			"silenced only",
+			"one-way isolation cuts only outgoing links",
 			plan.Fault{Kind: "net.partition", Params: plan.Params{"isolate": "leader", "one_way": true}},
 			"n2>n1 n2>n3 n2>n4 n2>n5",
 		},
@@ -93,20 +93,20 @@ func TestFaultSelectorsResolveToNodesAndLinks(t *testing.T) {
 			"n1>n4 n1>n5 n2>n4 n2>n5 n4>n1 n4>n2 n5>n1 n5>n2",
 		},
 		{
-			"where clients are on the other side, all nodes can be isolated",
+			"all nodes can be isolated from the client",
 			plan.Fault{Kind: "net.partition", Plane: "client", Params: plan.Params{"isolate": "all", "one_way": true}},
 			"n1>client n2>client n3>client n4>client n5>client",
 		},
-		{"and nowhere else", plan.Fault{Kind: "net.partition", Params: plan.Params{"isolate": "all"}}, "!no node is left"},
+		{"isolating all from peers is an error", plan.Fault{Kind: "net.partition", Params: plan.Params{"isolate": "all"}}, "!no node is left"},
 		{
-			"a bridge between nobody",
+			"a bridge that leaves one node is an error",
 			plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "n1,n2,n3,n4"}},
 			"!too few for two groups",
 		},
-		{"one group is no split", plan.Fault{Kind: "net.partition", Split: "n1,n2"}, "!one group"},
-		{"a group of nobody is an error", plan.Fault{Kind: "net.partition", Split: "all | n2"}, "!no node is left"},
-		{"the client has no disk", plan.Fault{Kind: "disk.delay", On: "client"}, "!not a node"},
-		{"from a node to itself is no link", plan.Fault{Kind: "net.delay", From: "n1", To: "n1"}, "!matches no node"},
+		{"a split with one group is an error", plan.Fault{Kind: "net.partition", Split: "n1,n2"}, "!one group"},
+		{"an empty group is an error", plan.Fault{Kind: "net.partition", Split: "all | n2"}, "!no node is left"},
+		{"a disk fault on the client is an error", plan.Fault{Kind: "disk.delay", On: "client"}, "!not a node"},
+		{"a link from a node to itself is an error", plan.Fault{Kind: "net.delay", From: "n1", To: "n1"}, "!matches no node"},
 		{"an unknown kind is an error", plan.Fault{Kind: "net.magic"}, "!unknown kind"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -203,16 +203,16 @@ func TestDescribeRoleChangesReportsOnlyNewLeaders(t *testing.T) {
 		want   string
 	}{
 		{"nothing happened", func([]cluster.Status) {}, ""},
-		{"a leader that cannot be asked may still lead", func(st []cluster.Status) { st[1].Err = errors.New("no answer") }, ""},
+		{"an unreachable leader keeps its role", func(st []cluster.Status) { st[1].Err = errors.New("no answer") }, ""},
 		{
-			"another leads in a later term", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 8 },
+			"another node leads in a later term", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 8 },
 			"n2 is no longer the leader: n1 is, since term 8",
 		},
 		{
 			"the follower leads now", func(st []cluster.Status) { st[2].Role, st[2].Term = "leader", 9 },
 			"n2 is no longer the leader: n3 is, since term 9; n3 was follower and is now the leader, since term 9",
 		},
-		{"an old leader that does not know yet changes nothing", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
+		{"a stale leader of an earlier term is ignored", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := fiveNodeStatuses()
@@ -266,17 +266,17 @@ func TestWhichFaultsInterfereWithMeasuringAnotherFault(t *testing.T) {
 		bt     fault.Site
 		expect bool
 	}{
-		{"two delays of one link", "net.delay", links("n1", "n2"), "net.rate", links("n1", "n2"), true},
-		{"not the other direction", "net.delay", links("n1", "n2"), "net.delay", links("n2", "n1"), false},
-		{"a probe's socket does not stop with the node", "net.delay", links("n1", "n2"), "process.pause", nodes("n1"), false},
+		{"two faults of one link", "net.delay", links("n1", "n2"), "net.rate", links("n1", "n2"), true},
+		{"opposite directions of a link", "net.delay", links("n1", "n2"), "net.delay", links("n2", "n1"), false},
+		{"a paused node does not affect network probes", "net.delay", links("n1", "n2"), "process.pause", nodes("n1"), false},
 		{"two faults of one disk", "disk.delay", nodes("n1"), "disk.delay", nodes("n1"), true},
-		{"not of two disks", "disk.delay", nodes("n1"), "disk.delay", nodes("n2"), false},
+		{"faults of two different disks", "disk.delay", nodes("n1"), "disk.delay", nodes("n2"), false},
 		{"a throttled node answers pings late", "gc.pause", nodes("n1"), "cpu.quota", nodes("n1"), true},
-		{"the client's link carries the pings", "process.pause", nodes("n1"), "net.delay", links("client", "n1"), true},
-		{"the peers' links do not", "process.pause", nodes("n1"), "net.delay", links("n2", "n1"), false},
-		{"a write that is seen needs a quorum's disks", "lock.hold", nodes("n1"), "disk.delay", nodes("n2"), true},
-		{"no lock waits for a clock", "lock.hold", nodes("n1"), "clock.skew", nodes("n1"), false},
-		{"who waits for a lock answers pings", "process.pause", nodes("n1"), "lock.hold", nodes("n2"), false},
+		{"a delay on the client link affects pings", "process.pause", nodes("n1"), "net.delay", links("client", "n1"), true},
+		{"a delay on a peer link does not affect pings", "process.pause", nodes("n1"), "net.delay", links("n2", "n1"), false},
+		{"a slow disk on any node affects lock probes", "lock.hold", nodes("n1"), "disk.delay", nodes("n2"), true},
+		{"clock skew does not affect lock probes", "lock.hold", nodes("n1"), "clock.skew", nodes("n1"), false},
+		{"a lock on another node does not affect pings", "process.pause", nodes("n1"), "lock.hold", nodes("n2"), false},
 		{"a frozen node cannot be throttled", "cpu.quota", nodes("n1"), "process.pause", nodes("n1"), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

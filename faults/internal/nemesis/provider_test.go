@@ -28,19 +28,19 @@ func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
 		refused     map[string]string
 		unsupported bool
 	}{
-		{"the first that works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "a", map[string]string{}, false},
+		{"the first working provider is chosen", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "a", map[string]string{}, false},
 		{
-			"who was refused is told", "",
+			"rejected providers are reported", "",
 			[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}, {Name: "c", Provider: probeOnlyProvider{}}},
 			"c",
 			map[string]string{"a": "kernel has no x", "b": "unknown: probe timed out"},
 			false,
 		},
-		{"a pin passes by better ones", "b", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "b", map[string]string{}, false},
-		{"a pin allows no fallback", "a", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}}, "", nil, true},
-		{"an unknown pin is unsupported", "z", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}}, "", nil, true},
-		{"none that works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, true},
-		{"nothing known is not unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, false},
+		{"a requested provider overrides preferred ones", "b", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "b", map[string]string{}, false},
+		{"a requested provider has no fallback", "a", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"an unknown requested provider is unsupported", "z", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"no provider works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, true},
+		{"an unexplained failure is not reported as unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, refused, err := Choose(t.Context(), "net.delay", tt.pin, tt.cands)

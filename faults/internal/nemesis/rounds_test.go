@@ -30,7 +30,7 @@ func TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval(t *testing.T) {
 			run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s",
 		},
 		{
-			"one is on when a round is due", 3040 * time.Millisecond, 2 * second,
+			"an election is in progress when a round is due", 3040 * time.Millisecond, 2 * second,
 			[]string{"2s n2", "5.35s n3", "8.7s n4", "12.05s n5", "15.4s n1"},
 			run.BitNo, "4 of 4 intervals were off",
 		},
@@ -83,11 +83,11 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 		moves      time.Duration // when the leader changes, relative to the fault's start
 		want       []string      // expected time and node of each injection
 	}{
-		{"links", "net.reset", plan.Params{"every_ns": 3000 * ms}, 1100 * time.Millisecond, []string{"2s n2", "5s n4"}},
-		{"the role moves just before a turn", "net.reset", plan.Params{"every_ns": 3000 * ms}, 2700 * time.Millisecond, []string{"2s n2", "5.1s n4"}},
-		{"no turn is left", "net.reset", plan.Params{"every_ns": 3000 * ms}, 7 * second, []string{"2s n2"}},
-		{"a pause is on", "process.pause", plan.Params{"every_ns": 2000 * ms, "length_ns": 1800 * ms}, 1300 * time.Millisecond, []string{"2s n2", "4.1s n4"}},
-		{"a steady fault moves at once", "net.delay", plan.Params{"add_ns": ms}, 1100 * time.Millisecond, []string{"2s n2", "3.5s n4"}},
+		{"link fault", "net.reset", plan.Params{"every_ns": 3000 * ms}, 1100 * time.Millisecond, []string{"2s n2", "5s n4"}},
+		{"the leader moves just before a repetition", "net.reset", plan.Params{"every_ns": 3000 * ms}, 2700 * time.Millisecond, []string{"2s n2", "5.1s n4"}},
+		{"no repetition is left", "net.reset", plan.Params{"every_ns": 3000 * ms}, 7 * second, []string{"2s n2"}},
+		{"a pause is in progress", "process.pause", plan.Params{"every_ns": 2000 * ms, "length_ns": 1800 * ms}, 1300 * time.Millisecond, []string{"2s n2", "4.1s n4"}},
+		{"a continuous fault moves at once", "net.delay", plan.Params{"add_ns": ms}, 1100 * time.Millisecond, []string{"2s n2", "3.5s n4"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -139,16 +139,16 @@ func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) 
 			"as asked", rounds(5*second, "yyyy"), run.BitYes,
 			"4 of 4 rounds (requested every 5s), measured interval 5s (5s to 5s), on n1, n2; round 1: as asked",
 		},
-		{"the last was cut short by the end", rounds(5*second, "yyyc"), run.BitYes, "4 of 4"},
+		{"the last round was cut short by the fault's end", rounds(5*second, "yyyc"), run.BitYes, "4 of 4"},
 		{"too often", rounds(1800*time.Millisecond, "yyyyyyyy"), run.BitNo, "7 of 7 intervals were off"},
-		{"one did not bite", rounds(5*second, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
+		{"one round had no effect", rounds(5*second, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
 		{
-			"a node did not meet one", rounds(5*second, "ysyy"), run.BitYes,
+			"one round hit an idle node", rounds(5*second, "ysyy"), run.BitYes,
 			"1 hit a node that did nothing that the fault affects; round 1",
 		},
-		{"no node met any", rounds(5*second, "ssss"), run.BitNo, "4 not verified"},
-		{"a pause was drawn longer than the interval", long, run.BitYes, "3 of 4 rounds"},
-		{"most did not come", rounds(5*second, "yy"), run.BitNo, "the other rounds did not run"},
+		{"all rounds hit idle nodes", rounds(5*second, "ssss"), run.BitNo, "4 not verified"},
+		{"a random pause was longer than the interval", long, run.BitYes, "3 of 4 rounds"},
+		{"half of the rounds did not run", rounds(5*second, "yy"), run.BitNo, "the other rounds did not run"},
 	} {
 		seen := summarizeRounds(tt.all, 5*second, 20*second)
 		if seen.verified != tt.want || !strings.Contains(seen.why, tt.why) {

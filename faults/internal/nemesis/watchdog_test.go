@@ -43,19 +43,19 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 		bit     string
 		why     string
 	}{
-		{"stands", between(0, 0), nil, "measured yes", "as asked"},
+		{"never reverted", between(0, 0), nil, "measured yes", "as asked"},
 		{
-			"undone for good", between(4*second, time.Hour), nil, "measured no",
+			"reverted permanently", between(4*second, time.Hour), nil, "measured no",
 			"undone by another program 2.1s after it began: it is away; before that: as asked",
 		},
 		{
-			"undone and done again", between(4*second, 4*second+300*time.Millisecond), nil, "measured no",
+			"reverted and then restored", between(4*second, 4*second+300*time.Millisecond), nil, "measured no",
 			"undone by another program 2.1s",
 		},
-		{"a change in steps", between(4*second, 4*second+40*time.Millisecond), nil, "measured yes", "as asked"},
-		{"away where its profile has it away", between(4*second, 6*second), &plan.Profile{Flap: 4 * second, Duty: 0.5}, "measured yes", "as asked"},
+		{"reverted for less than two checks", between(4*second, 4*second+40*time.Millisecond), nil, "measured yes", "as asked"},
+		{"inactive in an off period of its profile", between(4*second, 6*second), &plan.Profile{Flap: 4 * second, Duty: 0.5}, "measured yes", "as asked"},
 		{
-			"away where its profile has it in force", between(4*second,
+			"inactive in an on period of its profile", between(4*second,
 				5*second), &plan.Profile{Flap: 8 * second, Duty: 0.5},
 			"measured no", "undone by another program 2.1s",
 		},
@@ -135,13 +135,13 @@ func TestFaultIsNotVerifiedIfItsProcessesExitOrMeasuringFails(t *testing.T) {
 		bit           string
 		why           string
 	}{
-		{"all is well", time.Hour, time.Hour, "measured yes", "as asked"},
+		{"no failure", time.Hour, time.Hour, "measured yes", "as asked"},
 		{
-			"its helpers left", 4 * second, time.Hour, "measured no",
+			"its helper processes exit", 4 * second, time.Hour, "measured no",
 			"undone by another program 4.1s after it began: its helpers have left",
 		},
-		{"its meter went blind", time.Hour, 3 * second, "measured unmeasured", "not measured for its last"},
-		{"for a moment at the end", time.Hour, 7500 * time.Millisecond, "measured yes", "as asked"},
+		{"its meter starts to fail", time.Hour, 3 * second, "measured unmeasured", "not measured for its last"},
+		{"its meter fails only just before the end", time.Hour, 7500 * time.Millisecond, "measured yes", "as asked"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -185,8 +185,8 @@ func TestFaultThatKeepsRecurringIsNotReportedAsHealed(t *testing.T) {
 		again time.Duration // how long after the heal the fault keeps recurring
 		want  string
 	}{
-		{"gone", 0, "verified yes"},
-		{"once more", 2 * second, "verified yes"},
+		{"does not recur", 0, "verified yes"},
+		{"recurs briefly", 2 * second, "verified yes"},
 		{"again and again", time.Hour, "verified no"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
