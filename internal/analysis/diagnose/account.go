@@ -7,36 +7,41 @@ import (
 	"brownout/internal/run"
 )
 
-// A period is a time span together with the measurements that all meters share.
+// A period is a time span of a run, together with the measurements of that span that are not specific to one node.
 type period struct {
 	o *Observed
 	span
 	leader string
 
 	class int // class of the requests whose time is broken down: 0 for reads, 1 for writes
-	// mean time of those requests from due time and from call to response, in ns; 0 if there are none
+	// latency and serviceTime are the mean times of the requests in requestClass, in ns. latency runs from the
+	// scheduled start to the response, and serviceTime from the actual call to the response. Both are 0 if there were
+	// no requests.
 	latency, service float64
-	rate, classRate  float64 // requests per ns, of all classes and of this class
+	rate, classRate  float64 // requests per ns: of all classes, and of requestClass only
 
 	links                map[linkEnds]link
 	hostBusy, foreignCPU float64 // CPUs in use on the whole host, and by processes other than the nodes
 }
 
-// A timeAccount holds the readings of all meters on all nodes in one period, from which a request's time is broken down
-// by state. It keeps no reference to the observations.
+// A timeAccount shows where requests spent their time in one period. It holds the reading of every [stateMeter] on
+// every node, and keeps no reference to the raw observations.
 type timeAccount struct {
 	period
 	names     []string
 	nodes     map[string]*nodeAccount
-	stages    *stageAccount // nil if there are no trace records
+	stages    *stageAccount // time per request stage, from the store's trace records; nil if there are none
 	hostFsync float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
 
-	// means over all requests, kept when accountPerSecond replaces period.latency and period.service
+	// meanLatency and meanServiceTime are the means over all requests of the period, in ns. They are kept because
+	// accountPerSecond overwrites period.latency and period.serviceTime.
 	meanLatency, meanService float64
 
 	unswapped *timeAccount // the original account, if [timeAccount.withLeader] swapped two nodes in this one
-	reported  bool         // whether this account is for display; set by [timeAccount.asMeasured]
-	reference *timeAccount // if not nil, the baseline for relative meters and for the service time
+	reported  bool         // whether this account is shown in the report; set by [timeAccount.forDisplay]
+	// reference is the baseline against which the service time, and the meters that need a baseline, are compared. It
+	// may be nil.
+	reference *timeAccount
 }
 
 // A nodeAccount is the part of a [timeAccount] that describes one node.
@@ -46,14 +51,15 @@ type nodeAccount struct {
 	standby      bool      // whether the node is a replica with almost no client traffic
 	cpus         float64   // number of CPUs that the node may use
 	runnable     float64   // total run-queue wait, in thread-seconds per second
-	readings     []reading // indexed like the meters table
+	readings     []reading // one reading for each entry of stateMeters, in the same order
 }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
 // attributed to the few requests.
 const minRequestRate = 20e-9
 
-// readAccount reads all meters in a span, for one class of requests. leader is the node that led when the span began.
+// readAccount measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
+// is the node that was the leader when s began.
 func (o *Observed) readAccount(s span, class int, leader string) *timeAccount {
 	a := &timeAccount{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
 	a.names = o.storeNodes()
@@ -128,7 +134,8 @@ func (o *Observed) accountPerSecond(s span, class int, leader string, statistic 
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
-			if !r.known { // an event at the edge of the period can invalidate its reading, so use the middle second's
+			// an event at the edge of the period can invalidate the reading, so use the reading of the middle second
+			if !r.known {
 				*r = parts[n/2].reading(name, i)
 			}
 			if r.sampled || (meters[i].state == run.OnLink && meters[i].unit != "ns") {
@@ -155,8 +162,8 @@ func (o *Observed) accountPerSecond(s span, class int, leader string, statistic 
 	return a
 }
 
-// withLeader returns the account as if the given node had been the leader, by swapping its readings with the actual
-// leader's. A leader does work that a follower does not, so it must be compared with a leader.
+// withLeader returns the account as if the given node had been the leader, by swapping that node's readings with the
+// actual leader's. A leader does work that a follower does not, so a leader must be compared with a leader.
 func (a *timeAccount) withLeader(leader string) *timeAccount {
 	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
@@ -212,7 +219,7 @@ func (p *period) readRequests() {
 	p.classRate = max(p.classRate, minRequestRate)
 }
 
-// reading returns the reading of meter i at a node. The account may be nil.
+// reading returns the reading of stateMeters[i] at a node. The receiver may be nil.
 func (a *timeAccount) reading(node string, i int) reading {
 	if a == nil || a.nodes[node] == nil {
 		return reading{}

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A server holds the totals of all requests at one node, in a period and in its baseline. They show whether a queue
-// results from slower work ahead of it or is a cause in itself.
+// A serverLoad holds the totals of all requests at one node, in a period and in its baseline. The totals show whether a
+// queue results from slower work ahead of it, or is itself the cause of a slowdown.
 type server struct {
 	now, before requestTotals
 	demandRatio float64 // factor by which the request rate rose; 0 without a baseline
@@ -18,18 +18,19 @@ type server struct {
 // growthThreshold is the factor by which a time or a rate must rise to count as changed.
 const growthThreshold = 1.5
 
-// workSlowed reports whether the work that w waits behind takes longer per request than in the baseline.
+// blockingWorkSlowed reports whether the work that w is queued behind takes longer per request than in the baseline.
 func (s server) workSlowed(w run.RequestWait) bool {
 	return s.before.count > 0 && s.now.ownTime(w) > growthThreshold*s.before.ownTime(w)
 }
 
-// workUnchanged reports whether requests also did the work that w waits behind in the baseline, in about the same time.
+// blockingWorkUnchanged reports whether the work that w is queued behind was already a significant part of a request in
+// the baseline, and has not become slower since.
 func (s server) workUnchanged(w run.RequestWait) bool {
 	return s.before.ownTime(w) > minShare*s.before.mean() && !s.workSlowed(w)
 }
 
-// stateOf returns the state to which a measured wait is attributed. [run.OnDependent] means that the walk continues at
-// the peer.
+// stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
+// time must be broken down further at the peer that was called.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
 	switch {
@@ -54,8 +55,8 @@ func (s server) stateOf(w run.RequestWait) run.State {
 	return root
 }
 
-// blockedState returns the state for a blocked wait. It distinguishes a contended lock from one whose holder is delayed
-// by a resource.
+// blockedState returns the state to which the time of a blocked thread is attributed. It distinguishes a contended lock
+// from a lock whose holder is delayed by a resource, such as the disk.
 func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	switch {
 	case w.Behind == "", root == run.Runnable, w.In == "child", w.In == "pipe", w.Why == run.WhyChild:
@@ -96,7 +97,8 @@ func rootState(w run.RequestWait) run.State {
 		case why == run.WhyStopped:
 			return run.NotRunning
 		case why == run.WhyClient:
-			return run.Unexplained // the cause is the client or the link to it
+			// the thread waited for its client, so the cause is the client or the link to the client
+			return run.Unexplained
 		case why == run.WhyRequest, w.In == "lock", why == run.WhyThread && w.In == "futex":
 			return run.OnLocks
 		}

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// breakdown divides a request's time among the account's waits. Without a history, total is the sum of the waits.
+// breakdown divides the mean latency of a request among the measured waits. If the clients' latency is unknown because
+// there is no history, total is the sum of the waits.
 func (a *timeAccount) breakdown() (waits []wait, unexplained, total float64) {
 	waits = a.waitsOver(nil)
 	total = a.latency
@@ -23,8 +24,9 @@ func (a *timeAccount) breakdown() (waits []wait, unexplained, total float64) {
 	return waits, unexplained, total
 }
 
-// asMeasured returns the account as reports show it: the mean latency of its own requests, broken down by its own
-// readings. reference is the baseline for relative meters and may be nil. None of its times is copied.
+// forDisplay returns a copy of the account for the report, which uses the mean latency of the account's own requests
+// and the account's own readings. reference, which may be nil, is only compared against: none of its times appears in
+// the result.
 func (a *timeAccount) asMeasured(reference *timeAccount) *timeAccount {
 	own := *cmp.Or(a.unswapped, a)
 	own.stages = a.stages
@@ -57,8 +59,8 @@ func (f *finding) rankBottlenecks() (waits []wait, unexplained, total float64) {
 	return waits, unexplained + rest, total + latency
 }
 
-// bottleneck returns the largest part of a request's time in a finding's period. whole is true if the period is the
-// whole run.
+// bottleneck returns the largest part of a request's time in the period that f covers. isWholeRun is true if that
+// period is the whole run.
 func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	waits, unexplained, total := f.rankBottlenecks()
 	risen, _ := f.mainWaits()
@@ -126,7 +128,8 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
-// exportAccounts returns the account of a finding, followed by that of its baseline if it has one.
+// exportAccounts returns, in the report's format, the time breakdown of f's period, followed by the breakdown of its
+// baseline if it has one.
 func (o *Observed) exportAccounts(f *finding, whole bool) (out []run.Account) {
 	for i, a := range []*timeAccount{f.now, f.before} {
 		if a == nil {
@@ -171,7 +174,7 @@ func (a *timeAccount) exportParts(waits []wait, unexplained, total float64) (out
 	return out
 }
 
-// saturatedUtilization is the utilization from which a resource counts as saturated.
+// saturatedUtilization is the utilization at or above which a resource counts as saturated.
 const saturatedUtilization = 0.8
 
 // export converts the account's nodes and links into a [run.Account].
@@ -188,7 +191,7 @@ func (a *timeAccount) export() run.Account {
 			if m.state != run.OnLink && m.state != run.OnDependent {
 				x.Time[m.state] += r.busy
 			}
-			// GC and codecs have no limit of their own: their utilization is that of the CPUs
+			// GC and serialization are not resources that can be saturated: their utilization is that of the CPUs.
 			ownLimit := m.state != run.InGC && m.state != run.InCodec
 			if c := culpritByState[m.state]; r.load >= saturatedUtilization && ownLimit &&
 				!slices.Contains(x.Saturated, c) {

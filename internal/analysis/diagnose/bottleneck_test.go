@@ -115,8 +115,8 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 	}
 }
 
-// TestStageTimeIsCappedByItsMeter checks that a network stage counts only up to what the link's meter allows, because
-// the stage also includes the wait for a late receiver.
+// A request's network stage counts only up to a multiple of the measured link delay, because the stage also includes
+// the wait for a receiver that reads late.
 func TestStageTimeIsCappedByItsMeter(t *testing.T) {
 	a := &timeAccount{
 		period: period{latency: 30e6},

@@ -46,6 +46,7 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 	return g
 }
 
+// graphNode returns the call graph's entry for a node, with the latency that the node itself added.
 func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 	s, observed := r.now.servers[name]
 	n := run.CallNode{Name: name, Depth: depth, Observed: observed, Latency: s.now.mean(), Before: s.before.mean()}

@@ -19,9 +19,10 @@ type costSite struct {
 type siteCost struct {
 	costSite
 	ns, before float64
-	inferred   float64        // the part of ns during which no thread was known to hold the request
-	waits      []measuredWait // the individual waits that the kernel measured
-	path       []string       // the call path from the clients to this node
+	// the part of ns whose state is a guess, because no thread was known to be handling the request
+	inferred float64
+	waits    []measuredWait // the individual waits that the kernel measured
+	path     []string       // the call path from the clients to this node
 }
 
 // A measuredWait is one of the waits that make up a [siteCost].
@@ -31,14 +32,17 @@ type measuredWait struct {
 	pid int
 }
 
+// increase returns how much longer a request spends at the site than in the baseline, in ns.
 func (c siteCost) added() float64 { return c.ns - c.before }
 
-// A callGraphWalk follows the clients' requests down the call graph and divides their time among its sites.
+// A callGraphWalk follows the clients' requests down the call graph and divides their time among the nodes, links and
+// states in which it was spent.
 type callGraphWalk struct {
 	*traffic
 	servers map[string]server
 	costs   map[costSite]*siteCost
 	rate    float64 // client requests per ns
+	// requestCount is the number of client requests that the walk covers.
 	count   float64
 	latency float64 // sum of all costs, in ns
 }
@@ -63,7 +67,7 @@ func serverLoads(now, before *traffic) map[string]server {
 
 // codecShares returns the fraction of each node's CPU time that its stack samples show in encoding and decoding.
 func codecShares(a run.Account) map[string]float64 {
-	const minCodecCPUs = 0.1 // in CPUs; less gives too few stack samples
+	const minCodecCPUs = 0.1 // below this CPU usage, there are too few stack samples
 	shares := map[string]float64{}
 	for _, n := range a.Nodes {
 		if coding := n.Time[run.InCodec]; coding >= minCodecCPUs {
@@ -98,12 +102,12 @@ func (t *traffic) walk(servers map[string]server, selects requestSelector) *call
 	return d
 }
 
-// maxHandOffShare is the fraction of a node's requests that may move between threads. Above it, a thread's sleeps
-// reveal little about the requests.
+// maxHandOffShare is the largest fraction of a node's requests that may be read by one thread and answered by another.
+// Above this fraction, the reason why a thread sleeps reveals little about the requests.
 const maxHandOffShare = 0.2
 
-// visit adds the costs of requests at the last node of path. scale converts their total time into time per client
-// request.
+// visit adds the time that requests spent at the last node of path to the walk's costs. scale converts the total time
+// of those requests into time per client request.
 func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
@@ -128,11 +132,11 @@ func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float
 // Limits on how far a call graph walk goes.
 const (
 	maxCallDepth = 8   // maximum number of nodes in a call path
-	minCallCost  = 1e3 // calls that cost a client request fewer ns are not followed
+	minCallCost  = 1e3 // a call that adds less than this to a client request is not followed
 )
 
-// chargeCall divides a wait for a peer between the link and the peer. The walk continues at the peer if its requests
-// were traced.
+// attributeCall divides the time spent waiting for a peer between the link and the peer. The walk continues at the peer
+// if the peer's requests were traced.
 func (d *callGraphWalk) chargeCall(path []string, w measuredWait) {
 	node := path[len(path)-1]
 	peer := endpointName(w.Peer)
@@ -186,7 +190,7 @@ func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink 
 	return safeDiv(onLink, all)
 }
 
-// charge adds w to the cost of the given state at the last node of path.
+// addCost adds w to the time spent in the given state at the last node of path.
 func (d *callGraphWalk) charge(path []string, state run.State, peer string, w measuredWait) {
 	if w.ns <= 0 {
 		return
@@ -201,7 +205,8 @@ func (d *callGraphWalk) charge(path []string, state run.State, peer string, w me
 	c.ns += w.ns
 	all := d.servers[at.node].now
 	pooled := all.handedOff > maxHandOffShare*all.count
-	// A runtime that has stopped all its threads looks the same as a reading thread that sleeps.
+	// A language runtime that has stopped all its threads looks the same as a sleeping thread that should read the
+	// request, so the state is only a guess.
 	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
 	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
 		c.inferred += w.ns
@@ -213,7 +218,8 @@ func (d *callGraphWalk) charge(path []string, state run.State, peer string, w me
 	}
 }
 
-// costsOver returns the costs together with their values in base, sorted by increase, largest first. base may be nil.
+// costsComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
+// the largest increase comes first. base may be nil.
 func (d *callGraphWalk) costsOver(base *callGraphWalk) (out []siteCost) {
 	for _, c := range d.costs {
 		x := *c
@@ -230,8 +236,8 @@ func (d *callGraphWalk) costsOver(base *callGraphWalk) (out []siteCost) {
 	return out
 }
 
-// exportParts returns the costs as parts of latency. Together they make up the fraction covered, and the rest is
-// reported as unexplained.
+// exportParts divides latency among the walk's sites, in the report's format. The sites together get the fraction
+// covered of the latency, and the rest is reported as unexplained.
 func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
 	for _, c := range d.costsOver(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / d.latency})
@@ -244,8 +250,8 @@ func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
 	return slices.DeleteFunc(out, func(p run.Part) bool { return p.Share <= 1e-4 })
 }
 
-// addSlowest adds to a the breakdown of the highest latency buckets that hold at least 1 % of the requests. It adds
-// nothing if those buckets hold more than half of the requests.
+// addSlowRequestBreakdown adds to a the time breakdown of the slowest requests: the highest latency buckets that
+// together hold at least 1 % of the requests. It adds nothing if those buckets hold more than half of the requests.
 func (d *callGraphWalk) addSlowest(a *run.Account, selects requestSelector) {
 	counts := map[int64]float64{}
 	for name, n := range d.nodes {

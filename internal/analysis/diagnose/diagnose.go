@@ -1,15 +1,16 @@
 // Package diagnose finds the bottleneck of a run and the cause of each slowdown, with the evidence.
 //
-// The diagnosis is blind: through [View] it reads only what an operator could see (telemetry, stacks, client latencies,
-// trace records, logs), never the plan, the scenario or the injected faults.
+// The diagnosis does not know which faults were injected. Through [View] it reads only what an operator could see
+// (telemetry, stacks, client latencies, trace records, logs), and never the plan or the scenario.
 //
 // If the kernel timed the requests, a [callGraphWalk] follows their time from the clients down the call graph.
-// Otherwise, and for causes that requests do not show, the diagnosis uses meters: see [finding.byRequests].
+// Otherwise, and for causes that requests do not show, the diagnosis uses the nodes' metrics: see
+// [finding.usesTracedRequests].
 //
-// Each [meter] derives from telemetry the time that a node spends in one state, such as waiting for the disk. A
-// [timeAccount] holds the readings of all meters in one window. It shows where a request's time went, and needs no
+// Each [stateMeter] derives from telemetry the time that a node spends in one state, such as waiting for the disk. A
+// [timeAccount] holds the readings of all meters in one period. It shows where a request's time went, and needs no
 // baseline. The bottleneck is the largest part of an account, and a slowdown is explained by the difference between two
-// accounts. Package causes then decides whether the load or the store's own work is behind it.
+// accounts. Package causes then decides whether the load or the store's own work caused the slowdown.
 package diagnose
 
 import (
@@ -65,7 +66,8 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	return o.report(o.slowdowns(), o.examineWhole(span{o.start, o.end}))
 }
 
-// examineWhole returns the finding for all of s, without a baseline. It returns nil if s is empty.
+// analyzeWithoutBaseline analyzes all of s as one period, without comparing it with a baseline. It returns nil if s is
+// empty.
 func (o *Observed) examineWhole(s span) *finding {
 	if s.length() <= 0 {
 		return nil
@@ -73,10 +75,11 @@ func (o *Observed) examineWhole(s span) *finding {
 	return o.examine(&candidate{span: s}, nil)
 }
 
-// slowdowns finds and examines the periods in which clients or a node were slow.
+// findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
 func (o *Observed) slowdowns() (out []*finding) {
 	severe, moderate := o.slowPeriods()
-	failing := spansOf(o.causes.Refusals()) // refusals are detected without a baseline
+	// periods in which the store refused operations; they are detected without a baseline
+	failing := spansOf(o.causes.Refusals())
 	severe = union(slices.Concat(severe, failing))
 	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
 	busy := mergeAndDropShort(severe, mergeGap)
@@ -87,7 +90,7 @@ func (o *Observed) slowdowns() (out []*finding) {
 	}
 	all := span{o.start, o.end}
 	baselines := complement(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
-	// a noisy baseline, or the start of the run, is better than none
+	// If no baseline is long enough, accept a noisy one or the start of the run.
 	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
 		baselines = complement(span{o.ops[0].due, o.end}, busy)
 	}
@@ -122,8 +125,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 	return out
 }
 
-// widen extends g over the slow periods that overlap no other group, and reports whether g grew. A meter's episode can
-// be a side effect of the cause that the requests show, and can end before the slowdown does.
+// widen extends g over the slow periods that overlap no other candidate, and reports whether g grew. This is needed
+// because the wait that defined g can be a side effect of the real cause, and can end before the slowdown does.
 func (g *candidate) widen(slow []span, all []*candidate) bool {
 	was := g.span
 	for _, s := range slow {
@@ -161,7 +164,7 @@ func spansOf(all []causes.Span) (out []span) {
 
 func (s span) export() causes.Span { return causes.Span{From: s.from, To: s.to} }
 
-// report turns findings into a diagnosis. whole is the finding for all observed time, and may be nil.
+// report builds the diagnosis from the analyzed slowdowns. whole is the analysis of all observed time, and may be nil.
 func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.None}
 	d.Text = "no operations to diagnose"
@@ -213,8 +216,9 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	return d
 }
 
-// bottleneckWindow chooses the period that the bottleneck describes. That is the worst slowdown, unless it had no
-// client impact, or it resembles host noise and added little to the whole run's latency.
+// chooseBottleneckPeriod chooses the period for which the bottleneck is reported. It returns the worst slowdown. It
+// returns the whole run instead if that slowdown had no client impact, or if it resembles host noise and added little
+// to the whole run's latency.
 func bottleneckWindow(worst, whole *finding) *finding {
 	if worst == nil || worst.severity() < 0 {
 		return whole

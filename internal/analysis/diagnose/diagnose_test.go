@@ -13,7 +13,8 @@ import (
 
 // A syntheticRun describes a 30 s run of three nodes, with n1 as the leader and a fault from 10 s to 16 s.
 type syntheticRun struct {
-	// counter growth per second during the fault, by "node source.name"; other counters follow usualRates
+	// faultRates holds the growth per second of counters during the fault, keyed by "node source.name". Other counters
+	// grow as in baselineRates.
 	faultRates       map[string]float64
 	secondFaultRates map[string]float64 // like faultRates, for a second fault that starts and ends 3 s later
 	faultGauges      map[string]float64
@@ -28,7 +29,7 @@ const (
 	secondFaultOffset = int64(3e9)
 )
 
-// usualRates holds the growth per second of each counter on every node outside the fault.
+// baselineRates holds the growth per second of each counter on every node outside the fault.
 var usualRates = map[string]float64{
 	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8,
 	"sched.wait_ns": 5e7, "host.busy_ns": 8e8,
@@ -130,8 +131,8 @@ func formatDiagnosis(d run.Diagnosis) string {
 	return strings.Join(got, " ")
 }
 
-// TestUnmeasuredWaitStaysUnexplained checks that no culprit is named by elimination, and that locks are not ruled out
-// without a meter for them.
+// The diagnosis must not name a cause just because the others were ruled out, and must not rule out locks if lock waits
+// were not measured.
 func TestUnmeasuredWaitStaysUnexplained(t *testing.T) {
 	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observed().Diagnose(Options{BlackBox: true})
 	if d.Answer != run.Unclear || d.Bottleneck.Culprit != run.CulpritUnknown {
@@ -170,7 +171,8 @@ func TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling(t *testing.T) {
 	}
 }
 
-// TestShortCauseIsFoundInLongSlowdown checks that the seconds of backlog after a cause do not hide it.
+// The fault lasts for only 6 s of the 20 s that are analyzed. The time after it, in which a backlog would drain, must
+// not hide the fault.
 func TestShortCauseIsFoundInLongSlowdown(t *testing.T) {
 	o := syntheticRun{faultRates: slowDisk, writeDelay: 60e6}.observed()
 	f := o.examine(&candidate{span: span{faultStart, runEnd}}, []span{{0, faultStart}})
@@ -179,7 +181,7 @@ func TestShortCauseIsFoundInLongSlowdown(t *testing.T) {
 	}
 }
 
-// TestBaselineUnderOneSecondSuffices diagnoses a fault that starts just after the run does.
+// The fault starts just after the run does.
 func TestBaselineUnderOneSecondSuffices(t *testing.T) {
 	o := syntheticRun{faultRates: slowDisk, writeDelay: 60e6, readDelay: 60e6}.observed().limitTo(span{faultStart - 13e8, faultStart + 17e8})
 	if d := o.Diagnose(Options{}); d.Answer != run.Named {
@@ -231,8 +233,7 @@ func TestDiagnoseNamesEachCulprit(t *testing.T) {
 	}
 }
 
-// TestFaultOnAllNodesIsSharedOnlyIfHostIsSlow checks that a fault on all nodes is attributed to the host only if the
-// host's own probe is slow too.
+// A fault that affects all nodes is attributed to the host only if the host's own fsync probe is slow too.
 func TestFaultOnAllNodesIsSharedOnlyIfHostIsSlow(t *testing.T) {
 	disks, mild, links := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -300,8 +301,8 @@ func TestNewLeaderIsComparedWithOldLeader(t *testing.T) {
 	}
 }
 
-// TestRolesWithoutRaftRoleMetric checks that leader events take precedence over traffic, and that a single node has no
-// role.
+// Without the raft_role metric, leader events take precedence over traffic in deciding the roles, and a single node has
+// no role.
 func TestRolesWithoutRaftRoleMetric(t *testing.T) {
 	o := syntheticRun{faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6}.observed()
 	for _, n := range o.nodes {
@@ -333,7 +334,7 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 	}
 }
 
-// TestSlowdownForMostOfRunIsNamed checks that the first seconds of the run serve as the baseline.
+// The first seconds of the run must serve as the baseline.
 func TestSlowdownForMostOfRunIsNamed(t *testing.T) {
 	o := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed().limitTo(span{faultStart - 25e8, faultEnd})
 	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n1 leader" {

@@ -16,19 +16,20 @@ const (
 
 // Thresholds for episodes, in ns.
 const (
-	minAddedWait     = 250e3       // the smallest wait added to a request that counts
-	significantWait  = 1e6         // an added wait above the level of noise
+	minAddedWait     = 250e3       // the smallest increase of a request's wait that is considered
+	significantWait  = 1e6         // an increase of a request's wait that is clearly above noise
 	mergeGap         = int64(2e9)  // a cause that returns within this time continues the same episode
 	minEpisodeLength = int64(5e8)  // shorter episodes are not reported
-	minSlowTime      = int64(15e8) // shorter episodes are reported only if they add at least significantWait
+	minSlowTime      = int64(15e8) // episodes shorter than this are reported only if they add at least significantWait
 	baselineMargin   = int64(5e8)  // gap left between an episode and a baseline
 )
 
-// An episode is a period in which one node spent more time in one state than it usually does.
+// A waitEpisode is a period in which one node spent more time in one state, such as waiting for the disk, than it
+// usually does.
 type episode struct {
 	cause
 	span
-	direct, ns float64 // mean values of wait.direct and wait.ns, in ns
+	direct, ns float64 // means of stateWait.rawWait and stateWait.ns over the episode, in ns
 }
 
 // A cause is a state, such as waiting for the disk, at one node.
@@ -39,8 +40,8 @@ type cause struct {
 
 func (w wait) cause() cause { return cause{w.state, w.node} }
 
-// episodeCause returns the cause under which episodes track w. A link wait has no node, because one scan window has too
-// few probes to show which end of the link is at fault.
+// episodeCause returns the key under which w is grouped into episodes. The key of a wait on a link has no node, because
+// one scan window has too few probe packets to show which end of the link is at fault.
 func (w wait) episodeCause() cause {
 	if w.state == run.OnLink {
 		return cause{state: w.state}
@@ -51,8 +52,8 @@ func (w wait) episodeCause() cause {
 // mayBeNoise reports whether w can also rise without a fault, because of other work on the host.
 func (w wait) mayBeNoise() bool { return w.shared || (w.state == run.OnCPU && w.direct < 2*w.baseline) }
 
-// findEpisodes compares the account of each scan window with the typical account. Windows that overlap slow are left
-// out of the typical account.
+// findEpisodes returns the periods in which some wait was longer than usual, strongest first. It compares each scan
+// window with the typical values of all scan windows that do not overlap slow.
 func (o *Observed) findEpisodes(slow []span) (out []episode) {
 	var windows, usual []*timeAccount
 	class := o.mainClass(span{o.start, o.end})
@@ -131,11 +132,12 @@ func mergeWindows(windows []episode) episode {
 	return e
 }
 
-// typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a cause may be
+// typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a fault may be
 // active for most of a run.
 const typicalQuantile = 0.3
 
-// typicalAccount returns an account that holds per-signal quantiles of the given accounts, normalized to one leader.
+// typicalAccount returns a baseline in which each value is a quantile of that value over the given accounts. Each
+// account is first adjusted as if the given node had been the leader.
 func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 	all := make([]*timeAccount, len(accounts))
 	for i, a := range accounts {
@@ -167,7 +169,8 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 	return base
 }
 
-// A candidate is a period that may be a slowdown. It groups concurrent episodes, sorted strongest first.
+// A slowdownCandidate is a period that may be a slowdown. It holds the episodes that overlap in that period, strongest
+// first.
 type candidate struct {
 	span
 	episodes []episode
@@ -180,7 +183,7 @@ func (g *candidate) add(other *candidate) {
 	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
-// strength returns the wait of the group's strongest episode, in ns.
+// strongestWait returns the wait of the candidate's strongest episode, in ns, or 0 if it has no episode.
 func (g *candidate) strength() float64 {
 	if len(g.episodes) == 0 {
 		return 0
@@ -188,13 +191,14 @@ func (g *candidate) strength() float64 {
 	return g.episodes[0].ns
 }
 
-// weak reports whether g has no episode, or is short and not severe.
+// hasWeakEvidence reports whether g has no episode, or is short and not severe.
 func (g *candidate) weak() bool {
 	return len(g.episodes) == 0 || (!g.severe && g.length() <= minSlowTime)
 }
 
-// groupIntoCandidates groups concurrent episodes with the periods of severely and moderately raised latency. A weak
-// episode joins a group without extending it, so that a chain of minor episodes cannot connect two slowdowns.
+// groupIntoCandidates combines overlapping episodes and periods of severely or moderately raised latency into candidate
+// slowdowns. A weak episode joins a candidate without extending it, so that a chain of minor episodes cannot connect
+// two slowdowns.
 func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*candidate) {
 	find := func(s span) int {
 		return slices.IndexFunc(out, func(g *candidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
@@ -225,7 +229,7 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 				rest = append(rest, s)
 			case slices.ContainsFunc(out,
 				func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
-				// The group is an outage. The rest of s is noise before the outage, or its backlog.
+				// The candidate is an outage. The rest of s is noise before the outage, or the backlog after it.
 			case 2*covered < s.length() && (i == 0 || (covered == out[k].length() && !out[k].severe)):
 				all := &candidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
@@ -246,8 +250,8 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 	return mergeFragments(out)
 }
 
-// mergeFragments merges a severe group into the severe group just before it if either is too short to stand alone, or
-// if the later one has no episode and so is the backlog of the first.
+// mergeFragments merges a severe candidate into the severe candidate just before it, in two cases: either of them is
+// too short to be a separate slowdown, or the later one has no episode and so is the backlog of the earlier one.
 func mergeFragments(all []*candidate) (out []*candidate) {
 	for _, g := range all {
 		n := len(out) - 1

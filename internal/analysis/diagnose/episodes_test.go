@@ -7,8 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestSmallWaitThatRoseTenfoldIsAnEpisode uses a wait that is too small a part of the latency to count by its size
-// alone.
+// The wait in this test is too small a part of the latency to be detected by its size alone.
 func TestSmallWaitThatRoseTenfoldIsAnEpisode(t *testing.T) {
 	o := syntheticRun{faultRates: map[string]float64{"n1 runtime.codec_encode_ns": 8e7}}.observed()
 	for i := range o.ops {
@@ -20,8 +19,7 @@ func TestSmallWaitThatRoseTenfoldIsAnEpisode(t *testing.T) {
 	}
 }
 
-// TestCrashAfterBaselineKeepsReconnectReading checks that the baseline's reading of new connections stays valid if a
-// node crashes just after the baseline.
+// The measured rate of new peer connections in the baseline must stay valid if a node crashes just after the baseline.
 func TestCrashAfterBaselineKeepsReconnectReading(t *testing.T) {
 	o := syntheticRun{}.observed()
 	opened := &series{counter: true}

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// culpritByState maps each state to the culprit that a diagnosis reports for it.
+// culpritByState maps each state to the name of the cause that a diagnosis reports for it.
 var culpritByState = map[run.State]string{
 	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
 	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
@@ -19,7 +19,8 @@ var culpritByState = map[run.State]string{
 	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDependent: run.CulpritDownstream,
 }
 
-// Confidence levels of a suspect. docs/evidence/accuracy.md shows how often each level was right in the blind test.
+// Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
+// test.
 const (
 	confidenceLikely   = 0.9 // one cause explains most of the latency
 	confidencePossible = 0.6
@@ -37,7 +38,8 @@ func confidenceOf(share float64) float64 {
 	return confidenceDoubtful
 }
 
-// explainFinding returns the report of one slowdown: its suspects, the culprits that are ruled out, and a summary.
+// explainFinding returns the report of one slowdown: the suspected causes, the causes that are ruled out, and a
+// summary.
 func (o *Observed) explainFinding(f *finding) run.SlowTime {
 	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.ByMeters}
 	named, total := f.mainWaits()
@@ -61,8 +63,8 @@ func (o *Observed) explainFinding(f *finding) run.SlowTime {
 	return t
 }
 
-// withStoreCauses asks package causes whether the load or the store's own work explains the suspects, and replaces them
-// if so.
+// withStoreCauses asks package causes whether the load or the store's own work explains the suspected causes. It
+// returns the suspects, with the explained ones replaced.
 func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
 	if waits, _, total := f.divideAddedLatency(); !f.byRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
@@ -87,8 +89,8 @@ func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Sus
 	return out
 }
 
-// suspect builds the suspect for a wait that is a part of total ns. base is the baseline to compare with, or nil for
-// none. hidden is true if the wait had no client impact.
+// buildSuspect returns the suspected cause to report for the wait w, which explains a part of total ns of latency. base
+// is the baseline to compare with, and may be nil. hidden is true if the wait had no client impact.
 func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
 		Culprit: culpritByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
@@ -127,7 +129,7 @@ func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool)
 	return s.WithRemedy()
 }
 
-// signals returns the meter readings that support a cause, largest increase first.
+// signals returns the measurements that are evidence for a cause, with the largest increase over base first.
 func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 	var found []int
 	rise := func(i int) float64 { return meters[i].rise(a.reading(c.node, i), base.reading(c.node, i)) }
@@ -204,7 +206,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 	return suspects + ": " + why + "; " + impact
 }
 
-// headline returns a suspect's first line of evidence without the node prefix and the explanation.
+// firstEvidence returns a suspect's first line of evidence without the node prefix and the explanation.
 func headline(s run.Suspect) string {
 	if len(s.Evidence) == 0 {
 		return ""
@@ -266,8 +268,8 @@ func highestMedianText(all []run.Felt) string {
 	return text
 }
 
-// ruledOut lists the culprits whose meters did not rise on any node or, without a baseline, are too small to matter. It
-// omits a culprit that only a sampled or partial meter could have detected.
+// ruledOutCauses lists the causes whose measurements did not rise on any node or, without a baseline, are too small to
+// matter. It omits a cause if the only measurements of it are sampled or could have missed it.
 func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal

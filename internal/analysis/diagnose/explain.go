@@ -8,35 +8,40 @@ import (
 	"brownout/internal/run"
 )
 
-// A finding is an examined period: its time account, the account of its baseline if it has one, and its client impact.
+// A finding is the analysis of one period: where requests spent their time in it and in its baseline, and how much the
+// clients were affected.
 type finding struct {
 	*candidate
-	baselines       []span
-	base            span // the baseline that the before account covers
-	now, before     *timeAccount
-	impact          []run.Felt
-	impactFactor    float64              // factor by which clients were slowed down; 1 if they were not
-	failing         bool                 // whether requests were refused, or queued without bound
-	hidden          *wait                // the follower's wait to report if there was no client impact; may be nil
-	soloCauses      []wait               // further causes that dominated while no stronger one was active
-	functions       map[cause]run.Signal // the function in which each cause shows in the stack samples
-	offered, served [2]float64           // requests per second: index 0 is the period, index 1 its baseline
-	outerThrottled  float64              // fraction of the time in which an outer CPU quota throttled brownout itself
+	baselines    []span
+	base         span // the baseline period that the before field describes
+	now, before  *timeAccount
+	impact       []run.Felt
+	impactFactor float64 // factor by which clients were slowed down; 1 if they were not
+	failing      bool    // whether requests were refused, or queued without bound
+	// a follower's long wait, which is reported if there was no client impact; may be nil
+	hidden *wait
+	// further causes, each of which dominated the latency while no stronger cause was active
+	soloCauses []wait
+	functions  map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
+	// scheduled and successful requests per second: index 0 is the period, index 1 its baseline
+	offered, served [2]float64
+	outerThrottled  float64 // fraction of the time in which an outer CPU quota throttled brownout itself
 
 	requests     *requestAnalysis // the analysis of kernel-traced requests; nil if there is none
-	metersReason string           // the reason to report if the diagnosis uses meters instead of requests
+	metersReason string           // the reason to report if the diagnosis uses node metrics instead of traced requests
 	instrumented bool             // whether the target times its own locks, codecs and calls
 }
 
 // Minimum shares of the latency that a cause must explain.
 const (
-	minShare     = 0.15 // for a cause to count at all
-	minMainShare = 0.25 // for a cause to be named from traced requests
-	// for a cause to be named from a meter, which counts a wait once even if a request meets it repeatedly
+	minShare     = 0.15 // minimum for a cause to be considered at all
+	minMainShare = 0.25 // minimum for a cause to be reported from traced requests
+	// minMeterShare is the minimum for a cause to be reported from node metrics, which count a wait only once even if a
+	// request incurs it repeatedly.
 	minMeterShare = 0.11
 )
 
-// examine builds the finding for a group, from the accounts of the group and of the nearest baseline.
+// analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
 func (o *Observed) examine(g *candidate, baselines []span) *finding {
 	f := &finding{candidate: g, baselines: baselines, impactFactor: 1, functions: map[cause]run.Signal{}}
 	f.outerThrottled, _ = o.nodes[host]["host.outer_throttled_ns"].rate(g.from, g.to)
@@ -62,7 +67,8 @@ func (o *Observed) examine(g *candidate, baselines []span) *finding {
 	}
 	f.impact, f.impactFactor = o.clientImpact(g.span, baselines, sigmas)
 	if sigmas == 0 && f.impactFactor == 1 && f.latencyRatio() > 1+minImpact {
-		// A closed loop sends so few requests during a stall that no percentile shows the stall, so use the mean.
+		// A closed-loop client sends so few requests during a stall that no percentile shows the stall, so use the
+		// mean.
 		f.impactFactor = f.latencyRatio()
 		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
 	}
@@ -80,7 +86,8 @@ func (o *Observed) examine(g *candidate, baselines []span) *finding {
 	return f
 }
 
-// addRequests analyzes the traced requests of a finding, and looks up the function behind each of their main costs.
+// addRequestAnalysis analyzes the traced requests in f's period, and looks up the function responsible for each of
+// their largest costs.
 func (o *Observed) addRequests(f *finding) {
 	f.requests, f.metersReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainCosts() {
@@ -106,8 +113,9 @@ func (f *finding) latencyRatio() float64 {
 	return f.now.latency / f.before.latency
 }
 
-// requiredSigmas returns the number of standard deviations by which a client metric must change to count. Evidence from
-// the nodes lowers it, down to 0 if a wait that affects every request explains the rise in latency.
+// requiredSigmas returns the number of standard deviations by which a client metric must change to be significant.
+// Evidence from the nodes lowers that number, down to 0 if a wait that affects every request explains the rise in
+// latency.
 func (f *finding) requiredSigmas() float64 {
 	if f.requestsProveSlowdown() {
 		return 0
@@ -126,19 +134,19 @@ func (f *finding) requiredSigmas() float64 {
 	return 0
 }
 
-// hasLastingEpisode reports whether w has an episode that covers over half of the finding, or lasts longer than host
-// noise can.
+// hasLastingEpisode reports whether the wait w was raised for over half of f's period, or for longer than host noise
+// can last.
 func (f *finding) hasLastingEpisode(w wait) bool {
 	return slices.ContainsFunc(f.episodes, func(e episode) bool {
 		return e.cause == w.episodeCause() && 2*e.overlap(f.span) > min(f.length(), 2*maxNoiseDuration)
 	})
 }
 
-// minSoloDuration is how long an episode must be active without any stronger one to be judged on its own, in ns.
+// minSoloDuration is how long a cause must be active without any stronger cause for it to be judged separately, in ns.
 const minSoloDuration = int64(12e8)
 
-// dominatesAlone returns the wait of episode e if that wait is the main cause of a client impact at a time when no
-// stronger episode is active.
+// waitIfDominantAlone returns the wait of episode e and true if that wait is the main cause of a client impact at a
+// time when no stronger episode is active.
 func (o *Observed) dominatesAlone(f *finding, e episode) (wait, bool) {
 	var stronger []span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
@@ -195,9 +203,9 @@ func (f *finding) divideAddedLatency() (waits []wait, unexplained, total float64
 	return waits, unexplained, total
 }
 
-// topWaitExplains reports whether the largest wait explains the slowdown. Either its share is large enough, or it would
-// have doubled the latency of every request and other requests queue behind it. Requests do not queue behind a link's
-// fixed delay.
+// topWaitExplains reports whether the largest wait explains the slowdown. It does if its share of total is large
+// enough, or if it at least doubles the latency of every request and makes other requests queue. A link's fixed delay
+// does not make requests queue.
 func (f *finding) topWaitExplains(waits []wait, total float64) bool {
 	if len(waits) == 0 {
 		return false
@@ -208,8 +216,8 @@ func (f *finding) topWaitExplains(waits []wait, total float64) bool {
 		(f.before != nil && queues && f.now.nodes[w.node].requestShare*w.direct >= f.before.latency)
 }
 
-// mainWaits returns the waits that explain a finding with client impact, and the total latency of which they are
-// shares.
+// mainWaits returns the waits that are reported as the causes of a slowdown with client impact, and the total latency
+// in ns of which they are parts.
 func (f *finding) mainWaits() (named []wait, total float64) {
 	waits, _, total := f.divideAddedLatency()
 	if !f.topWaitExplains(waits, total) {
@@ -239,7 +247,7 @@ func (f *finding) mainWaits() (named []wait, total float64) {
 	return named, total
 }
 
-// hiddenWait returns a follower's wait that is far longer than a request takes, or nil if there is none.
+// slowFollowerWait returns a follower's wait that is far longer than a request takes, or nil if there is none.
 func (f *finding) hiddenWait() *wait {
 	for _, w := range f.now.waitsOver(f.before) {
 		slow := w.direct >= max(3*significantWait, f.before.latency) || (w.state == run.Runnable && w.imposed)
@@ -253,7 +261,7 @@ func (f *finding) hiddenWait() *wait {
 // maxNoiseDuration is the longest time for which other work on the host is assumed to raise latency, in ns.
 const maxNoiseDuration = int64(25e8)
 
-// reportable reports whether a finding is a slowdown, with or without client impact. The more its cause resembles host
+// isReportable reports whether f is a real slowdown, with or without client impact. The more its cause resembles host
 // noise, the longer and stronger the slowdown must be.
 func (f *finding) reportable() bool {
 	if f.impactFactor == 1 {
@@ -272,7 +280,7 @@ func (f *finding) reportable() bool {
 	return f.length() > maxNoiseDuration && (f.latencyRatio() > 5 || marked)
 }
 
-// outageLatency is the mean latency from which even a short period counts as a slowdown, in ns.
+// outageLatency is the mean latency above which even a short period counts as a slowdown, in ns.
 const outageLatency = 250e6
 
 // maxComparedBaseline is the longest part of a baseline that a slowdown is compared with, in ns.

@@ -7,16 +7,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A requestAnalysis holds the kernel's measurements of the clients' requests in a finding and in its baseline.
+// A requestAnalysis holds the kernel's measurements of the clients' requests in one period and in its baseline.
 type requestAnalysis struct {
 	now, before *callGraphWalk // before is nil without a baseline
-	// mean request latency seen by the clients, in ns: index 0 is the period, index 1 its baseline
+	// latency is the mean request latency seen by the clients, in ns. Index 0 is the period, and index 1 its baseline.
 	latency      [2]float64
 	costs        []siteCost // sorted by increase over the baseline, largest first
 	droppedPolls bool       // whether an [Inspection] excluded long polls
 }
 
-// Reasons why a diagnosis used the meters instead of the traced requests.
+// Reasons why a diagnosis used node metrics instead of the traced requests.
 const (
 	reasonNotTraced    = "requests were not traced in the kernel"
 	reasonMultiplexed  = "the clients' connections are multiplexed or pipelined"
@@ -37,8 +37,8 @@ func (s span) withoutEdges() span {
 	return span{s.from + scanWindow, s.to - scanWindow}
 }
 
-// analyzeRequests walks the call graph for a finding. It returns nil if the requests cannot be used. The string is the
-// reason to report if the diagnosis uses the meters.
+// analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
+// requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observed) analyzeRequests(f *finding) (*requestAnalysis, string) {
 	read := func(s span, a *timeAccount) *traffic {
 		t := trafficIn(o.requests, s.withoutEdges())
@@ -119,7 +119,8 @@ func (r *requestAnalysis) addedLatency() float64 {
 
 func (r *requestAnalysis) share(c siteCost) float64 { return safeDiv(c.added(), r.addedLatency()) }
 
-// mainCosts returns the costs that explain the latency, one for each culprit, node and peer. r may be nil.
+// mainCosts returns the costs that explain a large part of the latency, merged so that there is one for each
+// combination of cause, node and peer. r may be nil.
 func (r *requestAnalysis) mainCosts() (out []siteCost) {
 	if r == nil || r.latency[0] < (1+minImpact/2)*r.latency[1] {
 		return nil
@@ -151,7 +152,8 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 	})
 }
 
-// culpritOf extends [culpritByState] with the states that only traced requests show.
+// culpritOf returns the name of the cause to report for a state. It extends [culpritByState] with the states that only
+// traced requests show.
 func culpritOf(state run.State) string {
 	switch state {
 	case run.Asleep:
@@ -166,8 +168,8 @@ func culpritOf(state run.State) string {
 // reclaim appears as disk time, and a stalled node has no requests.
 var statesHiddenFromRequests = []run.State{run.Exited, run.NotRunning, run.OnMemory, run.InGC, run.InCodec}
 
-// byRequests reports whether the finding is explained from the traced requests. The meters are used instead if they
-// show a cause that the requests cannot.
+// usesTracedRequests reports whether the slowdown is explained from the traced requests. Node metrics are used instead
+// if they show a cause that the requests cannot show.
 func (f *finding) byRequests() bool {
 	named := f.requests.mainCosts()
 	if len(named) == 0 || f.now.stages != nil || f.instrumented {
@@ -196,7 +198,8 @@ func (f *finding) byRequests() bool {
 	case w.imposed && w.state != run.OnLink && sameNode && slices.Contains(hostStates, lead.state):
 		return false
 	}
-	// A slow link can look like lock contention: a lock is held longer if its holder's client is further away.
+	// A slow link can look like lock contention: a lock is held longer if the client whose request holds it is further
+	// away.
 	weak := 2*lead.inferred > lead.ns || f.requests.share(lead) < 0.5 ||
 		(w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient)
 	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDependent)
@@ -217,8 +220,8 @@ func (f *finding) requestsProveSlowdown() bool {
 	return f.length() > minSlowTime
 }
 
-// ruledOut narrows the list of culprits that the meters ruled out. Probes bypass the store's sockets, so only traced
-// requests can rule out the network, and only if nearly all their time is attributed. r may be nil.
+// filterRuledOut narrows the list of causes that node metrics ruled out. Probe packets bypass the store's sockets, so
+// only traced requests can rule out the network, and only if nearly all their time is attributed. r may be nil.
 func (r *requestAnalysis) ruledOut(byMeters []run.RuledOut, suspects []run.Suspect) (out []run.RuledOut) {
 	if r == nil {
 		return slices.DeleteFunc(byMeters, func(x run.RuledOut) bool { return x.Culprit == run.CulpritNetwork })
@@ -243,7 +246,8 @@ func (r *requestAnalysis) ruledOut(byMeters []run.RuledOut, suspects []run.Suspe
 	return out
 }
 
-// fillAccounts replaces the estimated parts of the accounts with the parts measured from the requests.
+// fillAccounts replaces the estimated time breakdown in each of accounts with the breakdown measured from the traced
+// requests.
 func (r *requestAnalysis) fillAccounts(accounts []run.Account, selects requestSelector) {
 	for i, d := range []*callGraphWalk{r.now, r.before}[:len(accounts)] {
 		a := &accounts[i]

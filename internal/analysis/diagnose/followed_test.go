@@ -23,8 +23,9 @@ type requestFlow struct {
 // opsPerSample is the number of a [syntheticRun]'s operations in one 250 ms sample.
 const opsPerSample = 125
 
-// parsePart returns a request part of the given length. text is "state/why", optionally followed by the "state/why"
-// that it waits behind and by fields such as in=futex, by=java and peer=n2.
+// parsePart returns a part of a request that lasts ms milliseconds. text is the request's "state/why", optionally
+// followed by the "state/why" of the thread that the request waits for, and by fields such as in=futex, by=java and
+// peer=n2.
 func parsePart(ms float64, text string) run.RequestPart {
 	p := run.RequestPart{NS: int64(ms * 1e6)}
 	for word := range strings.FieldsSeq(text) {
@@ -97,8 +98,8 @@ func samplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 	return out
 }
 
-// diagnoseWithFlows diagnoses a run whose operations take 30 ms longer during the fault. Its requests are the flows in
-// during at that time, and those in usual otherwise.
+// diagnoseWithFlows diagnoses a run whose operations take 30 ms longer during the fault. The traced requests are
+// duringFault while the fault is active, and baseline at other times.
 func diagnoseWithFlows(w syntheticRun, usual, during []requestFlow) run.Diagnosis {
 	w.writeDelay = 30e6
 	w.readDelay = 30e6

@@ -18,12 +18,13 @@ type codeLocation struct {
 
 func (p codeLocation) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
 
-// kindsWithOwnMeter are the kinds of off-CPU stack that are not relabelled "off.request" when the thread holds a
-// request.
+// kindsKeptInRequest are the kinds of off-CPU stack that keep their kind when the thread is handling a request. Other
+// kinds are relabelled "off.request".
 var kindsWithOwnMeter = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
-// locationOf classifies a stack. For GC or a codec, it names the outermost function of that work. Otherwise it names
-// the program's innermost own function, which took the lock, called fsync or did the work.
+// classifyStack returns the kind of a stack and the function to report for it. For GC or a codec, that is the outermost
+// function of that work. Otherwise it is the innermost function of the program itself, which took the lock, called
+// fsync or did the work.
 func locationOf(frames string, on bool) codeLocation {
 	kind := run.StackKind(frames, on)
 	p := codeLocation{kind: "off." + kind}
@@ -87,12 +88,13 @@ type locationIncrease struct {
 	before, now float64
 }
 
-// largestIncrease returns the node's location whose thread time rose most over the baselines, among those that wanted
-// accepts. ok is false if none rose by more than sampling noise.
+// largestIncrease returns the code location of a node whose thread time rose most over the baselines, among the
+// locations for which wanted returns true. ok is false if none rose by more than sampling noise.
 func (o *Observed) largestIncrease(
 	node string, s span, baselines []span, wanted func(codeLocation) bool,
 ) (best locationIncrease, ok bool) {
-	// count the samples of "on.gc", which is always recorded; a location is recorded only while a thread is there
+	// Count the samples of the series "on.gc", which is always recorded. The series of a code location has a sample
+	// only while a thread is at that location.
 	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
 			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.from, s.to)))
@@ -128,8 +130,8 @@ func (o *Observed) largestIncrease(
 	return best, ok
 }
 
-// functionSignal returns a signal that names the function in which a cause shows most. It returns false if the stacks
-// show no such function.
+// functionSignal returns evidence that names the function in which most of a cause's time is spent. It returns false if
+// the stack samples show no such function.
 func (o *Observed) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
 	r, ok := o.largestIncrease(c.node, s, baselines,
 		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })

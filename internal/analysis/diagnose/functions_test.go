@@ -30,8 +30,8 @@ func TestLocationOf(t *testing.T) {
 	}
 }
 
-// addSyntheticStacks adds stack samples for every node. During the fault, n1 also has the stack frames, for the given
-// number of thread-seconds per second.
+// addSyntheticStacks adds stack samples for every node. During the fault, n1 has an additional stack with the given
+// frames, in which the given number of threads spend their time.
 func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
 	known := map[stackKey]codeLocation{}
 	for at := int64(1e9); at <= runEnd; at += 1e9 {
@@ -50,7 +50,7 @@ func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
 	}
 }
 
-// TestStacksNameTheFunction diagnoses a program that exports no metrics of its own.
+// The diagnosed program exports no metrics of its own.
 func TestStacksNameTheFunction(t *testing.T) {
 	const lock = "main;put;pthread_mutex_lock;__x64_sys_futex;futex_wait;[mutex]"
 	works := map[string]float64{"n1 cgroup.cpu_ns": 9e8}
@@ -89,8 +89,8 @@ func TestStacksNameTheFunction(t *testing.T) {
 	}
 }
 
-// TestRarelySampledLockIsNotBlamed checks for a false alarm: threads are sampled five times a second, and one is
-// occasionally seen waiting for a lock.
+// Threads are sampled five times a second, and occasionally one is seen waiting for a lock. That must not cause a false
+// alarm.
 func TestRarelySampledLockIsNotBlamed(t *testing.T) {
 	o := syntheticRun{writeDelay: 2e6}.observed()
 	addSyntheticStacks(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)

@@ -20,10 +20,10 @@ type span struct{ from, to int64 }
 func (s span) length() int64        { return s.to - s.from }
 func (s span) overlap(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
-// opsDue returns the operations that were due in s.
+// opsDue returns the operations that were scheduled to start in s.
 func (o *Observed) opsDue(s span) []op { return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)] }
 
-// countDueBefore returns the number of operations that were due before t.
+// countDueBefore returns the number of operations that were scheduled to start before t.
 func (o *Observed) countDueBefore(t int64) int {
 	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
@@ -58,7 +58,8 @@ func (o *Observed) className(class int) string {
 	return []string{"reads", "writes"}[class]
 }
 
-// rates returns the operations per second that were due in a span, and those that succeeded in it.
+// offeredAndServedRates returns the number of operations per second that were scheduled to start in s, and the number
+// per second that succeeded in s.
 func (o *Observed) rates(s span) (offered, served float64) {
 	if o.maxLatency == 0 {
 		for _, op := range o.ops {
@@ -114,7 +115,7 @@ var impactMetrics = []clientMetric{
 	{"throughput", "per_s", func(m clientStats) float64 { return m.rate }, -1},
 }
 
-// metricsOf returns the client metrics that suit the workload of the first non-empty list of operations.
+// clientMetricsFor returns the client metrics that suit the workload of the first non-empty list of operations.
 func metricsOf(opLists ...[]op) []clientMetric {
 	p50 := impactMetrics[2]
 	p99 := impactMetrics[3]
@@ -127,7 +128,8 @@ func metricsOf(opLists ...[]op) []clientMetric {
 			p99.name = "p99"
 			return []clientMetric{p50, p99, rate}
 		case ops[0].is(isMean):
-			p50.name = "mean" // the mean latency of the interval that holds the median request
+			// each operation is the mean of a load tool's reporting interval, so this is the median of those means
+			p50.name = "mean"
 			return []clientMetric{p50, rate}
 		default:
 			named := slices.Clone(impactMetrics)
@@ -228,7 +230,7 @@ func comparisonWindows(baselines []span, length int64) (out []span) {
 			break
 		}
 	}
-	if len(out) == 0 { // half-length windows are better than none
+	if len(out) == 0 { // no full window fits, so fall back to half-length windows
 		out = splitIntoWindows(baselines, minStatsWindow/2)
 	}
 	return out

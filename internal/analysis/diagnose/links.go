@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// client is the name of the clients' end of a link.
+// clientEnd is the name of the clients' end of a link.
 const client = "client"
 
 // A linkEnds holds the names of the two ends of a link, in sorted order.
@@ -18,11 +18,11 @@ type linkEnds [2]string
 
 func endsOf(a, b string) linkEnds { return linkEnds{min(a, b), max(a, b)} }
 
-// A link holds the measurements of both directions between two ends in one period.
+// A linkStats holds the measurements of a network link, for both directions together, in one period.
 type link struct {
 	delay, queue     float64 // round-trip time without queueing, and the mean queueing delay on top of it, in ns
-	sent, lost       float64 // numbers of probe packets
-	segments, resent float64 // numbers of TCP segments on the store's own connections
+	sent, lost       float64 // numbers of probe packets that were sent and lost
+	segments, resent float64 // TCP segments sent and retransmitted on the store's own connections
 	stuck            float64 // fraction of the time in which the store's connections had lost segments
 }
 
@@ -65,7 +65,7 @@ func (o *Observed) probeSeries() []probePath {
 	return o.probes
 }
 
-// missing returns the number of packets that were sent by t and had not arrived three samples later.
+// missingPackets returns the number of packets that were sent by t and had not arrived three samples later.
 func (p probePath) missing(t int64) float64 {
 	lowest := math.Inf(1)
 	for at := t; at <= t+3*sampleInterval; at += sampleInterval {
@@ -83,7 +83,8 @@ func (p *period) readLinks() map[linkEnds]link {
 	links := map[linkEnds]link{}
 	for _, k := range p.o.probeSeries() {
 		l := links[endsOf(k.from, k.to)]
-		// skip the edges: probes from before a delay began would make it look like queueing
+		// Skip the edges of the period: probe packets from before a delay began would make the delay look like
+		// queueing.
 		v := k.delay.valuesIn(p.withoutEdges().from, p.withoutEdges().to)
 		if len(v) == 0 {
 			v = k.delay.valuesIn(p.from, p.to)
@@ -128,7 +129,7 @@ func (p *period) wasDown(node string) bool {
 // isPeer reports whether the end of a link is on the store's side, and not the client or the downstream cache.
 func isPeer(end string) bool { return end != client && end != cache }
 
-// other returns the end of the link that is not node, and whether node is one of its ends.
+// otherEnd returns the end of the link that is not node, and whether node is one of the link's ends.
 func (k linkEnds) other(node string) (string, bool) {
 	if k[0] == node {
 		return k[1], true
@@ -140,8 +141,8 @@ func delayReading(l link, known bool) reading {
 	return reading{known: known, value: l.rtt(), wait: l.rtt(), load: l.queue / (l.rtt() + significantWait)}
 }
 
-// peerLink returns a follower's link to the leader. For any other node, it sorts the links to its peers by cost and
-// returns the one that completes a majority.
+// quorumLink returns a follower's link to the leader. For any other node, it sorts the node's links to its peers by
+// cost and returns the link that completes a majority.
 func (w window) peerLink(cost func(link) float64) (link, bool) {
 	if w.leader != "" && w.node != w.leader {
 		l, ok := w.links[endsOf(w.node, w.leader)]
@@ -168,9 +169,9 @@ func readPeerRTT(w window) reading {
 	return r
 }
 
-// stuckShare returns the fraction of the time in which the connections between two ends had lost segments. The gauge
-// covers all peers together, so a peer counts only if segments to it were retransmitted or, in older runs, if it lost
-// segments too.
+// lostSegmentTimeShare returns the fraction of the time in which the connections between two ends had lost segments.
+// The gauge covers all peers together, so a peer counts only if segments to it were retransmitted. In runs that lack
+// the per-peer counter, a peer counts only if it lost segments too.
 func (p *period) stuckShare(from, to string) float64 {
 	share := func(node, name string) float64 {
 		v := p.o.nodes[node][name].valuesIn(p.from-scanWindow, p.to+scanWindow)
@@ -191,8 +192,8 @@ func (p *period) stuckShare(from, to string) float64 {
 	return share(from, "tcp.peer_lost")
 }
 
-// readBlackholed measures connections that lose segments although no probes are lost. If the leader's links to a
-// majority are stuck, its followers are not blamed.
+// readBlackholed measures connections that lose segments although no probe packets are lost. If the leader loses
+// segments to a majority, its followers are not blamed.
 func readBlackholed(w window) reading {
 	stuck := func(node string) float64 {
 		l, _ := window{w.period, node}.peerLink(func(l link) float64 { return l.stuck })
@@ -254,7 +255,8 @@ func (w window) attributedLoss(counts func(link) (sent, lost float64)) (share, p
 	return lost[w.node] / max(sent[w.node], 1), sent[w.node]
 }
 
-// readPacketLoss measures lost probes. The wait is doubled because either packet of a request's round trip may be lost.
+// readPacketLoss measures the loss of probe packets. The wait is doubled because either packet of a request's round
+// trip may be lost.
 func readPacketLoss(w window) reading {
 	share, n := w.attributedLoss(func(l link) (float64, float64) { return l.sent, l.lost })
 	return reading{known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout, load: min(0.5+2*share, 1)}
@@ -284,7 +286,7 @@ func readReconnects(w window) reading {
 }
 
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
-// they reconnect, so the count of new connections would miss this.
+// they reconnect, so the count of new connections would miss such a period.
 func readDisconnected(w window) reading {
 	conns := w.series("tcp.peer_conns").valuesIn(w.from, w.to)
 	if len(conns) == 0 || len(w.o.storeNodes()) == 1 || slices.ContainsFunc(w.o.storeNodes(), w.wasDown) {
@@ -297,9 +299,9 @@ func readDisconnected(w window) reading {
 // nsPerByte is the time to transmit one byte on a link of 10 Gbit/s, in ns.
 const nsPerByte = 0.8
 
-// readForeignTraffic measures the bytes on the node's interfaces that are not the store's own. Like losses, they are
-// attributed only to the node with the most. The reading is unknown without probes, because the node may then share its
-// interfaces with the whole host.
+// readOtherTraffic measures the bytes on the node's interfaces that are not the store's own. Like lost packets, they
+// are attributed only to the node with the most. The reading is unknown if the links were not probed, because the node
+// may then share its interfaces with the whole host.
 func readForeignTraffic(w window) reading {
 	bytes := func(node string) (foreign, own float64, ok bool) {
 		v := window{w.period, node}

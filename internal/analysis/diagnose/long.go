@@ -15,13 +15,13 @@ const (
 	longRunThreshold = int64(300e9) // a longer run is diagnosed in steps
 	firstStepLength  = int64(20e9)
 	minStepLength    = int64(5e9)
-	keptBaseline     = int64(60e9) // how much baseline is carried over from one step to the next
-	stepOverlap      = int64(5e9)  // the length at the end of a step that the next step diagnoses again
+	keptBaseline     = int64(60e9) // how much baseline data is carried over from one step to the next
+	stepOverlap      = int64(5e9)  // the time at the end of a step that the next step diagnoses again
 	sampleDelay      = int64(3e9)  // how far beyond the end of a step samples are read
 )
 
 // A steppedDiagnosis diagnoses a long run in steps, in memory that does not grow with the run. Each step appends new
-// data to the latest baseline, from which earlier slowdowns were cut out. A step is kept short relative to that
+// data to the latest baseline, from which earlier slowdowns were removed. A step is kept short relative to that
 // baseline, so a slowdown that lasts for hours never becomes the baseline.
 type steppedDiagnosis struct {
 	*Recent
@@ -33,12 +33,12 @@ type steppedDiagnosis struct {
 	requests    func() (run.RequestSample, bool)
 	stackCache  map[stackKey]codeLocation
 	nextStepEnd int64 // time at which the next step ends
-	settled     int64 // slowdowns that start before this time are already in the slow field
+	settled     int64 // slowdowns that start before this time are already in the slowdowns field
 	slow        []*finding
-	last        *finding // the finding for the last step, which gives the bottleneck if the run has no slowdown
+	last        *finding // the analysis of the last step, which gives the bottleneck if the run has no slowdown
 }
 
-// diagnoseLong diagnoses a run whose operations were due in load.
+// diagnoseLongRun diagnoses a run in steps. load is the span in which the run's operations were scheduled.
 func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
 	s := &steppedDiagnosis{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
 	s.stackCache = map[stackKey]codeLocation{}
@@ -81,14 +81,14 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 		busy = append(busy, f.span)
 	}
 	baselines := complement(load, busy)
-	for _, f := range s.slow { // the steps shifted their baselines in time, so restore real ones
+	for _, f := range s.slow { // each step shifted its baseline in time, so look up the baselines again in real time
 		f.base = nearestBaseline(baselines, f.span)
 		f.baselines = []span{f.base}
 	}
 	return s.all.report(s.slow, s.last)
 }
 
-// step diagnoses the data up to s.next, and keeps the baseline for the next step.
+// step diagnoses the data up to s.nextStepEnd, and keeps the baseline for the next step.
 func (s *steppedDiagnosis) step() {
 	o := s.o
 	s.readNextStep()
@@ -111,7 +111,7 @@ func (s *steppedDiagnosis) step() {
 	for _, t := range found {
 		if t.from < settled && t.to > s.settled+scanWindow { // otherwise the slowdown lies in the carried-over baseline
 			s.record(t)
-			// start after s.settled, so that the carried-over baseline does not shrink
+			// Start after s.diagnosedUntil, so that the baseline that is carried over does not shrink.
 			busy = append(busy, span{max(t.from, s.settled+baselineMargin), t.to + baselineMargin})
 		}
 	}
@@ -149,8 +149,8 @@ func (s *steppedDiagnosis) readNextStep() {
 	}
 }
 
-// stepObservations returns the data of the current step. It omits earlier stalls, because the baseline has been shifted
-// to the times at which they occurred.
+// stepObservations returns the data of the current step. It omits the nodes' earlier stalls, because the baseline data
+// has been shifted forward to the times at which those stalls occurred.
 func (s *steppedDiagnosis) stepObservations() *Observed {
 	o := s.o.withoutCaches()
 	o.nonReplicas = s.all.nonReplicas
@@ -169,7 +169,7 @@ func (s *steppedDiagnosis) stepObservations() *Observed {
 	return o
 }
 
-// record adds a slowdown, or extends the slowdown from the previous step that f continues.
+// recordSlowdown adds f to the slowdowns, or extends the slowdown from the previous step that f continues.
 func (s *steppedDiagnosis) record(f *finding) {
 	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
 		was := s.slow[i]
@@ -188,7 +188,7 @@ func (s *steppedDiagnosis) record(f *finding) {
 	s.slow = append(s.slow, f)
 }
 
-// mainCause returns the cause of a finding's strongest episode.
+// mainCause returns the state and node of the strongest episode in f, or the zero value if f has no episode.
 func (f *finding) mainCause() cause {
 	if len(f.episodes) == 0 {
 		return cause{}
@@ -196,8 +196,8 @@ func (f *finding) mainCause() cause {
 	return f.episodes[0].cause
 }
 
-// keepBaseline removes all data before settled except the latest baseline. If there is too little baseline, the
-// slowdown is kept and becomes the baseline.
+// keepBaseline removes all data before the time diagnosedUntil except the latest baseline. If there is too little
+// baseline, the slowdown is kept and becomes the baseline.
 func (s *steppedDiagnosis) keepBaseline(baselines []span, settled int64) {
 	var length int64
 	for i, c := range baselines {

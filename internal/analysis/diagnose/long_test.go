@@ -78,13 +78,12 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	}
 }
 
-// TestEveryMetricThatIsReadIsKept checks that usedMetrics lists every metric that the package's source mentions.
 func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
 	for _, name := range files {
 		if strings.HasPrefix(name, "processes") {
-			continue // an inspection keeps all of its samples
+			continue // these files implement Inspection, which keeps all metrics
 		}
 		source, err := os.ReadFile(name)
 		if err != nil {

@@ -4,21 +4,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A meter measures the time that a node spends in one state.
+// A stateMeter estimates from telemetry the time that a node spends in one state, such as waiting for the disk.
 type meter struct {
 	state      run.State
 	name       string // name of the measured value, as shown in the evidence
 	unit       string // unit of the measured value: ns, share, count, per_s or bytes_per_s
-	why        string // explanation of why the value points to the state's culprit
+	why        string // explanation of why the value is evidence for the state
 	relative   bool   // whether only a rise over a baseline counts, because idle threads also contribute to the value
 	loadsHost  bool   // whether the measured cause also loads the host's CPUs
 	sideEffect bool   // whether the value also rises when another state delays the node, possibly by more than that state
-	partial    bool   // whether the meter can miss its state, so that a low value rules nothing out
+	partial    bool   // whether the meter can miss time in its state, so that a low value rules nothing out
 	read       func(window) reading
 }
 
-// rise returns how much a reading's wait exceeds that of an earlier reading. More calls with the same latency do not
-// count as a rise.
+// waitIncrease returns how much a reading's wait exceeds that of an earlier reading, in ns. More calls with the same
+// latency do not count as an increase.
 func (m *meter) rise(now, before reading) float64 {
 	if m.unit == "ns" && !now.sampled {
 		return min(now.wait-before.wait, now.value-before.value)
@@ -28,7 +28,8 @@ func (m *meter) rise(now, before reading) float64 {
 
 const clientRTTName = "round-trip time to the clients"
 
-// meters lists all meters, with the most direct meter of each state first. The waits of one state's meters are summed.
+// stateMeters lists all meters. For each state, the meter that measures it most directly comes first. The waits from
+// the meters of one state are summed.
 var meters = []meter{
 	{
 		state: run.Exited, name: "process down", unit: "share", why: "its process exited or was killed",
@@ -125,7 +126,7 @@ var meters = []meter{
 	},
 	{
 		state: run.OnLink, name: "retransmitted segments", unit: "share", why: "its connections lost packets",
-		// a slow peer also causes some retransmissions
+		// A slow peer also causes some retransmissions, so they can be a side effect.
 		relative: true, sideEffect: true, partial: true, read: readRetransmissions,
 	},
 	{
@@ -228,13 +229,13 @@ func readOtherCPU(w window) reading {
 	return r
 }
 
-// cpu returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between two
-// samples.
+// cpuUsage returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between
+// two samples.
 func (w window) cpu() reading { return coalesce(w.share("cgroup.cpu_ns"), w.share("sched.run_ns")) }
 
-// runnable returns the node's run-queue wait without throttled time, and the fraction of it spent behind processes
-// other than the nodes. Without tracepoints, that fraction is estimated as those processes' share of the host's CPU
-// time.
+// runQueueWait returns the node's run-queue wait without throttled time, and the fraction of that wait spent behind
+// processes other than the nodes. Without tracepoints, the fraction is estimated as those processes' share of the
+// host's CPU time.
 func (w window) runnable() (r reading, foreign float64) {
 	r = w.share("kernel.runnable_ns")
 	if r.known {
@@ -244,7 +245,7 @@ func (w window) runnable() (r reading, foreign float64) {
 	}
 	r = w.share("sched.wait_ns")
 	if w.share("cgroup.throttled_ns").busy > minStallShare {
-		return reading{}, 0 // this counter includes throttled time
+		return reading{}, 0 // sched.wait_ns includes throttled time, so it is unusable while the node is throttled
 	}
 	if w.hostBusy <= 0 {
 		return r, 1
@@ -260,8 +261,9 @@ func readRunQueueWait(w window) reading {
 	return r.perRequest(w)
 }
 
-// withCPULoad returns r with its load set to the CPU utilization. That is the highest of the busiest thread's
-// utilization, that of the node's CPUs, and the one implied by the run queue behind the store's own threads.
+// withCPUUtilization returns r with its utilization raised to that of the CPU. The CPU utilization is the highest of
+// three values: that of the busiest thread, that of the node's CPUs, and the value implied by the run-queue wait behind
+// the store's own threads.
 func (w window) withCPULoad(r reading) reading {
 	used := w.cpu().busy
 	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)

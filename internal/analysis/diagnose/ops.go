@@ -8,25 +8,27 @@ import (
 	"brownout/internal/history"
 )
 
-// An op is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
+// A packedOp is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
 type op struct {
 	due int64
-	// from the highest bits down: the latency in ns, the kind, the share spent in the client queue, and the flags
+	// bits holds, from the highest bit down: the latency in ns, the operation's kind, the share of the latency spent in
+	// the client queue, and the flags.
 	bits int64
 }
 
-// Flags and bit offsets in op.bits.
+// Flags and bit offsets in packedOp.bits.
 const (
 	isWrite = 1 << iota
 	isOK
-	isRequest                   // a request of a load tool or of an HTTP load
-	isMean                      // the mean of one reporting interval of a load tool
-	queueShift = iota           // offset of the share of the latency before the call, in 255ths
+	isRequest // the operation is a request of a load tool or of an HTTP load
+	isMean    // the operation stands for the mean of one reporting interval of a load tool
+	// offset of the share of the latency that passed before the call was sent, in units of 1/255
+	queueShift = iota
 	kindShift  = queueShift + 8 // offset of the kind's index in history.Kinds
 	flagBits   = kindShift + 6
 )
 
-// An opPacker converts history operations to ops. It caches the flags of each kind.
+// An opPacker converts history operations to [packedOp] values. It caches the flags of each kind.
 type opPacker struct {
 	kinds []history.Kind
 	flags []int64
@@ -63,8 +65,8 @@ func (o op) service() float64 {
 // class returns 0 for a read and 1 for a write.
 func (o op) class() int { return int(o.bits & isWrite) }
 
-// classKinds returns the first scheduled read kind and write kind of the operation's workload. They serve as the names
-// of the two classes.
+// classNames returns the names under which reads and writes are reported for the operation's workload: the workload's
+// first read kind and first write kind, ignoring background kinds.
 func (o op) classKinds() (kinds [2]string) {
 	workload := history.Kinds[o.bits>>kindShift&63].Workloads[0]
 	for _, row := range slices.Backward(history.Kinds) {

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// An Inspection holds the observations of processes that brownout did not start: there is no history and no baseline.
+// An Inspection holds the observations of running processes that brownout did not start. Unlike a run, it has no
+// operation history and no baseline.
 type Inspection struct {
 	Processes []Process
 	Samples   []run.Sample
@@ -31,7 +32,8 @@ type Process struct {
 	Exited      int64                    // time at which its last process exited; 0 if it is still running
 }
 
-// A Path summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each reading.
+// A Path summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each time that the
+// sockets were polled.
 type Path struct {
 	Peer        string    // the name of another Process, or an address
 	Local       bool      // whether the far end is on this host and was measured too
@@ -40,14 +42,15 @@ type Path struct {
 	Bytes       float64   // bytes that were sent and acknowledged
 	Segments    float64   // number of data segments; covers both directions if the far end is on this host
 	Lost        float64   // number of data segments that were retransmitted and not reported as duplicates
-	// all connections, and those with repeated retransmission timeouts, each summed over the readings
+	// Conns counts all connections, and Stuck counts those with repeated retransmission timeouts. Both are summed over
+	// all polls.
 	Conns, Stuck float64
 }
 
 // maxLinks bounds the number of links that are reported for one process.
 const maxLinks = 16
 
-// ErrTooShort is the error of an inspection that has too few samples for a rate.
+// ErrTooShort is returned for an inspection that has too few samples to compute a rate.
 var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", minInspectionTime)
 
 const minInspectionTime = 300 * time.Millisecond
@@ -127,7 +130,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	return d, nil
 }
 
-// concludeInspection fills in the answer and the bottleneck of d. withinLimit holds the resources that did not exceed
+// concludeInspection fills in the verdict and the bottleneck of d. withinLimit holds the resources that did not exceed
 // their limits.
 func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
 	b := d.Bottleneck

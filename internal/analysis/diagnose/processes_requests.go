@@ -11,16 +11,17 @@ import (
 	"brownout/internal/run"
 )
 
-// Without a baseline, a cost becomes a suspect only if it exceeds these limits.
+// Limits that the traced requests of an inspection must exceed for a cause to be suspected. They are fixed, because an
+// inspection has no baseline.
 const (
-	slowRequestLatency = 10e6 // latency in ns from which a request counts as slow
-	slowWaitersLimit   = 0.05 // mean number of slow requests that are in the cost's state at a time
+	slowRequestLatency = 10e6 // latency in ns at or above which a request counts as slow
+	slowWaitersLimit   = 0.05 // mean number of slow requests that wait in the same state at the same time
 	lockWaitersLimit   = 0.5  // mean number of requests of at least 1 ms that wait for locks at a time
 )
 
 // analyzeRequests walks the call graph, starting at requests from callers that were not inspected. It returns nil if
-// the requests cannot be used, and in any case the reason to report if the meters are used. It describes the requests
-// that it excludes in d.Missing.
+// the requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead. Requests
+// that are excluded from the analysis are described in d.Missing.
 func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, string) {
 	t := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64})
 	if len(t.nodes) == 0 {
@@ -57,16 +58,16 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 	return r, reasonMetersBetter
 }
 
-// awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. That is
-// either a lock whose holder paused, or a long poll.
+// awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. Such a wait
+// is either a long poll, or a wait for a lock whose holder paused.
 func awaitsEvent(w run.RequestWait) bool {
 	return w.State == run.StateBlocked && w.In == "futex" && w.Behind == run.StateBlocked &&
 		(w.Why == run.WhyThread || w.BehindWhy == run.WhyClient || w.BehindWhy == run.WhyMessage)
 }
 
-// dropSubscribers removes a node's requests that await an event if they are about half of its requests or more, and
-// returns how many it removed. Lock contention would leave more fast requests: those that take and release the lock,
-// and those that find it free.
+// dropEventWaiters removes a node's requests that wait for an event, if they are about half of the node's requests or
+// more. It returns how many it removed. With lock contention, there would be more fast requests: those that take and
+// release the lock, and those that find it free.
 func (t *traffic) dropSubscribers() (dropped int64) {
 	waits := func(g run.Served) bool {
 		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
@@ -80,8 +81,8 @@ func (t *traffic) dropSubscribers() (dropped int64) {
 	return dropped
 }
 
-// countUnanswered counts the old requests whose threads were still asleep at the end. The reason for such a sleep is
-// known only once another thread wakes them.
+// countUnanswered counts the long-running requests whose threads were still asleep at the end of the inspection. The
+// reason for such a sleep is known only once another thread wakes the sleeping thread.
 func (in *Inspection) countUnanswered() (n int64) {
 	last := map[string][]run.Served{}
 	for _, s := range in.Requests {
@@ -117,8 +118,8 @@ func (in *Inspection) links(t *traffic) map[linkEnds]link {
 	return out
 }
 
-// meanWaiting returns the mean number of requests at a site, counting only requests of at least the given latency. It
-// returns 0 if there were very few.
+// meanWaitingRequests returns the mean number of requests that are waiting in the given state and node at any time. It
+// counts only requests of at least the given latency in ns, and returns 0 if there were very few.
 func (r *requestAnalysis) meanWaiting(at costSite, latency float64) float64 {
 	slow := r.now.walk(r.now.servers, func(node string, g run.Served) bool {
 		return fromOutside(node, g) && float64(g.NS) >= latency*float64(g.Count)
@@ -129,9 +130,9 @@ func (r *requestAnalysis) meanWaiting(at costSite, latency float64) float64 {
 	return slow.costs[at].ns * slow.rate
 }
 
-// suspectsBeyondLimits returns the suspects that the traced requests show. Run-queue wait counts as CPU time here,
-// because it has limits of its own. stolen is the CPU steal in CPUs. Steal can delay a request in any state, so it
-// raises the limit. r may be nil.
+// suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits. Run-queue wait counts
+// as CPU time here, because it is checked against separate limits elsewhere. stolen is the CPU steal in CPUs. Steal can
+// delay a request in any state, so it raises the limit. r may be nil.
 func (r *requestAnalysis) suspectsBeyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
 	for _, c := range r.mainCosts() {
 		if r.droppedPolls && 2*c.inferred > c.ns && c.peer == "" {

@@ -11,10 +11,12 @@ import (
 	"brownout/internal/run"
 )
 
-// Without a baseline, a resource is a suspect only beyond a fixed limit. docs/diagnose/processes.md lists them.
+// Fixed limits above which a resource is a suspected cause, for inspections, which have no baseline.
+// docs/diagnose/processes.md lists them.
 const (
-	stalledLimit    = 0.05 // fraction of the time throttled, stopped or stalled on memory
-	pressureLimit   = 0.01 // fraction of the time in which the cgroup stalls on memory, if the process does too
+	stalledLimit = 0.05 // fraction of the time throttled, stopped or stalled on memory
+	// fraction of the time in which the cgroup stalls on memory; applies only if the process stalls too
+	pressureLimit   = 0.01
 	waitingLimit    = 0.1  // fraction of the time spent in a slow wait
 	blockedLimit    = 0.04 // fraction of the time blocked on a slow disk
 	saturatedLimit  = 0.85 // fraction of the time in which the resource is in use
@@ -23,8 +25,8 @@ const (
 	rttLimit        = 2e6  // round-trip time, in ns
 	lossLimit       = 0.005
 	minLostSegments = 5    // minimum number of lost segments for loss to count
-	minPathSegments = 10   // minimum number of segments for a path to count
-	minPathShare    = 0.05 // minimum fraction of a process's segments for a path to count
+	minPathSegments = 10   // a path with fewer segments than this is ignored
+	minPathShare    = 0.05 // a path with a smaller fraction of the process's segments is ignored
 )
 
 // Assumed costs of each cause to one request. They only order the suspects, and are not reported as shares.
@@ -69,7 +71,7 @@ func (u *processUsage) resources() []resourceCost {
 	return all
 }
 
-// traced reports whether the kernel's tracepoints were available.
+// hasTracepoints reports whether the kernel's tracepoints were available.
 func (u *processUsage) traced() bool {
 	_, ok := u.values["kernel.runs"]
 	return ok
@@ -151,7 +153,7 @@ func (u *processUsage) cpu() resourceCost {
 	return w
 }
 
-// neighbours lists the tasks behind which the process waited longest for a CPU.
+// formatCPUCompetitors lists up to three tasks behind which the process waited longest for a CPU.
 func (u *processUsage) neighbours(runnable float64) string {
 	var names []string
 	for _, name := range slices.SortedFunc(maps.Keys(u.Neighbours), func(a, b string) int {
@@ -170,7 +172,7 @@ func (u *processUsage) disk() resourceCost {
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.memoryStallShare())
 	blocked := v["kernel.disk_blocked_ns"]
 	syncs := v["kernel.fsync_count"]
-	// tracepoints miss a call that began before they were attached
+	// Fall back to sampled thread states if needed: tracepoints miss a call that began before they were attached.
 	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.traced() {
 		w.cost = diskLimit * 2 * sampled
 		w.exceeds = sampled >= 0.5
@@ -263,15 +265,16 @@ func (u *processUsage) locks() resourceCost {
 	return w
 }
 
-// link returns the delay, loss and queueing time of a path.
+// linkAccount returns the delay, loss and queueing time of the connections to one peer.
 func (u *processUsage) link(p Path) run.LinkAccount {
 	return run.LinkAccount{
 		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(safeDiv(max(p.Lost, 0), p.Segments), 1),
-		Queue: min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length, // Little's law
+		// by Little's law, the queueing time is the queue length divided by the throughput
+		Queue: min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length,
 	}
 }
 
-// busyPaths returns the paths that carry enough of the traffic to delay the process, or that are cut off.
+// busyPaths returns the paths that carry enough of the traffic to delay the process, and those that deliver nothing.
 func (u *processUsage) busyPaths() []Path {
 	sum := 0.0
 	for _, p := range u.Paths {
@@ -282,7 +285,7 @@ func (u *processUsage) busyPaths() []Path {
 	})
 }
 
-// isCutOff reports whether a path delivers nothing. A single client that disappeared does not count.
+// isCutOff reports whether the connections to a peer deliver nothing. A single client that disappeared does not count.
 func (u *processUsage) isCutOff(p Path) bool {
 	sum := 0.0
 	for _, other := range u.Paths {
@@ -331,7 +334,7 @@ func (u *processUsage) network() resourceCost {
 		worst.peer = ""
 		worst.evidence = append(worst.evidence, w.evidence...)
 	}
-	// Both ends of a slow link see it. Favor the end that has more slow links and fewer fast ones.
+	// A slow link is seen from both of its ends. Rank higher the end that has more slow links and fewer fast ones.
 	bias := 0.0
 	for _, p := range u.Paths {
 		if len(p.Least) > 0 && median(p.Least) < rttLimit {

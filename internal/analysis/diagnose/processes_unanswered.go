@@ -15,13 +15,13 @@ type Unanswered struct {
 	Port   uint16 // the server's port
 	Age    time.Duration
 	Unread bool   // whether the request is still unread in the socket
-	Peer   string // address of a peer that has left a call from the server unanswered for as long, or ""
+	Peer   string // address of a peer that has not replied to a call from the server for equally long, or ""
 }
 
 // maxUnansweredLines bounds the number of lines about one process's unanswered requests.
 const maxUnansweredLines = 4
 
-// reportUnanswered adds the unanswered requests to the diagnosis. They do not produce a suspect, because a long poll
+// reportUnanswered adds the unanswered requests to the diagnosis. They are not reported as a cause, because a long poll
 // looks the same.
 func (in *Inspection) reportUnanswered(d *run.Diagnosis) {
 	var lines []string

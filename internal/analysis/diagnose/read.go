@@ -16,7 +16,7 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops         []op // sorted by due time
+	ops         []op // sorted by scheduled start time
 	nodes       map[string]nodeMetrics
 	locations   map[codeLocation]*series   // thread time at each code location, from the stack samples
 	leaders     []run.Event                // leader change events, in time order
@@ -24,9 +24,10 @@ type Observed struct {
 	nonReplicas map[string]string          // the group of each node that is not a replica, by node name
 	requests    []run.RequestSample
 	missing     []string
-	table       *history.Table   // all measured operations; set together with fsys
-	fsys        fs.FS            // the run's files, for reading trace records; nil in a live diagnosis
-	causes      *causes.Evidence // nil in a live diagnosis
+	table       *history.Table // all measured operations; set together with fsys
+	fsys        fs.FS          // the run's files, for reading trace records; nil in a live diagnosis
+	// input for detecting causes in the load or in the store's own work; nil in a live diagnosis
+	causes *causes.Evidence
 
 	start, end int64 // the time range of the load that is diagnosed
 	loadEnded  int64 // time of the LoadEnded event, or of the last event if there is none
@@ -61,8 +62,8 @@ var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some
 	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
 	host.outer_throttled_ns threads.in_fault threads.in_file threads.in_fsync`)
 
-// seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused or
-// that only the testbed could know.
+// seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused, or
+// that comes from brownout itself and so would not be available to an operator.
 func (o *Observed) seriesOf(id run.Series) *series {
 	m, ok := run.MetricNamed(id.Source, id.Name)
 	if !ok || m.Origin == run.FromTestbed {
@@ -82,7 +83,8 @@ func (o *Observed) seriesOf(id run.Series) *series {
 	return n[name]
 }
 
-// readRun reads a whole run whose operations were due in load. Missing or damaged files are listed in the diagnosis.
+// readRun reads a whole run whose operations were scheduled in the span load. Missing or damaged files are listed in
+// the diagnosis.
 func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
 	o := &Observed{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
 	if load.length() > 8*warmUpTime {
@@ -114,7 +116,7 @@ func (o *Observed) readTelemetry(fsys fs.FS) error {
 	})
 }
 
-// addOps appends the operations that were due in s, which must lie after the operations already in o.
+// addOps appends the operations that were scheduled to start in s, which must lie after the operations already in o.
 func (o *Observed) addOps(table *history.Table, s span) {
 	n := len(o.ops)
 	var packer opPacker
@@ -152,7 +154,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		if e.Type == run.NonReplica {
 			o.nonReplicas[e.Node] = e.Group
 		}
-		// ignore events without a leader: a leader that briefly fails to respond still leads
+		// Ignore events that name no leader: a leader that briefly fails to respond is still the leader.
 		if e.Type == run.LeaderChanged && e.Node != "" {
 			o.leaders = append(o.leaders, e)
 		}
@@ -231,7 +233,7 @@ func (o *Observed) addMissing(what string, err error) {
 // Names that appear as nodes in the telemetry but are not nodes of the store.
 const (
 	host  = "host"
-	cache = "cache" // the downstream store
+	cache = "cache" // the downstream store to which the leader writes through
 )
 
 // storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.

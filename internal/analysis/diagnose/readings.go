@@ -8,17 +8,18 @@ import (
 	"brownout/internal/run"
 )
 
-// A reading is the result of one meter for one node and period. The zero value means unknown.
+// A meterReading is the result of one [stateMeter] for one node and period. The zero value means that the result is
+// unknown.
 type reading struct {
 	known   bool
 	sampled bool    // whether it is estimated from sampled stacks or thread states, which can miss the state
 	value   float64 // the measured value, in the meter's unit
 	busy    float64 // time in the state, in thread-seconds per second
 	load    float64 // utilization of the resource, 0..1
-	wait    float64 // ns that the state adds to a request that needs the node, without queueing
+	wait    float64 // time in ns that the state adds to a request that needs the node, without queueing
 }
 
-// A window selects one node in one period. It is the input of a meter.
+// A nodePeriod selects one node in one period. It is the input of a [stateMeter].
 type window struct {
 	*period
 	node string
@@ -32,13 +33,13 @@ func (w window) series(name string) *series {
 	return w.o.nodes[w.node][name]
 }
 
-// share reads a counter of time as a fraction of the period.
+// readRate reads the growth of a counter per ns. For a counter of time, the result is a fraction of the period.
 func (w window) share(name string) reading {
 	busy, ok := w.series(name).rate(w.from, w.to)
 	return reading{known: ok, value: busy, busy: busy, load: min(busy, 1)}
 }
 
-// A state delays a request in one of three ways, which are modelled by workPerRequest, timedCalls and stall.
+// A state delays a request in one of three ways, which are modelled by workPerRequest, readTimedCalls and readStall.
 
 // workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
 func (w window) workPerRequest(busy float64) float64 { return busy / w.rate }
@@ -48,8 +49,9 @@ func (r reading) perRequest(w window) reading {
 	return r
 }
 
-// timedCalls reads calls that are counted in name_ns and name_count. A request waits for one call if there is a call
-// for each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
+// readTimedCalls reads calls that are counted in the metrics name_ns and name_count. A request waits for one call if
+// there is a call for each request, or if a call starts within the request's latency, as with group commit. Rarer calls
+// are background work.
 func (w window) timedCalls(name string) reading {
 	r := w.share(name + "_ns")
 	calls, ok := w.series(name+"_count").rate(w.from, w.to)
@@ -62,8 +64,8 @@ func (w window) timedCalls(name string) reading {
 	return r
 }
 
-// stall reads a counter of time in which the node serves nothing. On average, a request that arrives during a stall
-// waits for half of it.
+// readStall reads a counter of time in which the node serves no requests. On average, a request that arrives during a
+// stall waits for half of the stall.
 func (w window) stall(name string) reading {
 	r := w.share(name)
 	r.wait = r.load * w.series(name).typicalStallLength(w.from, w.to) / max(r.busy, 1) / 2
@@ -115,8 +117,8 @@ func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 	return estimate(total(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
-// estimate returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound, so that
-// noise does not produce a suspect.
+// readingFromSamples returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound,
+// so that sampling noise is not reported as a cause.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
 	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
 	return reading{

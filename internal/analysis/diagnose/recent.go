@@ -12,22 +12,24 @@ import (
 // Limits on the data that [Recent] keeps, in ns.
 const (
 	maxKeptBaseline = int64(60e9)
-	maxKeptSlowdown = int64(20e9) // the most that is kept of an ongoing slowdown
-	minKeptSlowdown = int64(6e9)  // the least that is kept of any slowdown
-	keptOnset       = int64(2e9)  // the start of a slowdown, which is always kept to show when it began
-	slowdownEndGap  = mergeGap    // a slowdown is over after this long without a sign of it
-	minBaseline     = int64(5e9)  // the data needed before a diagnosis is possible
+	maxKeptSlowdown = int64(20e9) // the maximum length that is kept of an ongoing slowdown
+	minKeptSlowdown = int64(6e9)  // no slowdown is shortened to less than this
+	keptOnset       = int64(2e9)  // length of the start of a slowdown, which is always kept to show when it began
+	slowdownEndGap  = mergeGap    // a slowdown is over once it has not been observed for this long
+	minBaseline     = int64(5e9)  // the length of data that is needed before a diagnosis is possible
 )
 
 // Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
-// would otherwise become the new baseline: it cuts out parts of the slowdown and shifts older data forward.
+// would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
+// forward in time.
 type Recent struct {
 	o     *Observed
 	cache map[run.Series]*series
 	cuts  []removedInterval
 }
 
-// A removedInterval records that an interval was cut out. Data before the time at really happened length ns earlier.
+// A removedInterval records that length ns of data were removed from the buffer. Data with a timestamp before at really
+// happened length ns earlier.
 type removedInterval struct{ at, length int64 }
 
 // NewRecent returns an empty buffer.
@@ -89,7 +91,8 @@ func (r *Recent) allSeries() []*series {
 	return all
 }
 
-// Now diagnoses ongoing slowdowns and drops old data. ok is false until there is enough baseline.
+// Now diagnoses the slowdowns that are ongoing, and drops old data. ok is false until there is enough data for a
+// baseline.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 	if r.o.end-r.o.start < minBaseline {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
@@ -130,7 +133,7 @@ func (r *Recent) Summary(opt Options) run.Diagnosis {
 	return o.report(nil, o.examineWhole(all))
 }
 
-// originalTime converts a time in the buffer, which cuts may have shifted, back to the real time.
+// originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.
 func (r *Recent) originalTime(t int64) int64 {
 	for _, c := range r.cuts {
 		if t < c.at {
@@ -140,7 +143,7 @@ func (r *Recent) originalTime(t int64) int64 {
 	return t
 }
 
-// compact cuts the middle out of long slowdowns, and drops data that is too old.
+// compact removes the middle of long slowdowns, and drops data that is too old.
 func (r *Recent) compact(slow []*finding) {
 	o := r.o
 	baseline := o.end - o.start
@@ -148,7 +151,8 @@ func (r *Recent) compact(slow []*finding) {
 		baseline -= t.length()
 	}
 	done := o.start
-	for _, t := range slow { // a cut shifts only earlier data, so the times of later slowdowns stay valid
+	// removing an interval shifts only earlier data, so the times of later slowdowns stay valid
+	for _, t := range slow {
 		keep := minKeptSlowdown
 		if o.end-t.to <= slowdownEndGap {
 			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)

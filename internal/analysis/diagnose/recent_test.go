@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestLiveDiagnosisKeepsNamingLongSlowdown feeds a Recent one second at a time. The leader, n1, has a slow disk from 12
-// s to 200 s, which is much longer than the buffer holds.
+// The test adds data to a [Recent] one second at a time. The leader, n1, has a slow disk from second 12 to second 200,
+// which is much longer than the buffer holds.
 func TestLiveDiagnosisKeepsNamingLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))

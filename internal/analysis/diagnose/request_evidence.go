@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// suspectsFromRequests returns a suspect for each request cost that explains the finding, with supporting evidence from
-// the meters and the stacks.
+// suspectsFromRequests returns the causes that the traced requests show for a slowdown, with supporting evidence from
+// node metrics and stack samples.
 func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 	waits := f.now.waitsOver(f.before)
 	for _, c := range f.requests.mainCosts() {
@@ -35,14 +35,15 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 		for _, sig := range signals {
 			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, f.before), sig.Why))
 		}
-		// meter signals go first, because package causes reads a device's latency from the first signal
+		// The signals from node metrics go first, because package causes reads a device's latency from the first
+		// signal.
 		s.Signals = append(signals, s.Signals...)
 		out = append(out, s)
 	}
 	return out
 }
 
-// suspect builds the suspect for a cost, with its evidence and remedy.
+// buildSuspect returns the suspected cause to report for a cost, with its evidence and remedy.
 func (r *requestAnalysis) suspect(c siteCost) run.Suspect {
 	share := min(r.share(c), 1)
 	s := run.Suspect{
@@ -95,7 +96,8 @@ func (r *requestAnalysis) formatChange(before, now float64) string {
 	return formatNS(before) + " → " + formatNS(now)
 }
 
-// callEvidence describes the calls that lead to a cost, which may have become slower or more frequent.
+// callEvidence describes the calls that lead to the place where c was incurred. They may have become slower or more
+// frequent.
 func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 	from := c.node
 	to := c.peer
@@ -224,7 +226,8 @@ func (w measuredWait) String() string {
 
 const remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
 
-// remedyFor returns a remedy that is more specific than that of the culprit, or "".
+// remedyFor returns advice for the cost c that is more specific than the general advice for its cause, or "" if there
+// is none.
 func remedyFor(c siteCost) string {
 	w := c.waits[0]
 	switch why := rootWhy(w.RequestWait); {

@@ -30,7 +30,7 @@ func (r *Recent) AddRequests(samples []run.RequestSample) {
 	r.o.requests = append(r.o.requests, samples...)
 }
 
-// A traffic holds the requests and calls of all nodes in one span.
+// A clusterTraffic holds the traced requests and calls of all nodes in one span.
 type traffic struct {
 	span
 	codecShare map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
@@ -40,8 +40,9 @@ type traffic struct {
 
 // A nodeTraffic holds the requests that one node served and the calls that it made.
 type nodeTraffic struct {
-	traced  float64      // time during which new requests were traced, in ns
-	served  []run.Served // requests that began in the span, excluding streams
+	traced float64      // time during which new requests were traced, in ns
+	served []run.Served // requests that began in the span, excluding streams
+	// unfinished holds the requests that had no reply yet when a sample was taken.
 	open    []run.Served
 	streams map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
 	calls   map[run.Endpoint]run.Calls
@@ -70,8 +71,8 @@ func trafficIn(samples []run.RequestSample, s span) *traffic {
 	return t
 }
 
-// add adds the parts of a sample that began in s. Requests are counted at their start, like the clients' operations,
-// because those delayed by a stall end after the stall.
+// add adds the requests and calls of a sample that began in s. Requests are counted at their start, like the clients'
+// operations, because requests that are delayed by a stall end after the stall.
 func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 	began := func(ns, count int64) bool {
 		at := sample.T - sample.For/2 - ns/max(count, 1)
@@ -143,10 +144,11 @@ func endpointName(e run.Endpoint) string { return cmp.Or(e.Node, e.Addr) }
 
 func mean(ns, count int64) float64 { return safeDiv(float64(ns), float64(count)) }
 
-// Mean latencies, in ns, from which a wait inside a server may be a long poll that the client requested.
+// Mean latencies, in ns, at or above which a wait inside a server may be a long poll that the client requested.
 const (
-	minPollTime  = 200e6 // applies to a timeout, or to a request that an event loop has set aside
-	longPollTime = 900e6 // also applies to a sleep, or to a wait for a thread that was itself idle
+	minPollTime = 200e6 // threshold for a wait with a timeout, or for a request that an event loop has set aside
+	// threshold for other idle waits too, such as a sleep or a wait for a thread that was itself idle
+	longPollTime = 900e6
 )
 
 // looksLikeLongPoll reports whether requests look like long polls or blocking pops: they waited for an event and not
@@ -170,8 +172,8 @@ func looksLikeLongPoll(g run.Served) bool {
 	return 2*idle > g.NS
 }
 
-// rootWhy returns the reason for the wait of the thread that w waits behind, or w's own reason if there is no such
-// thread.
+// rootWaitReason returns the reason why the thread that blocks w is waiting, or w's own reason if no other thread
+// blocks it.
 func rootWhy(w run.RequestWait) string {
 	if w.Behind != "" {
 		return w.BehindWhy
@@ -180,7 +182,7 @@ func rootWhy(w run.RequestWait) string {
 }
 
 // dropLongPolls removes the long polls of the callers that also have long polls in reference, and returns how many it
-// removed. The same waits count as a slowdown if they are new.
+// removed. Long polls from other callers are new, so they are kept and count as a slowdown.
 func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
 	for name, n := range t.nodes {
 		usual := map[string]bool{}
@@ -196,8 +198,9 @@ func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
 	return dropped
 }
 
-// addHanging adds the unfinished requests whose wait is accepted by wanted, at the nodes where their time far exceeds
-// that of the finished requests. At other nodes, the finished requests already include most of that time.
+// addHangingRequests counts unfinished requests as served if wanted returns true for their wait. It does so only at
+// nodes where their time far exceeds that of the finished requests. At other nodes, the finished requests already
+// include most of that time.
 func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 	for _, n := range t.nodes {
 		var hanging []run.Served
@@ -249,7 +252,8 @@ func sumRequests(all []run.Served, wanted func(run.Served) bool) (t requestTotal
 
 func (t requestTotals) mean() float64 { return safeDiv(t.ns, t.count) }
 
-// ownTime returns the mean time that a request itself spends in the state that w waits behind.
+// meanBlockingWorkTime returns the mean time in ns that a request spends doing the kind of work that w is queued
+// behind.
 func (t requestTotals) ownTime(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {

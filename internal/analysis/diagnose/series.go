@@ -12,9 +12,11 @@ type series struct {
 	counter      bool
 	isProbeDelay bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
 	last         float64 // the latest raw value of a counter
-	resolution   int64   // minimum distance between kept samples in ns, enforced by replacing the latest; 0 keeps all
-	t            []int64
-	v            []float64
+	// resolution is the minimum distance between kept samples, in ns. If the last two samples are closer, the next one
+	// replaces the last. 0 keeps all samples.
+	resolution int64
+	t          []int64
+	v          []float64
 }
 
 // probeInterval is the interval between the probe packets that measure a link's delay, in ns.
@@ -70,8 +72,8 @@ func (s *series) at(t int64) (float64, bool) {
 	return s.v[i-1] + share*(s.v[i]-s.v[i-1]), true
 }
 
-// growth returns how much a counter grew between two times. If to is less than maxSampleGap after the last sample, the
-// last sample is used.
+// growth returns how much a counter grew between two times. If the end time is less than maxSampleGap after the last
+// sample, the last sample is used.
 func (s *series) growth(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false

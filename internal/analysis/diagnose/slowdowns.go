@@ -48,8 +48,8 @@ func (o *Observed) slowPeriods() (severe, moderate []span) {
 	return o.extendWhileMild(severe, mild), moderate
 }
 
-// fastestLevel returns the lowest median of the scan windows' mean latencies over any two seconds. It serves as the
-// baseline if a run was slow for most of its time.
+// lowestSustainedLatency returns the lowest median of the scan windows' mean latencies over any two seconds. It serves
+// as the baseline if a run was slow for most of its time.
 func fastestLevel(means []float64) float64 {
 	const n = int(2e9 / scanStep)
 	lowest := math.Inf(1)
@@ -111,8 +111,8 @@ func mergeAndDropShort(all []span, gap int64) (out []span) {
 	return slices.DeleteFunc(out, func(s span) bool { return s.length() < minEpisodeLength+2*scanStep })
 }
 
-// lateCountRadius is the number of scan windows on each side of a window over which late requests are counted, because
-// they are rare.
+// lateCountRadius is the number of scan windows on each side of a window over which very slow requests are counted.
+// They are too rare to count in a single window.
 const lateCountRadius = 4
 
 // lateThresholds returns the latencies above which a read and a write count as very late: three times the typical 95th
@@ -150,9 +150,9 @@ func (o *Observed) mildlySlowWindows(numWindows int) []bool {
 		for i, current := range typical {
 			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-driftWindows):min(numWindows, i+driftWindows)]),
 				math.IsNaN)
-			// below the median, because a fault may be active for most of the time
+			// Use a quantile below the median, because a fault may be active for most of the time.
 			usual := stats.UpperQuantile(near, 0.35)
-			// estimates the standard deviation, assuming a normal distribution
+			// Estimate the standard deviation from two quantiles, assuming a normal distribution.
 			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9
 			out[i] = out[i] || current-usual > max(math.Log(1+minImpact), 4*spread)
 		}

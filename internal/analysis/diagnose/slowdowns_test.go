@@ -15,12 +15,12 @@ func clientSpans(o *Observed) (out []span) {
 	return out
 }
 
-// TestSlowPeriodsFromClientLatency checks that a slowdown from 10 s to 16 s is found from the clients' latency alone.
+// The slowdown lasts from 10 s to 16 s, and no node metric changes.
 func TestSlowPeriodsFromClientLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		world syntheticRun
-		late  int // every late-th operation takes 60 ms longer; 0 for none
+		late  int // one in this many operations takes 60 ms longer; 0 for none
 		found bool
 	}{
 		{"nothing", syntheticRun{}, 0, false},

@@ -13,9 +13,11 @@ import (
 	"brownout/internal/run"
 )
 
-// A stageAccount holds the breakdown of an account's requests according to the target's trace records.
+// A stageAccount holds the mean time that requests spent in each processing stage, according to the store's own trace
+// records.
 type stageAccount struct {
 	trace.Path
+	// quorum holds, for each node, how often its acknowledgement completed a quorum.
 	quorum map[string]trace.Closed
 }
 
@@ -52,7 +54,7 @@ func stateOf(stage string) run.State {
 }
 
 // fullyTracedStates are the states whose time the trace stages cover completely. For other states the stages are a
-// lower bound, because a node notices only its longer stalls and does not record the cause of its queues.
+// lower bound, because a node detects only its longer stalls and does not record why requests queued.
 var fullyTracedStates = []run.State{run.InDisk, run.OnLink, run.OnDependent}
 
 // Limits on the use of trace records.
@@ -61,7 +63,8 @@ const (
 	minTraceSamples    = 20 // minimum number of traced requests for a breakdown, and of log entries for a quorum share
 )
 
-// addStages adds the trace records to the accounts of the worst slowdowns and of the whole run, in one pass.
+// addStages adds the time per request stage to the analyses of the worst slowdowns and of the whole run. It reads the
+// trace records only once.
 func (o *Observed) addStages(slow []*finding, whole *finding) {
 	if o.fsys == nil || o.blackbox || whole == nil {
 		return
@@ -104,7 +107,7 @@ func (a *timeAccount) stageRise(
 	if a.stages == nil || (base != nil && base.stages == nil) {
 		return 0, "", 0, false
 	}
-	// sum over all nodes, because a different node may lead or complete the quorum than in base
+	// Sum over all nodes, because the leader, or the node that completes the quorum, may differ from the baseline's.
 	rise := map[string]float64{}
 	for step, ns := range a.stages.Stages {
 		rise[step.Stage] += ns
@@ -127,11 +130,11 @@ func (a *timeAccount) stageRise(
 }
 
 // withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
-// delayed for another reason, so its time is capped according to the state's own meter.
+// delayed for another reason, so the stage's time is capped according to the wait that the node's metrics show.
 func (a *timeAccount) withStages(all []wait, base *timeAccount) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
-		// cap at twice the metered wait: the request's own, and that of the batch ahead
+		// Cap the time at twice the measured wait: once for the request itself, and once for the batch ahead of it.
 		ns = min(max(ns, 0), 2*w.direct/w.idleShare())
 		switch {
 		case !ok || !a.fitsInLatency(w.direct) || w.loadsHost:

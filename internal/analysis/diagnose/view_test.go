@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestViewExposesOnlyWhatAnOperatorCouldSee lists every file in the view, and tries to read every file of the run.
+// The test lists every file that is visible through [View], and tries to read every file of the run.
 func TestViewExposesOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{

@@ -8,28 +8,29 @@ import (
 	"brownout/internal/run"
 )
 
-// A wait is the time that a request spends in one state because of one node.
+// A stateWait is the time that a request spends in one state, such as waiting for the disk, because of one node.
 type wait struct {
 	state          run.State
 	node, peer     string
 	shared         bool    // whether all nodes have a similar wait
 	host           bool    // whether the wait is shared and the resource belongs to the host, not to each node
-	imposed        bool    // whether host noise can never cause the wait
-	loadsHost      bool    // whether the cause also loads the host's CPUs, as in [meter]
-	seenIndirectly bool    // whether the wait was seen by a meter that can rise as a side effect of another state
-	seenDirectly   bool    // whether the wait was seen by a meter that cannot rise as a side effect
+	imposed        bool    // whether the wait is of a kind that host noise never causes
+	loadsHost      bool    // whether the cause also loads the host's CPUs
+	seenIndirectly bool    // whether a metric that can rise as a side effect of another state showed the wait
+	seenDirectly   bool    // whether a metric that cannot rise as a side effect showed the wait
 	measured       bool    // whether ns comes from trace records
 	baseline       float64 // the wait in the baseline, in ns
 	direct         float64 // the wait as measured at the node, in ns
-	// the part of direct that delays requests; [timeAccount.allocate] adds the queueing that load allows
+	// ns is the part of rawWait that delays requests. [timeAccount.divideLatency] adds an estimate of the queueing that
+	// the utilization implies.
 	ns float64
-	// the measured share of the latency in ns, set by [timeAccount.allocate]; ns only ranks the waits, and part is
-	// reported
+	// reportedNS is the part of the latency that the report attributes to this wait. It is set by
+	// [timeAccount.divideLatency]. The ns field only ranks the waits.
 	part float64
 	load float64 // utilization of the resource, 0..1
 }
 
-// mayBeSideEffect reports whether w was seen only by meters that also rise when another state delays the node.
+// mayBeSideEffect reports whether w was shown only by metrics that also rise when another state delays the node.
 func (w wait) mayBeSideEffect() bool { return w.seenIndirectly && !w.seenDirectly }
 
 // isReclaim reports whether w is a significant stall on memory reclaim.
@@ -49,7 +50,7 @@ var nestedStates = []run.State{
 // nestedOverlap is the fraction of an outer state's wait that an inner state's timers are assumed to include.
 const nestedOverlap = 0.5
 
-// waitsOver returns how much longer a request waits in each state in a than in base, largest first and without
+// addedWaits returns how much longer a request waits in each state than it did in base, largest first and without
 // queueing. If base is nil, it returns the full waits.
 func (a *timeAccount) waitsOver(base *timeAccount) (out []wait) {
 	byState := map[run.State][]wait{}
@@ -78,7 +79,7 @@ func (a *timeAccount) waitsOver(base *timeAccount) (out []wait) {
 	return out
 }
 
-// nodeWaits returns one node's waits by state: the summed rise of its readings over base.
+// nodeWaits returns, for each state, how much longer one node's waits are than in base, summed over the state's meters.
 func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]wait {
 	out := map[run.State]wait{}
 	for i, r := range a.nodes[name].readings {
@@ -115,18 +116,19 @@ func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]wa
 	return out
 }
 
-// imposedStates are the states that host noise never causes.
+// noiseFreeStates are the states that host noise never causes.
 var imposedStates = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
 
-// noiseDrift is the fraction of its size by which the wait in any state outside imposedStates varies without a fault.
+// noiseDrift is the relative amount by which a wait varies without a fault, for states other than noiseFreeStates.
 const noiseDrift = 0.5
 
 // minCompetingCPUs is the rise in other processes' CPU use that counts as competition, in CPUs.
 const minCompetingCPUs = 0.2
 
-// criticalPathWait returns how much of a node's wait delays the clients. The replication protocol is unknown, so it
-// decides by latency: commits can have waited for a replica only if they took about as long as its wait. Otherwise the
-// next replica took its place, which costs no more than the baseline's latency.
+// criticalPathWait returns how much of a node's wait delays the clients, in ns. The replication protocol is unknown, so
+// the decision is based on latency: commits can have waited for a replica only if they took about as long as the
+// replica's wait. Otherwise the next replica completed the quorum instead, which costs no more than the baseline's
+// latency.
 func (a *timeAccount) criticalPathWait(w wait, base *timeAccount) float64 {
 	requestShare := a.nodes[w.node].requestShare
 	ns := requestShare * w.direct
@@ -146,10 +148,11 @@ func (a *timeAccount) criticalPathWait(w wait, base *timeAccount) float64 {
 	return ns
 }
 
-// replicaWeight ranks a replica's wait below an equal one of the leader, which every request needs.
+// replicaWeight is the factor that ranks a follower's wait below an equal wait of the leader, because every request
+// needs the leader.
 const replicaWeight = 0.6
 
-// similarWaitShare is the fraction of the largest wait from which another node's wait counts as similar.
+// similarWaitShare is the fraction of the largest wait at or above which another node's wait counts as similar.
 const similarWaitShare = 0.4
 
 // mergeAtOrigin merges the waits of one state on all nodes into one wait, at the node where it originates. Nodes share
@@ -170,7 +173,7 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 		}
 	}
 	if base == nil && origin.ns < needed.ns {
-		origin = needed // a slow node that no request waits for must not hide the others
+		origin = needed // a slow node that no request waits for must not hide the nodes that requests do wait for
 	}
 	origin.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, origin.state)
 	origin.host = origin.shared
@@ -196,10 +199,10 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 	return origin
 }
 
-// hostStates are the states whose resource the nodes of a host share.
+// hostStates are the states in which a node uses or waits for a resource that all nodes on a host share.
 var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 
-// confinedNode returns the node that may use fewer CPUs than another node, or than it could in base. It returns "" if
+// cpuLimitedNode returns the node that may use fewer CPUs than another node, or than it could in base. It returns "" if
 // there is none.
 func (a *timeAccount) confinedNode(base *timeAccount) (node string) {
 	maxCPUs := 0.0
@@ -225,8 +228,9 @@ func (a *timeAccount) confinedNode(base *timeAccount) (node string) {
 // minStallShare is the fraction of the time from which stalls count as significant.
 const minStallShare = 0.003
 
-// foldHostEffects adds the waits that all nodes share to a cause that loads the host, if there is one. Memory reclaim
-// saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods cost CPU time.
+// mergeHostEffects looks for a cause that loads the whole host, and merges into it the disk and run-queue waits that it
+// explains. Memory reclaim saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods
+// cost CPU time.
 func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	i := slices.IndexFunc(all, func(w wait) bool {
 		return w.isReclaim() || w.loadsHost || (w.state == run.Runnable && w.imposed && base != nil)
@@ -236,7 +240,7 @@ func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	}
 	cause := &all[i]
 	for k, w := range all {
-		// the host's fsync probe slowed down too
+		// Check whether the host's own fsync probe slowed down too.
 		probed := base != nil && base.hostFsync > 0 && a.hostFsync-base.hostFsync > w.direct/4
 		disk := w.state == run.InDisk && (w.shared || ((w.node == cause.node || probed) && cause.isReclaim()))
 		if disk || (w.state == run.Runnable && cause.loadsHost && !w.imposed) {
@@ -248,8 +252,8 @@ func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
-// foldSideEffects adds each wait that may be a side effect to the largest other wait, if that is at least a quarter of
-// its size. For example, threads queue for a lock whose holder waits, and a stalled node reads its replies late.
+// mergeSideEffects adds each wait that may be a side effect to the largest other wait, if that other wait is at least a
+// quarter as long. For example, threads queue for a lock whose holder waits, and a stalled node reads its replies late.
 func foldSideEffects(all []wait) (out []wait) {
 	cause := -1
 	for i, w := range all {
@@ -266,11 +270,12 @@ func foldSideEffects(all []wait) (out []wait) {
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
-// allocate sets each wait's part of total ns, and returns the time that is left unexplained.
+// divideLatency divides total ns of latency among the waits. It returns the waits with their parts set, and the time
+// that is left unexplained.
 //
 // Requests also queue for a free client, and that time is measured. It is added to a wait if the service time rose, if
-// the wait is on a link, or if its resource is busy. Otherwise it is attributed to the load. The queue inside a node is
-// not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
+// the wait is on a link, or if the wait's resource is busy. Otherwise it is attributed to the load. The queue inside a
+// node is not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
 func (a *timeAccount) allocate(waits []wait, total float64, base *timeAccount) (out []wait, unexplained float64) {
 	base = cmp.Or(base, a.reference)
 	out = slices.Clone(waits)
