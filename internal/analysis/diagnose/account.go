@@ -9,36 +9,36 @@ import (
 
 // A period is a time span of a run, together with the measurements of that span that are not specific to one node.
 type period struct {
-	o *Observed
+	observed *Observed
 	span
 	leader string
 
-	class int // class of the requests whose time is broken down: 0 for reads, 1 for writes
+	requestClass int // class of the requests whose time is broken down: 0 for reads, 1 for writes
 	// latency and serviceTime are the mean times of the requests in requestClass, in ns. latency runs from the
 	// scheduled start to the response, and serviceTime from the actual call to the response. Both are 0 if there were
 	// no requests.
-	latency, service float64
-	rate, classRate  float64 // requests per ns: of all classes, and of requestClass only
+	latency, serviceTime          float64
+	requestRate, classRequestRate float64 // requests per ns: of all classes, and of requestClass only
 
-	links                map[linkEnds]link
-	hostBusy, foreignCPU float64 // CPUs in use on the whole host, and by processes other than the nodes
+	links                          map[linkEnds]linkStats
+	hostBusyCPUs, otherProcessCPUs float64 // CPUs in use on the whole host, and by processes other than the nodes
 }
 
 // A timeAccount shows where requests spent their time in one period. It holds the reading of every [stateMeter] on
 // every node, and keeps no reference to the raw observations.
 type timeAccount struct {
 	period
-	names     []string
-	nodes     map[string]*nodeAccount
-	stages    *stageAccount // time per request stage, from the store's trace records; nil if there are none
-	hostFsync float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
+	nodeNames        []string
+	nodes            map[string]*nodeAccount
+	stages           *stageAccount // time per request stage, from the store's trace records; nil if there are none
+	hostFsyncLatency float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
 
 	// meanLatency and meanServiceTime are the means over all requests of the period, in ns. They are kept because
 	// accountPerSecond overwrites period.latency and period.serviceTime.
-	meanLatency, meanService float64
+	meanLatency, meanServiceTime float64
 
-	unswapped *timeAccount // the original account, if [timeAccount.withLeader] swapped two nodes in this one
-	reported  bool         // whether this account is shown in the report; set by [timeAccount.forDisplay]
+	beforeLeaderSwap *timeAccount // the original account, if [timeAccount.withLeader] swapped two nodes in this one
+	isForDisplay     bool         // whether this account is shown in the report; set by [timeAccount.forDisplay]
 	// reference is the baseline against which the service time, and the meters that need a baseline, are compared. It
 	// may be nil.
 	reference *timeAccount
@@ -47,11 +47,11 @@ type timeAccount struct {
 // A nodeAccount is the part of a [timeAccount] that describes one node.
 type nodeAccount struct {
 	role         string
-	requestShare float64   // fraction of the requests that need this particular node, and not just any majority
-	standby      bool      // whether the node is a replica with almost no client traffic
-	cpus         float64   // number of CPUs that the node may use
-	runnable     float64   // total run-queue wait, in thread-seconds per second
-	readings     []reading // one reading for each entry of stateMeters, in the same order
+	requestShare float64        // fraction of the requests that need this particular node, and not just any majority
+	isStandby    bool           // whether the node is a replica with almost no client traffic
+	allowedCPUs  float64        // number of CPUs that the node may use
+	runQueueWait float64        // total run-queue wait, in thread-seconds per second
+	readings     []meterReading // one reading for each entry of stateMeters, in the same order
 }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
@@ -61,47 +61,47 @@ const minRequestRate = 20e-9
 // readAccount measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
 // is the node that was the leader when s began.
 func (o *Observed) readAccount(s span, class int, leader string) *timeAccount {
-	a := &timeAccount{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
-	a.names = o.storeNodes()
+	a := &timeAccount{period: period{observed: o, span: s, requestClass: class, leader: leader}, nodes: map[string]*nodeAccount{}}
+	a.nodeNames = o.storeNodes()
 	a.readRequests()
 	a.meanLatency = a.latency
-	a.meanService = a.service
+	a.meanServiceTime = a.serviceTime
 	a.links = a.readLinks()
-	a.hostBusy, _ = o.nodes[host]["host.busy_ns"].rate(s.from, s.to)
-	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].valuesIn(s.from, s.to))
-	a.foreignCPU = a.hostBusy
+	a.hostBusyCPUs, _ = o.nodes[hostNode]["host.busy_ns"].rate(s.from, s.to)
+	a.hostFsyncLatency = median(o.nodes[hostNode]["host.fsync_ns"].valuesIn(s.from, s.to))
+	a.otherProcessCPUs = a.hostBusyCPUs
 	traffic := map[string]float64{}
 	all := 0.0
-	for _, name := range append(a.names, cache) {
-		w := window{&a.period, name}
-		a.foreignCPU = max(0, a.foreignCPU-w.cpu().busy)
-		if name != cache {
+	for _, name := range append(a.nodeNames, cacheNode) {
+		w := nodePeriod{&a.period, name}
+		a.otherProcessCPUs = max(0, a.otherProcessCPUs-w.cpuUsage().threadTime)
+		if name != cacheNode {
 			traffic[name], _ = w.series("tcp.client_received_bytes").growth(s.from, s.to)
 			all += traffic[name]
 		}
 	}
-	for _, name := range a.names {
-		w := window{&a.period, name}
-		n := &nodeAccount{role: o.role(name, s), readings: make([]reading, len(meters))}
-		n.cpus, _ = w.series("sched.cpus").mean(s.from, s.to)
-		queue, _ := w.runnable()
-		n.runnable = queue.busy
+	for _, name := range a.nodeNames {
+		w := nodePeriod{&a.period, name}
+		n := &nodeAccount{role: o.role(name, s), readings: make([]meterReading, len(stateMeters))}
+		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.from, s.to)
+		queue, _ := w.runQueueWait()
+		n.runQueueWait = queue.threadTime
 		switch {
 		case name == leader && n.role == roleFollower: // the node lost its leadership during the span
 			n.role = roleLeader
 			n.requestShare = 1
-		case name == leader || n.role == roleLeader || len(a.names) == 1 || (leader == "" && all == 0):
+		case name == leader || n.role == roleLeader || len(a.nodeNames) == 1 || (leader == "" && all == 0):
 			n.requestShare = 1
 		case traffic[name] > all/10:
 			n.requestShare = traffic[name] / all
 		}
-		for i, m := range meters {
+		for i, m := range stateMeters {
 			n.readings[i] = m.read(w)
 		}
 		a.nodes[name] = n
 	}
 	a.markStandbys(traffic, all)
-	a.o = nil
+	a.observed = nil
 	return a
 }
 
@@ -109,9 +109,9 @@ func (o *Observed) readAccount(s span, class int, leader string) *timeAccount {
 // clients.
 func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
 	replica := func(name string) bool { return a.nodes[name].role == roleFollower || a.nodes[name].role == roleLeader }
-	direct := slices.ContainsFunc(a.names, func(name string) bool { return replica(name) && traffic[name] > all/2 })
-	for _, name := range a.names {
-		a.nodes[name].standby = direct && replica(name) && traffic[name] < all/10
+	direct := slices.ContainsFunc(a.nodeNames, func(name string) bool { return replica(name) && traffic[name] > all/2 })
+	for _, name := range a.nodeNames {
+		a.nodes[name].isStandby = direct && replica(name) && traffic[name] < all/10
 	}
 }
 
@@ -130,7 +130,7 @@ func (o *Observed) accountPerSecond(s span, class int, leader string, statistic 
 	}
 	all := func(of func(*timeAccount) (float64, bool)) []float64 { return collectValues(parts, of) }
 	a.latency = statistic(all(func(p *timeAccount) (float64, bool) { return p.latency, p.latency > 0 }))
-	a.service = statistic(all(func(p *timeAccount) (float64, bool) { return p.service, p.latency > 0 }))
+	a.serviceTime = statistic(all(func(p *timeAccount) (float64, bool) { return p.serviceTime, p.latency > 0 }))
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
@@ -138,20 +138,20 @@ func (o *Observed) accountPerSecond(s span, class int, leader string, statistic 
 			if !r.known {
 				*r = parts[n/2].reading(name, i)
 			}
-			if r.sampled || (meters[i].state == run.OnLink && meters[i].unit != "ns") {
+			if r.sampled || (stateMeters[i].state == run.OnLink && stateMeters[i].unit != "ns") {
 				continue // one second has too few samples for this meter
 			}
 			var waits, loads, latencies []float64
 			for _, p := range parts {
 				if x := p.reading(name, i); x.known {
 					waits = append(waits, x.wait)
-					loads = append(loads, x.load)
+					loads = append(loads, x.utilization)
 					latencies = append(latencies, x.value)
 				}
 			}
 			r.wait = statistic(waits)
-			r.load = max(r.load, median(loads))
-			if meters[i].unit == "ns" {
+			r.utilization = max(r.utilization, median(loads))
+			if stateMeters[i].unit == "ns" {
 				// Take the larger value, so that neither the edges of the period dilute the latency nor a long backlog
 				// hides it.
 				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
@@ -170,11 +170,11 @@ func (a *timeAccount) withLeader(leader string) *timeAccount {
 	}
 	out := *a
 	out.leader = leader
-	out.unswapped = a
+	out.beforeLeaderSwap = a
 	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]
-		n.cpus = a.nodes[name].cpus // the CPU allocation belongs to the node, not to the role
+		n.allowedCPUs = a.nodes[name].allowedCPUs // the CPU allocation belongs to the node, not to the role
 		out.nodes[name] = &n
 	}
 	exchange(leader, a.leader)
@@ -198,31 +198,31 @@ func collectValues(all []*timeAccount, get func(*timeAccount) (float64, bool)) (
 // readRequests sets the period's latencies and request rates. Without a history, the TCP segments sent to clients count
 // as requests.
 func (p *period) readRequests() {
-	ops := p.o.opsDue(p.span)
+	ops := p.observed.opsDue(p.span)
 	n := 0.0
 	for _, op := range ops {
-		if op.class() == p.class {
-			n, p.latency, p.service = n+1, p.latency+float64(op.latency()), p.service+op.service()
+		if op.class() == p.requestClass {
+			n, p.latency, p.serviceTime = n+1, p.latency+float64(op.latency()), p.serviceTime+op.serviceTime()
 		}
 	}
 	p.latency = p.latency / max(n, 1)
-	p.service = p.service / max(n, 1)
-	p.rate, p.classRate = float64(len(ops))/float64(p.length()), n/float64(p.length())
-	if len(p.o.ops) == 0 {
-		for _, n := range p.o.nodes {
+	p.serviceTime = p.serviceTime / max(n, 1)
+	p.requestRate, p.classRequestRate = float64(len(ops))/float64(p.length()), n/float64(p.length())
+	if len(p.observed.ops) == 0 {
+		for _, n := range p.observed.nodes {
 			responses, _ := n["tcp.client_segments"].rate(p.from, p.to)
-			p.rate = max(p.rate, responses)
+			p.requestRate = max(p.requestRate, responses)
 		}
-		p.classRate = p.rate
+		p.classRequestRate = p.requestRate
 	}
-	p.rate = max(p.rate, minRequestRate)
-	p.classRate = max(p.classRate, minRequestRate)
+	p.requestRate = max(p.requestRate, minRequestRate)
+	p.classRequestRate = max(p.classRequestRate, minRequestRate)
 }
 
 // reading returns the reading of stateMeters[i] at a node. The receiver may be nil.
-func (a *timeAccount) reading(node string, i int) reading {
+func (a *timeAccount) reading(node string, i int) meterReading {
 	if a == nil || a.nodes[node] == nil {
-		return reading{}
+		return meterReading{}
 	}
 	return a.nodes[node].readings[i]
 }

@@ -10,26 +10,26 @@ import (
 // A serverLoad holds the totals of all requests at one node, in a period and in its baseline. The totals show whether a
 // queue results from slower work ahead of it, or is itself the cause of a slowdown.
 type server struct {
-	now, before requestTotals
-	demandRatio float64 // factor by which the request rate rose; 0 without a baseline
-	gcHeavy     bool    // whether garbage collector threads used over a third of the node's CPU time
+	now, before      requestTotals
+	requestRateRatio float64 // factor by which the request rate rose; 0 without a baseline
+	gcHeavy          bool    // whether garbage collector threads used over a third of the node's CPU time
 }
 
 // growthThreshold is the factor by which a time or a rate must rise to count as changed.
 const growthThreshold = 1.5
 
 // blockingWorkSlowed reports whether the work that w is queued behind takes longer per request than in the baseline.
-func (s server) workSlowed(w run.RequestWait) bool {
-	return s.before.count > 0 && s.now.ownTime(w) > growthThreshold*s.before.ownTime(w)
+func (s server) blockingWorkSlowed(w run.RequestWait) bool {
+	return s.before.count > 0 && s.now.meanBlockingWorkTime(w) > growthThreshold*s.before.meanBlockingWorkTime(w)
 }
 
 // blockingWorkUnchanged reports whether the work that w is queued behind was already a significant part of a request in
 // the baseline, and has not become slower since.
-func (s server) workUnchanged(w run.RequestWait) bool {
-	return s.before.ownTime(w) > minShare*s.before.mean() && !s.workSlowed(w)
+func (s server) blockingWorkUnchanged(w run.RequestWait) bool {
+	return s.before.meanBlockingWorkTime(w) > minShare*s.before.meanLatency() && !s.blockingWorkSlowed(w)
 }
 
-// stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
+// stateOfStage returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
 // time must be broken down further at the peer that was called.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
@@ -43,9 +43,9 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return s.blockedState(w, root)
 	case w.State != run.StateUnread && w.State != run.StateQueued:
 		return root
-	case root == run.OnCPU && s.demandRatio > 2*growthThreshold && !s.workSlowed(w):
+	case root == run.OnCPU && s.requestRateRatio > 2*growthThreshold && !s.blockingWorkSlowed(w):
 		return run.Queued
-	case (root == run.OnDependent || root == run.Asleep) && s.workUnchanged(w) && w.State == run.StateUnread:
+	case (root == run.OnDependent || root == run.Asleep) && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
 		return run.Queued
 	case w.State == run.StateUnread && w.BehindWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
@@ -63,11 +63,11 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 		return root
 	case root == run.OnCPU && w.In == "futex" && hasAnyPrefix(w.By, interpreterPrefixes):
 		return root
-	case root == run.InDisk && (w.BehindWhy == run.WhySync || s.workSlowed(w) || w.Why == run.WhyThread):
+	case root == run.InDisk && (w.BehindWhy == run.WhySync || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
 		return root
-	case root == run.OnDependent && (s.workSlowed(w) || w.Why == run.WhyThread || w.BehindWhy == run.WhyRelayed):
+	case root == run.OnDependent && (s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.BehindWhy == run.WhyRelayed):
 		return root
-	case root == run.OnLink && s.workSlowed(w):
+	case root == run.OnLink && s.blockingWorkSlowed(w):
 		return root
 	}
 	return run.OnLocks
@@ -75,7 +75,7 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 
 // rootState returns the state of the last thread in a chain of threads that wait for each other.
 func rootState(w run.RequestWait) run.State {
-	why := rootWhy(w)
+	why := rootWaitReason(w)
 	switch w.Root() {
 	case run.StateCPU:
 		return run.OnCPU

@@ -12,27 +12,27 @@ import (
 
 // breakdown divides the mean latency of a request among the measured waits. If the clients' latency is unknown because
 // there is no history, total is the sum of the waits.
-func (a *timeAccount) breakdown() (waits []wait, unexplained, total float64) {
-	waits = a.waitsOver(nil)
+func (a *timeAccount) breakdown() (waits []stateWait, unexplained, total float64) {
+	waits = a.addedWaits(nil)
 	total = a.latency
 	if total == 0 {
 		for _, w := range waits {
 			total += w.ns
 		}
 	}
-	waits, unexplained = a.allocate(waits, total, nil)
+	waits, unexplained = a.divideLatency(waits, total, nil)
 	return waits, unexplained, total
 }
 
 // forDisplay returns a copy of the account for the report, which uses the mean latency of the account's own requests
 // and the account's own readings. reference, which may be nil, is only compared against: none of its times appears in
 // the result.
-func (a *timeAccount) asMeasured(reference *timeAccount) *timeAccount {
-	own := *cmp.Or(a.unswapped, a)
+func (a *timeAccount) forDisplay(reference *timeAccount) *timeAccount {
+	own := *cmp.Or(a.beforeLeaderSwap, a)
 	own.stages = a.stages
 	own.latency = a.meanLatency
-	own.service = a.meanService
-	own.reported = true
+	own.serviceTime = a.meanServiceTime
+	own.isForDisplay = true
 	if reference != a {
 		own.reference = reference
 	}
@@ -41,46 +41,46 @@ func (a *timeAccount) asMeasured(reference *timeAccount) *timeAccount {
 
 // rankBottlenecks orders the candidates for the bottleneck by their wait in the baseline plus their increase. The times
 // are estimates for ranking only, and are not reported.
-func (f *finding) rankBottlenecks() (waits []wait, unexplained, total float64) {
+func (f *finding) rankBottlenecks() (waits []stateWait, unexplained, total float64) {
 	if f.before == nil || f.addedLatency() == 0 {
 		return f.now.breakdown()
 	}
 	waits, unexplained, total = f.divideAddedLatency()
 	usual, rest, latency := f.before.breakdown()
 	for _, w := range usual {
-		if i := slices.IndexFunc(waits, func(x wait) bool { return x.cause() == w.cause() }); i >= 0 {
+		if i := slices.IndexFunc(waits, func(x stateWait) bool { return x.cause() == w.cause() }); i >= 0 {
 			waits[i].ns += w.ns
-			waits[i].part += w.part
+			waits[i].reportedNS += w.reportedNS
 		} else {
 			waits = append(waits, w)
 		}
 	}
-	slices.SortStableFunc(waits, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	slices.SortStableFunc(waits, func(a, b stateWait) int { return cmp.Compare(b.ns, a.ns) })
 	return waits, unexplained + rest, total + latency
 }
 
 // bottleneck returns the largest part of a request's time in the period that f covers. isWholeRun is true if that
 // period is the whole run.
-func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
+func (o *Observed) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 	waits, unexplained, total := f.rankBottlenecks()
 	risen, _ := f.mainWaits()
 	var suspects []run.Suspect
 	for i, w := range waits {
 		base := f.before
-		if !slices.ContainsFunc(risen, func(x wait) bool { return x.cause() == w.cause() }) {
+		if !slices.ContainsFunc(risen, func(x stateWait) bool { return x.cause() == w.cause() }) {
 			base = nil
 		}
 		if (i == 0 && (base != nil || w.ns >= minShare*total)) ||
 			(len(suspects) > 0 && w.ns >= minShare*total) {
-			suspects = append(suspects, f.suspect(w, base, total, false))
+			suspects = append(suspects, f.buildSuspect(w, base, total, false))
 		}
 	}
-	if f.byRequests() {
+	if f.usesTracedRequests() {
 		suspects = f.suspectsFromRequests()
 	}
 	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
 	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.At(f.from), quantity.At(f.to))
-	if whole {
+	if isWholeRun {
 		b.Window = run.WholeRun
 		when = "over " + quantity.Time(f.length())
 	}
@@ -93,10 +93,10 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		b.Share = unexplained / max(total, 1)
 		b.Evidence = []string{}
 		for _, w := range waits[:min(len(waits), 3)] {
-			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.part/total))
+			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, formatPercent(w.reportedNS/total))
 			b.Evidence = append(b.Evidence, part)
 		}
-		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", percent(minShare), when)
+		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", formatPercent(minShare), when)
 		return b
 	}
 	s := suspects[0]
@@ -112,40 +112,40 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		b.Share = *s.Share
 	}
 	of := "a request's estimated time"
-	parts, _, mean := f.now.asMeasured(f.before).breakdown()
-	if r := f.requests; f.byRequests() && s.Culprit == culpritOf(r.mainCosts()[0].state) {
+	parts, _, mean := f.now.forDisplay(f.before).breakdown()
+	if r := f.requests; f.usesTracedRequests() && s.Culprit == culpritOf(r.mainCosts()[0].state) {
 		b.Share = r.mainCosts()[0].ns / r.latency[0]
 		of = fmt.Sprintf("the %s that a round trip took", formatNS(r.latency[0]))
 	} else if len(waits) > 0 && s.Culprit == culpritByState[waits[0].state] && f.now.latency > 0 {
-		if i := slices.IndexFunc(parts, func(w wait) bool { return w.state == waits[0].state }); i >= 0 {
-			b.Share = parts[i].part / mean
-			of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(mean)), o.className(f.now.class))
+		if i := slices.IndexFunc(parts, func(w stateWait) bool { return w.state == waits[0].state }); i >= 0 {
+			b.Share = parts[i].reportedNS / mean
+			of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(mean)), o.className(f.now.requestClass))
 		}
 	}
-	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", describeSuspect(s), headline(s), percent(b.Share), of, when)
+	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", describeSuspect(s), firstEvidence(s), formatPercent(b.Share), of, when)
 	return b
 }
 
-func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
 // exportAccounts returns, in the report's format, the time breakdown of f's period, followed by the breakdown of its
 // baseline if it has one.
-func (o *Observed) exportAccounts(f *finding, whole bool) (out []run.Account) {
+func (o *Observed) exportAccounts(f *finding, isWholeRun bool) (out []run.Account) {
 	for i, a := range []*timeAccount{f.now, f.before} {
 		if a == nil {
 			break
 		}
-		a = a.asMeasured(f.before)
+		a = a.forDisplay(f.before)
 		x := a.export()
 		x.Window = []run.Window{run.SlowdownWindow, run.BaselineWindow}[i]
-		if whole {
+		if isWholeRun {
 			x.Window = run.WholeRun
 		}
 		if a.latency > 0 {
-			x.Of = o.className(a.class)
+			x.Of = o.className(a.requestClass)
 			x.Latency = a.latency
-			x.Offered = f.offered[i]
-			x.Served = f.served[i]
+			x.Offered = f.offeredRate[i]
+			x.Served = f.servedRate[i]
 		}
 		x.Source = run.FromKernel
 		x.Parts = a.exportParts(a.breakdown())
@@ -159,17 +159,17 @@ func (o *Observed) exportAccounts(f *finding, whole bool) (out []run.Account) {
 
 // exportParts converts a breakdown into the parts of a report, largest first. It splits the unexplained time into
 // client queueing and the rest.
-func (a *timeAccount) exportParts(waits []wait, unexplained, total float64) (out []run.Part) {
+func (a *timeAccount) exportParts(waits []stateWait, unexplained, total float64) (out []run.Part) {
 	queued := 0.0 // time spent waiting for a free client
 	if a.latency > 0 {
-		queued = unexplained * (1 - a.service/a.latency)
+		queued = unexplained * (1 - a.serviceTime/a.latency)
 	}
-	waits = append(waits, wait{state: run.Queued, part: queued},
-		wait{state: run.Unexplained, part: unexplained - queued})
-	waits = slices.DeleteFunc(waits, func(w wait) bool { return w.part <= total/1e4 })
-	slices.SortStableFunc(waits, func(a, b wait) int { return cmp.Compare(b.part, a.part) })
+	waits = append(waits, stateWait{state: run.Queued, reportedNS: queued},
+		stateWait{state: run.Unexplained, reportedNS: unexplained - queued})
+	waits = slices.DeleteFunc(waits, func(w stateWait) bool { return w.reportedNS <= total/1e4 })
+	slices.SortStableFunc(waits, func(a, b stateWait) int { return cmp.Compare(b.reportedNS, a.reportedNS) })
 	for _, w := range waits {
-		out = append(out, run.Part{State: w.state, Node: w.node, Peer: w.peer, NS: w.part, Share: w.part / total})
+		out = append(out, run.Part{State: w.state, Node: w.node, Peer: w.peer, NS: w.reportedNS, Share: w.reportedNS / total})
 	}
 	return out
 }
@@ -180,26 +180,26 @@ const saturatedUtilization = 0.8
 // export converts the account's nodes and links into a [run.Account].
 func (a *timeAccount) export() run.Account {
 	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
-	for _, name := range a.names {
+	for _, name := range a.nodeNames {
 		n := a.nodes[name]
 		x := run.NodeAccount{Node: name, Role: n.role, Time: map[run.State]float64{}}
 		for i, r := range n.readings {
-			m := &meters[i]
-			if !r.known || m.relative {
+			m := &stateMeters[i]
+			if !r.known || m.needsBaseline {
 				continue
 			}
 			if m.state != run.OnLink && m.state != run.OnDependent {
-				x.Time[m.state] += r.busy
+				x.Time[m.state] += r.threadTime
 			}
 			// GC and serialization are not resources that can be saturated: their utilization is that of the CPUs.
 			ownLimit := m.state != run.InGC && m.state != run.InCodec
-			if c := culpritByState[m.state]; r.load >= saturatedUtilization && ownLimit &&
+			if c := culpritByState[m.state]; r.utilization >= saturatedUtilization && ownLimit &&
 				!slices.Contains(x.Saturated, c) {
 				x.Saturated = append(x.Saturated, c)
 			}
 		}
 		if _, ok := x.Time[run.Runnable]; ok {
-			x.Time[run.Runnable] = n.runnable
+			x.Time[run.Runnable] = n.runQueueWait
 		}
 		out.Nodes = append(out.Nodes, x)
 	}
@@ -210,7 +210,7 @@ func (a *timeAccount) export() run.Account {
 			k = linkEnds{k[1], k[0]}
 		}
 		out.Links = append(out.Links, run.LinkAccount{
-			Node: k[0], Peer: k[1], Delay: l.delay, Queue: l.queue, Loss: l.lost / max(l.sent, 1),
+			Node: k[0], Peer: k[1], Delay: l.baseRTT, Queue: l.queueDelay, Loss: l.probesLost / max(l.probesSent, 1),
 		})
 	}
 	return out

@@ -10,15 +10,15 @@ import (
 )
 
 func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
-	far := map[string]float64{"n1 link.to_n2_ns": 4e7, "n1 link.to_n3_ns": 4e7}
-	rare := map[string]float64{"n1 device.fsync_ns": 5e7, "n1 device.fsync_count": 1}
+	distantPeers := map[string]float64{"n1 link.to_n2_ns": 4e7, "n1 link.to_n3_ns": 4e7}
+	rareSlowFsync := map[string]float64{"n1 device.fsync_ns": 5e7, "n1 device.fsync_count": 1}
 	for _, tt := range []struct {
 		name          string
 		world         syntheticRun
 		culprit, node string
 	}{
-		{"distant peers", syntheticRun{faultGauges: far, writeDelay: 60e6}, run.CulpritNetwork, "n1"},
-		{"a slow disk", syntheticRun{faultRates: slowDisk, writeDelay: 20e6}, run.CulpritDisk, "n1"},
+		{"distant peers", syntheticRun{faultGauges: distantPeers, writeDelay: 60e6}, run.CulpritNetwork, "n1"},
+		{"a slow disk", syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}, run.CulpritDisk, "n1"},
 		{
 			"a quota",
 			syntheticRun{faultRates: map[string]float64{"n1 cgroup.throttled_ns": 7e8, "n1 cgroup.throttled": 10}, writeDelay: 40e6},
@@ -26,13 +26,13 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 		},
 		{
 			"a distant replica that no commit waits for",
-			syntheticRun{faultRates: slowDisk, faultGauges: map[string]float64{"n1 link.to_n3_ns": 2e8}, writeDelay: 20e6},
+			syntheticRun{faultRates: slowDiskRates, faultGauges: map[string]float64{"n1 link.to_n3_ns": 2e8}, writeDelay: 20e6},
 			run.CulpritDisk, "n1",
 		},
-		{"a slow fsync once a second", syntheticRun{faultRates: rare, faultGauges: far, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
+		{"a slow fsync once a second", syntheticRun{faultRates: rareSlowFsync, faultGauges: distantPeers, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
 		{"nothing that is measured", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
 	} {
-		d := tt.world.observed().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
+		d := tt.world.observations().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
 		b := d.Bottleneck
 		if d.Answer != run.None || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
 			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
@@ -49,7 +49,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 }
 
 func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
-	d := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed().Diagnose(Options{})
+	d := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().Diagnose(Options{})
 	b := d.Bottleneck
 	if b.Culprit != run.CulpritDisk || b.Role != roleLeader || b.Window != run.SlowdownWindow || b.NoBaseline ||
 		b.Start != d.Slow[0].Start || b.Remedy == "" {
@@ -63,8 +63,8 @@ func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
 	}
 }
 
-func TestSlowdownAndBaselineBreakdownsUseTheirOwnWindows(t *testing.T) {
-	o := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed()
+func TestSlowdownAndBaselineLatencyAreBrokenDownSeparately(t *testing.T) {
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations()
 	d := o.Diagnose(Options{})
 	for _, a := range d.Accounts {
 		sum := 0.0
@@ -88,7 +88,7 @@ func TestSlowdownAndBaselineBreakdownsUseTheirOwnWindows(t *testing.T) {
 	}
 }
 
-func TestSummaryNeedsNoHistory(t *testing.T) {
+func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
 	for culprit, perSecond := range map[string]map[run.Series]float64{
 		run.CulpritThrottling: {{Source: run.CgroupSource, Name: run.CgroupThrottledTime}: 8e8},
 		run.CulpritDisk: {
@@ -117,7 +117,7 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 
 // A request's network stage counts only up to a multiple of the measured link delay, because the stage also includes
 // the wait for a receiver that reads late.
-func TestStageTimeIsCappedByItsMeter(t *testing.T) {
+func TestTracedNetworkTimeIsCappedByMeasuredLinkDelay(t *testing.T) {
 	a := &timeAccount{
 		period: period{latency: 30e6},
 		stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
@@ -125,15 +125,15 @@ func TestStageTimeIsCappedByItsMeter(t *testing.T) {
 			{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
 		}}},
 	}
-	got := a.withStages([]wait{{state: run.OnLink, direct: 1e5, ns: 1e5}, {state: run.InDisk, direct: 4e6, ns: 4e6}},
+	got := a.withStages([]stateWait{{state: run.OnLink, rawWait: 1e5, ns: 1e5}, {state: run.InDisk, rawWait: 4e6, ns: 4e6}},
 		nil)
 	if got[0].ns != 2e5 || got[1].ns != 7e6 {
 		t.Errorf("%+v, want 0.2ms for the link and 7ms for the disk", got)
 	}
 }
 
-func TestTypicalStallLengthJoinsConsecutiveSamples(t *testing.T) {
-	s, sum := &series{counter: true}, 0.0
+func TestStallSpanningSeveralSamplesCountsAsOneStall(t *testing.T) {
+	s, sum := &series{isCounter: true}, 0.0
 	for i, ms := range []float64{0, 0, 100, 100, 100, 0, 0} {
 		sum += ms * 1e6
 		s.add(int64(i)*1e8, sum)
@@ -144,7 +144,7 @@ func TestTypicalStallLengthJoinsConsecutiveSamples(t *testing.T) {
 }
 
 func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
-	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observed().Diagnose(Options{})
+	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observations().Diagnose(Options{})
 	if d.Answer != run.Hidden || d.Bottleneck.Culprit == run.CulpritNetwork {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
 	}

@@ -12,17 +12,17 @@ import (
 const maxCallees = 16
 
 // baselineTraffic returns the traffic of the baseline, or nil if there is no baseline.
-func (r *requestAnalysis) baselineTraffic() *traffic {
+func (r *requestAnalysis) baselineTraffic() *clusterTraffic {
 	if r.before == nil {
 		return nil
 	}
-	return r.before.traffic
+	return r.before.clusterTraffic
 }
 
 // callGraph returns the part of the call graph that is reachable from the clients.
 func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 	g := &run.CallGraph{Start: r.now.from, End: r.now.to, NoBaseline: r.before == nil}
-	g.Nodes = []run.CallNode{{Name: client}}
+	g.Nodes = []run.CallNode{{Name: clientEnd}}
 	for i := 0; i < len(g.Nodes); i++ {
 		from := g.Nodes[i]
 		edges := r.calleeEdges(from.Name)
@@ -37,10 +37,10 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 		}
 	}
 	for _, c := range r.costs {
-		ends := endsOf(c.node, c.peer)
-		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return endsOf(e.From, e.To) == ends })
+		ends := newLinkEnds(c.node, c.peer)
+		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return newLinkEnds(e.From, e.To) == ends })
 		if i >= 0 && c.state == run.OnLink {
-			g.Edges[i].Added += max(c.added(), 0)
+			g.Edges[i].Added += max(c.increase(), 0)
 		}
 	}
 	return g
@@ -49,10 +49,10 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 // graphNode returns the call graph's entry for a node, with the latency that the node itself added.
 func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 	s, observed := r.now.servers[name]
-	n := run.CallNode{Name: name, Depth: depth, Observed: observed, Latency: s.now.mean(), Before: s.before.mean()}
+	n := run.CallNode{Name: name, Depth: depth, Observed: observed, Latency: s.now.meanLatency(), Before: s.before.meanLatency()}
 	for _, c := range r.costs {
-		if c.state != run.OnLink && cmp.Or(c.peer, c.node) == name && c.added() > 0 {
-			n.Added += c.added()
+		if c.state != run.OnLink && cmp.Or(c.peer, c.node) == name && c.increase() > 0 {
+			n.Added += c.increase()
 			n.State = cmp.Or(n.State, c.state)
 		}
 	}
@@ -68,12 +68,12 @@ func (r *requestAnalysis) clientEdges(selects requestSelector) (out []run.CallEd
 		if now.count == 0 {
 			continue
 		}
-		ends := endsOf(name, client)
+		ends := newLinkEnds(name, clientEnd)
 		e := run.CallEdge{
-			From: client, To: name, PerS: 1e9 * now.count / n.traced, Latency: now.mean() + r.now.links[ends].rtt(),
+			From: clientEnd, To: name, PerS: 1e9 * now.count / n.tracedNS, Latency: now.meanLatency() + r.now.links[ends].rtt(),
 		}
 		if r.before != nil {
-			e.Before = sumRequests(r.before.node(name).served, wanted).mean() + r.before.links[ends].rtt()
+			e.Before = sumRequests(r.before.node(name).served, wanted).meanLatency() + r.before.links[ends].rtt()
 		}
 		out = append(out, e)
 	}
@@ -101,7 +101,7 @@ func (r *requestAnalysis) calleeEdges(name string) (out []run.CallEdge) {
 		now := n.callsTo(peer)
 		before := r.baselineTraffic().node(name).callsTo(peer)
 		out = append(out, run.CallEdge{
-			From: name, To: peer, PerS: 1e9 * float64(now.Count) / n.traced,
+			From: name, To: peer, PerS: 1e9 * float64(now.Count) / n.tracedNS,
 			Latency: mean(now.NS, now.Count), Before: mean(before.NS, before.Count),
 		})
 	}

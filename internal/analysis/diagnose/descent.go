@@ -18,11 +18,11 @@ type costSite struct {
 // A siteCost is the mean time that a client's request spends at one site.
 type siteCost struct {
 	costSite
-	ns, before float64
+	ns, baselineNS float64
 	// the part of ns whose state is a guess, because no thread was known to be handling the request
-	inferred float64
-	waits    []measuredWait // the individual waits that the kernel measured
-	path     []string       // the call path from the clients to this node
+	inferredNS float64
+	waits      []measuredWait // the individual waits that the kernel measured
+	callPath   []string       // the call path from the clients to this node
 }
 
 // A measuredWait is one of the waits that make up a [siteCost].
@@ -33,29 +33,29 @@ type measuredWait struct {
 }
 
 // increase returns how much longer a request spends at the site than in the baseline, in ns.
-func (c siteCost) added() float64 { return c.ns - c.before }
+func (c siteCost) increase() float64 { return c.ns - c.baselineNS }
 
 // A callGraphWalk follows the clients' requests down the call graph and divides their time among the nodes, links and
 // states in which it was spent.
 type callGraphWalk struct {
-	*traffic
-	servers map[string]server
-	costs   map[costSite]*siteCost
-	rate    float64 // client requests per ns
+	*clusterTraffic
+	servers     map[string]server
+	costs       map[costSite]*siteCost
+	requestRate float64 // client requests per ns
 	// requestCount is the number of client requests that the walk covers.
-	count   float64
-	latency float64 // sum of all costs, in ns
+	requestCount float64
+	latency      float64 // sum of all costs, in ns
 }
 
 // serverLoads returns the request totals of each node, now and in the baseline. before may be nil.
-func serverLoads(now, before *traffic) map[string]server {
+func serverLoads(now, before *clusterTraffic) map[string]server {
 	out := map[string]server{}
 	for name, n := range now.nodes {
 		was := before.node(name)
 		s := server{now: sumRequests(n.served, anyRequest), before: sumRequests(was.served, anyRequest)}
-		s.demandRatio = safeDiv(s.now.count/n.traced, safeDiv(s.before.count, was.traced))
+		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
 		var all, gc float64
-		for thread, ns := range n.cpu {
+		for thread, ns := range n.cpuByThread {
 			all += ns
 			gc += ns * float64(btoi(hasAnyPrefix(thread, gcThreadPrefixes)))
 		}
@@ -80,23 +80,23 @@ func codecShares(a run.Account) map[string]float64 {
 // A requestSelector reports whether a group of requests served by a node came from the clients.
 type requestSelector func(node string, g run.Served) bool
 
-func fromClients(_ string, g run.Served) bool { return g.Caller.Node == client }
+func isFromClient(_ string, g run.Served) bool { return g.Caller.Node == clientEnd }
 
-// walk follows the selected requests down the call graph and returns their costs.
-func (t *traffic) walk(servers map[string]server, selects requestSelector) *callGraphWalk {
-	d := &callGraphWalk{traffic: t, servers: servers, costs: map[costSite]*siteCost{}}
+// walkCallGraph follows the selected requests down the call graph and returns their costs.
+func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects requestSelector) *callGraphWalk {
+	d := &callGraphWalk{clusterTraffic: t, servers: servers, costs: map[costSite]*siteCost{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
 	first := map[string]requestTotals{}
 	for _, name := range names {
 		first[name] = sumRequests(t.nodes[name].served, func(g run.Served) bool { return selects(name, g) })
-		d.count += first[name].count
-		d.rate += first[name].count / t.nodes[name].traced
+		d.requestCount += first[name].count
+		d.requestRate += first[name].count / t.nodes[name].tracedNS
 	}
 	for _, name := range names {
 		if n := first[name].count; n > 0 {
-			path := []string{client, name}
-			d.visit(path, first[name], 1/d.count)
-			d.charge(path, run.OnLink, client, measuredWait{ns: t.links[endsOf(name, client)].rtt() * n / d.count})
+			path := []string{clientEnd, name}
+			d.visit(path, first[name], 1/d.requestCount)
+			d.addCost(path, run.OnLink, clientEnd, measuredWait{ns: t.links[newLinkEnds(name, clientEnd)].rtt() * n / d.requestCount})
 		}
 	}
 	return d
@@ -114,47 +114,47 @@ func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float
 		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
 		switch state := d.servers[node].stateOf(p.RequestWait); state {
 		case run.OnDependent:
-			d.chargeCall(path, w)
+			d.attributeCall(path, w)
 		case run.OnCPU:
 			coding := w
 			coding.ns *= d.codecShare[node]
 			w.ns -= coding.ns
-			d.charge(path, run.InCodec, "", coding)
-			d.charge(path, state, "", w)
+			d.addCost(path, run.InCodec, "", coding)
+			d.addCost(path, state, "", w)
 		case run.OnLink:
-			d.charge(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
+			d.addCost(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
 		default:
-			d.charge(path, state, "", w)
+			d.addCost(path, state, "", w)
 		}
 	}
 }
 
 // Limits on how far a call graph walk goes.
 const (
-	maxCallDepth = 8   // maximum number of nodes in a call path
-	minCallCost  = 1e3 // a call that adds less than this to a client request is not followed
+	maxCallDepth  = 8   // maximum number of nodes in a call path
+	minCallCostNS = 1e3 // a call that adds less than this to a client request is not followed
 )
 
 // attributeCall divides the time spent waiting for a peer between the link and the peer. The walk continues at the peer
 // if the peer's requests were traced.
-func (d *callGraphWalk) chargeCall(path []string, w measuredWait) {
+func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	node := path[len(path)-1]
 	peer := endpointName(w.Peer)
 	calls := d.node(node).calls[w.Peer]
 	callee := sumRequests(d.node(peer).served, func(g run.Served) bool {
 		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
 	})
-	peerLink := d.links[endsOf(node, peer)]
+	peerLink := d.links[newLinkEnds(node, peer)]
 	onLink := 0.0
-	switch why := rootWhy(w.RequestWait); {
-	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.lost > 0:
+	switch why := rootWaitReason(w.RequestWait); {
+	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.probesLost > 0:
 		onLink = 1
 	case why == run.WhyConnect:
 		onLink = safeDiv(peerLink.rtt(), mean(calls.ConnectNS, calls.Connects))
 		callee = requestTotals{}
 	case callee.count > 0 && calls.Joined > 0:
 		network := mean(calls.Network, calls.Joined)
-		onLink = safeDiv(network, network+callee.mean())
+		onLink = safeDiv(network, network+callee.meanLatency())
 	case why == run.WhyRelayed || calls.Count == 0:
 		onLink = d.roundTripShare(node, w.RequestWait, peerLink)
 	default:
@@ -162,22 +162,22 @@ func (d *callGraphWalk) chargeCall(path []string, w measuredWait) {
 	}
 	part := w
 	part.ns *= min(max(onLink, 0), 1)
-	d.charge(path, run.OnLink, peer, part)
+	d.addCost(path, run.OnLink, peer, part)
 	w.ns -= part.ns
 	if callee.ns == 0 && onLink > 0.4 {
-		d.charge(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
+		d.addCost(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
 		return
 	}
 	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
-	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCost {
-		d.charge(path, run.OnDependent, peer, w)
+	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCostNS {
+		d.addCost(path, run.OnDependent, peer, w)
 		return
 	}
 	d.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
 }
 
 // roundTripShare returns the fraction of a wait that is explained by one network round trip per request.
-func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink link) float64 {
+func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink linkStats) float64 {
 	var all, onLink float64
 	for _, g := range d.node(node).served {
 		for _, p := range g.Parts {
@@ -191,14 +191,14 @@ func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink 
 }
 
 // addCost adds w to the time spent in the given state at the last node of path.
-func (d *callGraphWalk) charge(path []string, state run.State, peer string, w measuredWait) {
+func (d *callGraphWalk) addCost(path []string, state run.State, peer string, w measuredWait) {
 	if w.ns <= 0 {
 		return
 	}
 	at := costSite{state, path[len(path)-1], peer}
 	c := d.costs[at]
 	if c == nil {
-		c = &siteCost{costSite: at, path: path}
+		c = &siteCost{costSite: at, callPath: path}
 		d.costs[at] = c
 	}
 	d.latency += w.ns
@@ -209,7 +209,7 @@ func (d *callGraphWalk) charge(path []string, state run.State, peer string, w me
 	// request, so the state is only a guess.
 	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
 	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
-		c.inferred += w.ns
+		c.inferredNS += w.ns
 	}
 	if i := slices.IndexFunc(c.waits, func(x measuredWait) bool { return x.RequestWait == w.RequestWait }); i >= 0 {
 		c.waits[i].ns += w.ns
@@ -220,17 +220,17 @@ func (d *callGraphWalk) charge(path []string, state run.State, peer string, w me
 
 // costsComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
 // the largest increase comes first. base may be nil.
-func (d *callGraphWalk) costsOver(base *callGraphWalk) (out []siteCost) {
+func (d *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) {
 	for _, c := range d.costs {
 		x := *c
 		if base != nil && base.costs[c.costSite] != nil {
-			x.before = base.costs[c.costSite].ns
+			x.baselineNS = base.costs[c.costSite].ns
 		}
 		slices.SortStableFunc(x.waits, func(a, b measuredWait) int { return cmp.Compare(b.ns, a.ns) })
 		out = append(out, x)
 	}
 	slices.SortFunc(out, func(a, b siteCost) int {
-		return cmp.Or(cmp.Compare(b.added(), a.added()), cmp.Compare(a.state, b.state), cmp.Compare(a.node, b.node),
+		return cmp.Or(cmp.Compare(b.increase(), a.increase()), cmp.Compare(a.state, b.state), cmp.Compare(a.node, b.node),
 			cmp.Compare(a.peer, b.peer))
 	})
 	return out
@@ -239,7 +239,7 @@ func (d *callGraphWalk) costsOver(base *callGraphWalk) (out []siteCost) {
 // exportParts divides latency among the walk's sites, in the report's format. The sites together get the fraction
 // covered of the latency, and the rest is reported as unexplained.
 func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
-	for _, c := range d.costsOver(nil) {
+	for _, c := range d.costsComparedWith(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / d.latency})
 	}
 	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})
@@ -252,7 +252,7 @@ func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
 
 // addSlowRequestBreakdown adds to a the time breakdown of the slowest requests: the highest latency buckets that
 // together hold at least 1 % of the requests. It adds nothing if those buckets hold more than half of the requests.
-func (d *callGraphWalk) addSlowest(a *run.Account, selects requestSelector) {
+func (d *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestSelector) {
 	counts := map[int64]float64{}
 	for name, n := range d.nodes {
 		for _, g := range n.served {
@@ -261,12 +261,12 @@ func (d *callGraphWalk) addSlowest(a *run.Account, selects requestSelector) {
 	}
 	share := 0.0
 	for _, below := range slices.Backward(slices.Sorted(maps.Keys(counts))) {
-		share += safeDiv(counts[below], d.count)
+		share += safeDiv(counts[below], d.requestCount)
 		if share > 0.5 {
 			return
 		}
 		if share >= 0.01 {
-			slow := d.walk(d.servers, func(n string, g run.Served) bool { return g.Below >= below && selects(n, g) })
+			slow := d.walkCallGraph(d.servers, func(n string, g run.Served) bool { return g.Below >= below && selects(n, g) })
 			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4
 			a.SlowShare = share

@@ -9,12 +9,12 @@ import (
 func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 	const wait = 100e6
 	peer := run.Endpoint{Node: "db", Addr: "10.0.0.2:5432"}
-	healthy := link{delay: wait / 4, sent: 100}
-	lossy := link{delay: wait / 4, sent: 100, lost: 10}
+	healthy := linkStats{baseRTT: wait / 4, probesSent: 100}
+	lossy := linkStats{baseRTT: wait / 4, probesSent: 100, probesLost: 10}
 	for _, tt := range []struct {
 		name       string
 		why        string
-		link       link
+		link       linkStats
 		wantOnLink float64
 	}{
 		{"a reply on a healthy link", "", healthy, wait / 4},
@@ -25,11 +25,11 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 		{"a connect on a lossy link", run.WhyConnect, lossy, wait},
 	} {
 		calls := run.Calls{Count: 1, NS: wait, Connects: 1, ConnectNS: wait / 2}
-		walk := &callGraphWalk{costs: map[costSite]*siteCost{}, traffic: &traffic{
+		walk := &callGraphWalk{costs: map[costSite]*siteCost{}, clusterTraffic: &clusterTraffic{
 			nodes: map[string]*nodeTraffic{"app": {calls: map[run.Endpoint]run.Calls{peer: calls}}},
-			links: map[linkEnds]link{endsOf("app", "db"): tt.link},
+			links: map[linkEnds]linkStats{newLinkEnds("app", "db"): tt.link},
 		}}
-		walk.chargeCall([]string{client, "app"}, measuredWait{
+		walk.attributeCall([]string{clientEnd, "app"}, measuredWait{
 			RequestWait: run.RequestWait{State: run.StatePeer, Why: tt.why, Peer: peer},
 			ns:          wait,
 		})

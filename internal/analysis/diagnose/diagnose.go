@@ -50,12 +50,12 @@ func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	if table.Len() == 0 {
 		load = span{}
 	}
-	if timed := timedRoundTrips(fsys, table, load); timed != nil {
+	if timed := readTimedRoundTrips(fsys, table, load); timed != nil {
 		defer timed.Close()
 		table = timed
 	}
 	if load.length() > longRunThreshold {
-		return diagnoseLong(fsys, table, load, opt)
+		return diagnoseLongRun(fsys, table, load, opt)
 	}
 	return readRun(fsys, table, load).Diagnose(opt)
 }
@@ -63,24 +63,24 @@ func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 // Diagnose returns the bottleneck of a run, its slowdowns and their causes.
 func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	o.blackbox = opt.BlackBox
-	return o.report(o.slowdowns(), o.examineWhole(span{o.start, o.end}))
+	return o.report(o.findSlowdowns(), o.analyzeWithoutBaseline(span{o.start, o.end}))
 }
 
 // analyzeWithoutBaseline analyzes all of s as one period, without comparing it with a baseline. It returns nil if s is
 // empty.
-func (o *Observed) examineWhole(s span) *finding {
+func (o *Observed) analyzeWithoutBaseline(s span) *finding {
 	if s.length() <= 0 {
 		return nil
 	}
-	return o.examine(&candidate{span: s}, nil)
+	return o.analyzePeriod(&slowdownCandidate{span: s}, nil)
 }
 
 // findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
-func (o *Observed) slowdowns() (out []*finding) {
+func (o *Observed) findSlowdowns() (out []*finding) {
 	severe, moderate := o.slowPeriods()
 	// periods in which the store refused operations; they are detected without a baseline
-	failing := spansOf(o.causes.Refusals())
-	severe = union(slices.Concat(severe, failing))
+	failing := importSpans(o.causes.Refusals())
+	severe = unionSpans(slices.Concat(severe, failing))
 	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
 	busy := mergeAndDropShort(severe, mergeGap)
 	for _, e := range episodes {
@@ -89,36 +89,36 @@ func (o *Observed) slowdowns() (out []*finding) {
 		}
 	}
 	all := span{o.start, o.end}
-	baselines := complement(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
+	baselines := subtractSpans(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
 	// If no baseline is long enough, accept a noisy one or the start of the run.
 	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
-		baselines = complement(span{o.ops[0].due, o.end}, busy)
+		baselines = subtractSpans(span{o.ops[0].due, o.end}, busy)
 	}
 	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
 	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 &&
 		(mostlyFailed(o.opsDue(all)) || o.causes.Backlog(all.export())) {
-		f := o.examineWhole(all)
+		f := o.analyzeWithoutBaseline(all)
 		f.failing = true
 		return []*finding{f}
 	}
 	found := groupIntoCandidates(episodes, severe, moderate)
-	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
-		if i := slices.IndexFunc(found, func(g *candidate) bool { return g.overlap(s) > 0 }); i < 0 && s.length() > 0 {
-			found = append(found, &candidate{span: s, severe: true})
-		} else if i >= 0 && found[i].weak() {
-			*found[i] = candidate{span: s, severe: true}
+	for _, s := range slices.Concat(failing, importSpans(o.causes.Handovers())) {
+		if i := slices.IndexFunc(found, func(candidate *slowdownCandidate) bool { return candidate.overlap(s) > 0 }); i < 0 && s.length() > 0 {
+			found = append(found, &slowdownCandidate{span: s, severe: true})
+		} else if i >= 0 && found[i].hasWeakEvidence() {
+			*found[i] = slowdownCandidate{span: s, severe: true}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b *candidate) int { return cmp.Compare(a.from, b.from) })
-	for _, g := range found {
-		f := o.examine(g, excludeSpan(baselines, g.span))
-		if f.byRequests() && g.widen(severe, found) {
-			f = o.examine(g, excludeSpan(baselines, g.span))
+	slices.SortStableFunc(found, func(a, b *slowdownCandidate) int { return cmp.Compare(a.from, b.from) })
+	for _, candidate := range found {
+		f := o.analyzePeriod(candidate, excludeSpan(baselines, candidate.span))
+		if f.usesTracedRequests() && candidate.widen(severe, found) {
+			f = o.analyzePeriod(candidate, excludeSpan(baselines, candidate.span))
 		}
-		f.failing = mostlyFailed(o.opsDue(g.span)) || slices.ContainsFunc(failing, func(s span) bool {
-			return 2*s.overlap(g.span) > min(g.length(), s.length())
+		f.failing = mostlyFailed(o.opsDue(candidate.span)) || slices.ContainsFunc(failing, func(s span) bool {
+			return 2*s.overlap(candidate.span) > min(candidate.length(), s.length())
 		})
-		if f.failing || f.reportable() || o.explainedByLoadOrWork(f) {
+		if f.failing || f.isReportable() || o.explainedByLoadOrWork(f) {
 			out = append(out, f)
 		}
 	}
@@ -127,11 +127,11 @@ func (o *Observed) slowdowns() (out []*finding) {
 
 // widen extends g over the slow periods that overlap no other candidate, and reports whether g grew. This is needed
 // because the wait that defined g can be a side effect of the real cause, and can end before the slowdown does.
-func (g *candidate) widen(slow []span, all []*candidate) bool {
+func (g *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
 	was := g.span
 	for _, s := range slow {
 		if was.overlap(s) > 0 &&
-			!slices.ContainsFunc(all, func(x *candidate) bool { return x != g && x.overlap(s) > 0 }) {
+			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != g && x.overlap(s) > 0 }) {
 			g.span = span{min(g.from, s.from+scanStep), max(g.to, s.to-scanStep)}
 		}
 	}
@@ -155,7 +155,7 @@ func (o *Observed) explainedByLoadOrWork(f *finding) bool {
 		!slices.ContainsFunc(f.requests.mainCosts(), func(c siteCost) bool { return culpritOf(c.state) == culprit })
 }
 
-func spansOf(all []causes.Span) (out []span) {
+func importSpans(all []causes.Span) (out []span) {
 	for _, s := range all {
 		out = append(out, span{s.From, s.To})
 	}
@@ -194,32 +194,32 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	if distortion != "" && worst == nil {
 		d.Answer = run.NotChecked
 		d.Text = "not checked: " + distortion
-		d.Missing = append(slices.Clone(o.missing), distortion)
+		d.Missing = append(slices.Clone(o.missingData), distortion)
 		return d
 	}
 	if whole != nil && whole.now.latency > 0 && worst == nil {
-		d.Text = "no slowdown (" + highestMedianText(whole.impact) + ")"
+		d.Text = "no slowdown (" + formatHighestMedian(whole.impact) + ")"
 	}
-	if f := bottleneckWindow(worst, whole); f != nil {
+	if f := chooseBottleneckPeriod(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span
 		d.Bottleneck = o.bottleneck(f, isWhole)
 		d.Accounts = o.exportAccounts(f, isWhole)
 		d.Method = f.method()
-		if f.byRequests() {
-			f.requests.fillAccounts(d.Accounts, fromClients)
-			d.Graph = f.requests.callGraph(fromClients)
+		if f.usesTracedRequests() {
+			f.requests.fillAccounts(d.Accounts, isFromClient)
+			d.Graph = f.requests.callGraph(isFromClient)
 		} else {
-			d.MethodWhy = f.metersReason
+			d.MethodWhy = f.fallbackReason
 		}
 	}
-	d.Missing = o.missing
+	d.Missing = o.missingData
 	return d
 }
 
 // chooseBottleneckPeriod chooses the period for which the bottleneck is reported. It returns the worst slowdown. It
 // returns the whole run instead if that slowdown had no client impact, or if it resembles host noise and added little
 // to the whole run's latency.
-func bottleneckWindow(worst, whole *finding) *finding {
+func chooseBottleneckPeriod(worst, whole *finding) *finding {
 	if worst == nil || worst.severity() < 0 {
 		return whole
 	}
@@ -239,8 +239,8 @@ func (f *finding) severity() float64 {
 	}
 	factor := 1.0
 	if f.before != nil && len(f.impact) > 0 {
-		factor = degradation(slices.MaxFunc(f.impact,
-			func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) }))
+		factor = degradationFactor(slices.MaxFunc(f.impact,
+			func(a, b run.Felt) int { return cmp.Compare(degradationFactor(a), degradationFactor(b)) }))
 	}
 	if f.failing {
 		factor = max(factor, 100)

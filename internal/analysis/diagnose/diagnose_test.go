@@ -30,7 +30,7 @@ const (
 )
 
 // baselineRates holds the growth per second of each counter on every node outside the fault.
-var usualRates = map[string]float64{
+var baselineRates = map[string]float64{
 	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8,
 	"sched.wait_ns": 5e7, "host.busy_ns": 8e8,
 	"runtime.gc_pause_ns": 1e5, "runtime.gc_pause_count": 2, "runtime.gc_cpu_ns": 2e6,
@@ -43,9 +43,9 @@ var usualRates = map[string]float64{
 	"runtime.codec_decode_count": 200,
 }
 
-var usualGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.stopped": 0, "link.to_n1_ns": 5e4, "link.to_n2_ns": 5e4, "link.to_n3_ns": 5e4}
+var baselineGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.stopped": 0, "link.to_n1_ns": 5e4, "link.to_n2_ns": 5e4, "link.to_n3_ns": 5e4}
 
-func (w syntheticRun) observed() *Observed {
+func (w syntheticRun) observations() *Observed {
 	rng := rand.New(rand.NewPCG(1, 2))
 	o := &Observed{nodes: map[string]nodeMetrics{}, end: runEnd}
 	var packer opPacker
@@ -64,11 +64,11 @@ func (w syntheticRun) observed() *Observed {
 		}
 		o.ops = append(o.ops, packer.pack(&op))
 	}
-	for _, node := range []string{"n1", "n2", "n3", host} {
+	for _, node := range []string{"n1", "n2", "n3", hostNode} {
 		n := nodeMetrics{}
 		o.nodes[node] = n
-		for name, rate := range usualRates {
-			s := &series{counter: true}
+		for name, rate := range baselineRates {
+			s := &series{isCounter: true}
 			total := 0.0
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				s.add(at, total)
@@ -88,10 +88,10 @@ func (w syntheticRun) observed() *Observed {
 			}
 			n[name] = s
 		}
-		if node == host {
+		if node == hostNode {
 			continue
 		}
-		for name, usual := range usualGauges {
+		for name, usual := range baselineGauges {
 			if name == "link.to_"+node+"_ns" {
 				continue
 			}
@@ -120,7 +120,7 @@ func (o *Observed) limitTo(s span) *Observed {
 	return o
 }
 
-var slowDisk = map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
+var slowDiskRates = map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
 
 // formatDiagnosis returns a diagnosis on one line: the answer, followed by "culprit@node role" for each suspect.
 func formatDiagnosis(d run.Diagnosis) string {
@@ -133,8 +133,8 @@ func formatDiagnosis(d run.Diagnosis) string {
 
 // The diagnosis must not name a cause just because the others were ruled out, and must not rule out locks if lock waits
 // were not measured.
-func TestUnmeasuredWaitStaysUnexplained(t *testing.T) {
-	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observed().Diagnose(Options{BlackBox: true})
+func TestSlowdownThatNoMetricShowsIsReportedAsUnexplained(t *testing.T) {
+	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observations().Diagnose(Options{BlackBox: true})
 	if d.Answer != run.Unclear || d.Bottleneck.Culprit != run.CulpritUnknown {
 		t.Fatalf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
@@ -165,7 +165,7 @@ func TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling(t *testing.T) {
 		{syntheticRun{faultRates: one, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader"},
 		{syntheticRun{faultRates: quota, secondFaultRates: disk, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader disk@n1 leader"},
 	} {
-		if got := formatDiagnosis(tt.world.observed().Diagnose(Options{})); got != tt.want {
+		if got := formatDiagnosis(tt.world.observations().Diagnose(Options{})); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)
 		}
 	}
@@ -173,23 +173,23 @@ func TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling(t *testing.T) {
 
 // The fault lasts for only 6 s of the 20 s that are analyzed. The time after it, in which a backlog would drain, must
 // not hide the fault.
-func TestShortCauseIsFoundInLongSlowdown(t *testing.T) {
-	o := syntheticRun{faultRates: slowDisk, writeDelay: 60e6}.observed()
-	f := o.examine(&candidate{span: span{faultStart, runEnd}}, []span{{0, faultStart}})
+func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6}.observations()
+	f := o.analyzePeriod(&slowdownCandidate{span: span{faultStart, runEnd}}, []span{{0, faultStart}})
 	if named, _ := f.mainWaits(); len(named) == 0 || named[0].state != run.InDisk {
 		t.Errorf("causes %+v, want the disk", named)
 	}
 }
 
 // The fault starts just after the run does.
-func TestBaselineUnderOneSecondSuffices(t *testing.T) {
-	o := syntheticRun{faultRates: slowDisk, writeDelay: 60e6, readDelay: 60e6}.observed().limitTo(span{faultStart - 13e8, faultStart + 17e8})
+func TestCauseIsFoundWithLessThanOneSecondOfBaseline(t *testing.T) {
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(span{faultStart - 13e8, faultStart + 17e8})
 	if d := o.Diagnose(Options{}); d.Answer != run.Named {
 		t.Errorf("%s: %s, want the disk", d.Answer, d.Text)
 	}
 }
 
-func TestDiagnoseNamesEachCulprit(t *testing.T) {
+func TestDiagnoseIdentifiesCauseAndNodeForEachFaultKind(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		world syntheticRun
@@ -215,7 +215,7 @@ func TestDiagnoseNamesEachCulprit(t *testing.T) {
 		{"a lock while the host is slower", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 1.2e8, "n1 runtime.lock_apply_hold_count": 250, "n1 cgroup.cpu_ns": 7e8, "n2 cgroup.cpu_ns": 7e8, "n3 cgroup.cpu_ns": 7e8}, writeDelay: 12e5}, "named locks@n1 leader"},
 		{"nothing that is known", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, "unclear"},
 	} {
-		d := tt.world.observed().Diagnose(Options{})
+		d := tt.world.observations().Diagnose(Options{})
 		for _, s := range d.Suspects {
 			if off := s.Onset - faultStart; off < -5e8 || off > 5e8 {
 				t.Errorf("%s: onset %.2f s, want 10 s", tt.name, float64(s.Onset)/1e9)
@@ -234,7 +234,7 @@ func TestDiagnoseNamesEachCulprit(t *testing.T) {
 }
 
 // A fault that affects all nodes is attributed to the host only if the host's own fsync probe is slow too.
-func TestFaultOnAllNodesIsSharedOnlyIfHostIsSlow(t *testing.T) {
+func TestFaultOnAllNodesIsBlamedOnHostOnlyIfHostIsSlow(t *testing.T) {
 	disks, mild, links := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, n := range []string{"n1", "n2", "n3"} {
 		disks[n+" device.fsync_ns"], disks[n+" device.fsync_count"] = 8e8, 60
@@ -259,30 +259,30 @@ func TestFaultOnAllNodesIsSharedOnlyIfHostIsSlow(t *testing.T) {
 			14e6, "named disk@n1 leader", "shared by all nodes",
 		},
 	} {
-		o, probe := tt.world.observed(), &series{}
+		o, probe := tt.world.observations(), &series{}
 		for at := int64(0); at <= runEnd; at += 5e8 {
 			probe.add(at, map[bool]float64{false: 3e5, true: tt.host}[at >= faultStart && at < faultEnd])
 		}
-		o.nodes[host]["host.fsync_ns"] = probe
+		o.nodes[hostNode]["host.fsync_ns"] = probe
 		if d := o.Diagnose(Options{}); formatDiagnosis(d) != tt.want || !strings.Contains(d.Text, tt.text) {
 			t.Errorf("%s: %s, want %s: %s", tt.name, formatDiagnosis(d), tt.want, d.Text)
 		}
 	}
 }
 
-// TestNewLeaderIsComparedWithOldLeader checks that the extra work of a new leader neither counts as a slowdown nor
+// TestLeaderChangeNeitherCreatesNorHidesSlowdown checks that the extra work of a new leader neither counts as a slowdown nor
 // hides one.
-func TestNewLeaderIsComparedWithOldLeader(t *testing.T) {
+func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 	const handover = faultStart - 2e9
 	for want, w := range map[string]syntheticRun{
 		"none":                 {},
 		"named disk@n2 leader": {faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6},
 	} {
-		o := w.observed().limitTo(span{0, 2 * faultStart})
-		o.leaders = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
+		o := w.observations().limitTo(span{0, 2 * faultStart})
+		o.leaderEvents = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
 		for _, node := range []string{"n1", "n2", "n3"} {
 			delete(o.nodes[node], "runtime.raft_role")
-			waited, calls, n := &series{counter: true}, &series{counter: true}, 0.0
+			waited, calls, n := &series{isCounter: true}, &series{isCounter: true}, 0.0
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				waited.add(at, n*1e6)
 				calls.add(at, n)
@@ -303,25 +303,25 @@ func TestNewLeaderIsComparedWithOldLeader(t *testing.T) {
 
 // Without the raft_role metric, leader events take precedence over traffic in deciding the roles, and a single node has
 // no role.
-func TestRolesWithoutRaftRoleMetric(t *testing.T) {
-	o := syntheticRun{faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6}.observed()
+func TestNodeRolesAreInferredWithoutRaftRoleMetric(t *testing.T) {
+	o := syntheticRun{faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6}.observations()
 	for _, n := range o.nodes {
 		delete(n, "runtime.raft_role")
 	}
-	o.leaders = []run.Event{{Node: "n1"}, {T: faultStart / 2, Node: "n2"}}
+	o.leaderEvents = []run.Event{{Node: "n1"}, {T: faultStart / 2, Node: "n2"}}
 	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n2 leader" {
 		t.Error(got)
 	}
-	o.leaders, o.nodes = nil, map[string]nodeMetrics{"n2": o.nodes["n2"]}
+	o.leaderEvents, o.nodes = nil, map[string]nodeMetrics{"n2": o.nodes["n2"]}
 	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n2 " {
 		t.Errorf("alone: %s", got)
 	}
 }
 
 func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
-	o := syntheticRun{writeDelay: 30e6, readDelay: 30e6}.observed()
+	o := syntheticRun{writeDelay: 30e6, readDelay: 30e6}.observations()
 	for _, to := range []string{"n2", "n3"} {
-		sent, arrived := &series{counter: true}, &series{counter: true}
+		sent, arrived := &series{isCounter: true}, &series{isCounter: true}
 		for at := int64(0); at <= runEnd; at += 1e8 {
 			sent.add(at, float64(at/1e8))
 			arrived.add(at, float64(at/1e8-(min(max(at, faultStart), faultEnd)-faultStart)/5e8))
@@ -335,8 +335,8 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 }
 
 // The first seconds of the run must serve as the baseline.
-func TestSlowdownForMostOfRunIsNamed(t *testing.T) {
-	o := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed().limitTo(span{faultStart - 25e8, faultEnd})
+func TestCauseIsFoundWhenSlowdownCoversMostOfRun(t *testing.T) {
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().limitTo(span{faultStart - 25e8, faultEnd})
 	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n1 leader" {
 		t.Error(got)
 	}

@@ -16,20 +16,20 @@ const (
 
 // Thresholds for episodes, in ns.
 const (
-	minAddedWait     = 250e3       // the smallest increase of a request's wait that is considered
-	significantWait  = 1e6         // an increase of a request's wait that is clearly above noise
-	mergeGap         = int64(2e9)  // a cause that returns within this time continues the same episode
-	minEpisodeLength = int64(5e8)  // shorter episodes are not reported
-	minSlowTime      = int64(15e8) // episodes shorter than this are reported only if they add at least significantWait
-	baselineMargin   = int64(5e8)  // gap left between an episode and a baseline
+	minAddedWait      = 250e3       // the smallest increase of a request's wait that is considered
+	significantWait   = 1e6         // an increase of a request's wait that is clearly above noise
+	mergeGap          = int64(2e9)  // a cause that returns within this time continues the same episode
+	minEpisodeLength  = int64(5e8)  // shorter episodes are not reported
+	minSlowdownLength = int64(15e8) // episodes shorter than this are reported only if they add at least significantWait
+	baselineMargin    = int64(5e8)  // gap left between an episode and a baseline
 )
 
 // A waitEpisode is a period in which one node spent more time in one state, such as waiting for the disk, than it
 // usually does.
-type episode struct {
+type waitEpisode struct {
 	cause
 	span
-	direct, ns float64 // means of stateWait.rawWait and stateWait.ns over the episode, in ns
+	rawWait, ns float64 // means of stateWait.rawWait and stateWait.ns over the episode, in ns
 }
 
 // A cause is a state, such as waiting for the disk, at one node.
@@ -38,11 +38,11 @@ type cause struct {
 	node  string
 }
 
-func (w wait) cause() cause { return cause{w.state, w.node} }
+func (w stateWait) cause() cause { return cause{w.state, w.node} }
 
 // episodeCause returns the key under which w is grouped into episodes. The key of a wait on a link has no node, because
 // one scan window has too few probe packets to show which end of the link is at fault.
-func (w wait) episodeCause() cause {
+func (w stateWait) episodeCause() cause {
 	if w.state == run.OnLink {
 		return cause{state: w.state}
 	}
@@ -50,13 +50,15 @@ func (w wait) episodeCause() cause {
 }
 
 // mayBeNoise reports whether w can also rise without a fault, because of other work on the host.
-func (w wait) mayBeNoise() bool { return w.shared || (w.state == run.OnCPU && w.direct < 2*w.baseline) }
+func (w stateWait) mayBeNoise() bool {
+	return w.onAllNodes || (w.state == run.OnCPU && w.rawWait < 2*w.baseline)
+}
 
 // findEpisodes returns the periods in which some wait was longer than usual, strongest first. It compares each scan
 // window with the typical values of all scan windows that do not overlap slow.
-func (o *Observed) findEpisodes(slow []span) (out []episode) {
+func (o *Observed) findEpisodes(slow []span) (out []waitEpisode) {
 	var windows, usual []*timeAccount
-	class := o.mainClass(span{o.start, o.end})
+	class := o.dominantRequestClass(span{o.start, o.end})
 	for at := o.start; at+scanWindow <= o.end; at += scanStep {
 		s := span{at, at + scanWindow}
 		a := o.readAccount(s, class, o.leaderIn(span{at - scanWindow, at}))
@@ -69,10 +71,10 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 		return nil
 	}
 	bases := map[string]*timeAccount{} // the typical account for each leader
-	open := map[cause][]episode{}      // the scan windows of each unfinished episode
+	open := map[cause][]waitEpisode{}  // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
-		if e.length() >= minSlowTime || (e.length() > minEpisodeLength && e.direct >= significantWait) ||
+		if e.length() >= minSlowdownLength || (e.length() > minEpisodeLength && e.rawWait >= significantWait) ||
 			e.state == run.NotRunning {
 			out = append(out, e)
 		}
@@ -84,25 +86,25 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 		}
 		base := bases[a.leader]
 		threshold := max(minAddedWait, min(minShare*base.latency, 5*significantWait))
-		for _, w := range a.waitsOver(base) {
+		for _, w := range a.addedWaits(base) {
 			switch {
-			case w.imposed && w.direct >= max(minAddedWait, noiseDrift*w.baseline):
-			case !w.mayBeNoise() && w.direct >= max(minAddedWait, 10*w.baseline):
-			case w.direct < max(threshold, 2*w.baseline), w.mayBeNoise() &&
-				w.direct < max(2*significantWait, 3*w.baseline):
+			case w.cannotBeNoise && w.rawWait >= max(minAddedWait, noiseDrift*w.baseline):
+			case !w.mayBeNoise() && w.rawWait >= max(minAddedWait, 10*w.baseline):
+			case w.rawWait < max(threshold, 2*w.baseline), w.mayBeNoise() &&
+				w.rawWait < max(2*significantWait, 3*w.baseline):
 				continue
 			}
 			c := w.episodeCause()
 			if n := len(open[c]); n > 0 && a.from-open[c][n-1].to > mergeGap {
 				finish(c)
 			}
-			open[c] = append(open[c], episode{c, a.span, w.direct, w.ns})
+			open[c] = append(open[c], waitEpisode{c, a.span, w.rawWait, w.ns})
 		}
 	}
 	for c := range open {
 		finish(c)
 	}
-	slices.SortFunc(out, func(a, b episode) int {
+	slices.SortFunc(out, func(a, b waitEpisode) int {
 		return cmp.Or(cmp.Compare(b.ns, a.ns), cmp.Compare(a.from, b.from), cmp.Compare(a.state, b.state),
 			cmp.Compare(a.node, b.node))
 	})
@@ -111,22 +113,22 @@ func (o *Observed) findEpisodes(slow []span) (out []episode) {
 
 // mergeWindows merges consecutive scan windows into one episode. It drops windows at either end that are far weaker
 // than the rest.
-func mergeWindows(windows []episode) episode {
+func mergeWindows(windows []waitEpisode) waitEpisode {
 	sum := 0.0
 	for _, l := range windows {
-		sum += l.direct
+		sum += l.rawWait
 	}
-	weak := func(l episode) bool { return l.direct < sum/float64(len(windows))/8 }
+	weak := func(l waitEpisode) bool { return l.rawWait < sum/float64(len(windows))/8 }
 	for weak(windows[0]) {
 		windows = windows[1:]
 	}
 	for weak(windows[len(windows)-1]) {
 		windows = windows[:len(windows)-1]
 	}
-	e := episode{cause: windows[0].cause, span: span{windows[0].from + scanStep, windows[len(windows)-1].to}}
+	e := waitEpisode{cause: windows[0].cause, span: span{windows[0].from + scanStep, windows[len(windows)-1].to}}
 	for _, l := range windows {
 		part := float64(scanStep) / float64(e.length())
-		e.direct += l.direct * part
+		e.rawWait += l.rawWait * part
 		e.ns += l.ns * part
 	}
 	return e
@@ -150,16 +152,16 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 		}
 		return stats.UpperQuantile(v, q), true
 	}
-	base := &timeAccount{names: all[0].names, nodes: map[string]*nodeAccount{}}
+	base := &timeAccount{nodeNames: all[0].nodeNames, nodes: map[string]*nodeAccount{}}
 	base.latency, _ = quantile(typicalQuantile,
 		func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
-	base.foreignCPU, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.foreignCPU, true })
-	base.hostFsync, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.hostFsync, a.hostFsync > 0 })
-	for _, name := range base.names {
-		n := &nodeAccount{readings: make([]reading, len(meters))}
-		n.cpus, _ = quantile(1-typicalQuantile,
-			func(a *timeAccount) (float64, bool) { return a.nodes[name].cpus, true })
-		for i := range meters {
+	base.otherProcessCPUs, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.otherProcessCPUs, true })
+	base.hostFsyncLatency, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.hostFsyncLatency, a.hostFsyncLatency > 0 })
+	for _, name := range base.nodeNames {
+		n := &nodeAccount{readings: make([]meterReading, len(stateMeters))}
+		n.allowedCPUs, _ = quantile(1-typicalQuantile,
+			func(a *timeAccount) (float64, bool) { return a.nodes[name].allowedCPUs, true })
+		for i := range stateMeters {
 			n.readings[i].wait, n.readings[i].known = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) {
 				return a.reading(name, i).wait, a.reading(name, i).known
 			})
@@ -171,20 +173,20 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 
 // A slowdownCandidate is a period that may be a slowdown. It holds the episodes that overlap in that period, strongest
 // first.
-type candidate struct {
+type slowdownCandidate struct {
 	span
-	episodes []episode
+	episodes []waitEpisode
 	severe   bool // whether the clients' mean latency alone shows a slowdown
 }
 
-func (g *candidate) add(other *candidate) {
+func (g *slowdownCandidate) merge(other *slowdownCandidate) {
 	g.span = span{min(g.from, other.from), max(g.to, other.to)}
 	g.episodes = append(g.episodes, other.episodes...)
-	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
+	slices.SortStableFunc(g.episodes, func(a, b waitEpisode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
 // strongestWait returns the wait of the candidate's strongest episode, in ns, or 0 if it has no episode.
-func (g *candidate) strength() float64 {
+func (g *slowdownCandidate) strongestWait() float64 {
 	if len(g.episodes) == 0 {
 		return 0
 	}
@@ -192,21 +194,21 @@ func (g *candidate) strength() float64 {
 }
 
 // hasWeakEvidence reports whether g has no episode, or is short and not severe.
-func (g *candidate) weak() bool {
-	return len(g.episodes) == 0 || (!g.severe && g.length() <= minSlowTime)
+func (g *slowdownCandidate) hasWeakEvidence() bool {
+	return len(g.episodes) == 0 || (!g.severe && g.length() <= minSlowdownLength)
 }
 
 // groupIntoCandidates combines overlapping episodes and periods of severely or moderately raised latency into candidate
 // slowdowns. A weak episode joins a candidate without extending it, so that a chain of minor episodes cannot connect
 // two slowdowns.
-func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*candidate) {
+func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out []*slowdownCandidate) {
 	find := func(s span) int {
-		return slices.IndexFunc(out, func(g *candidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
+		return slices.IndexFunc(out, func(g *slowdownCandidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
 	}
 	for _, e := range episodes {
 		i := find(e.span)
 		if i < 0 {
-			out = append(out, &candidate{span: e.span, episodes: []episode{e}})
+			out = append(out, &slowdownCandidate{span: e.span, episodes: []waitEpisode{e}})
 			continue
 		}
 		g := out[i]
@@ -218,7 +220,7 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 	for i, spans := range [][]span{severe, moderate} {
 		var rest []span
 		for _, s := range spans {
-			touches := func(g *candidate) bool { return g.overlap(s) > 0 }
+			touches := func(g *slowdownCandidate) bool { return g.overlap(s) > 0 }
 			covered := int64(0)
 			for _, g := range out {
 				covered += g.overlap(s)
@@ -228,13 +230,13 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 			case k < 0:
 				rest = append(rest, s)
 			case slices.ContainsFunc(out,
-				func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
+				func(g *slowdownCandidate) bool { return touches(g) && g.strongestWait() > outageLatency }):
 				// The candidate is an outage. The rest of s is noise before the outage, or the backlog after it.
 			case 2*covered < s.length() && (i == 0 || (covered == out[k].length() && !out[k].severe)):
-				all := &candidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
+				all := &slowdownCandidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
 					if touches(g) {
-						all.add(g)
+						all.merge(g)
 					}
 				}
 				out = append(slices.DeleteFunc(out, touches), all)
@@ -242,17 +244,17 @@ func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*ca
 		}
 		for _, s := range mergeAndDropShort(rest, mergeGap>>i) {
 			if find(s) < 0 {
-				out = append(out, &candidate{span: s, severe: i == 0})
+				out = append(out, &slowdownCandidate{span: s, severe: i == 0})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *candidate) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(out, func(a, b *slowdownCandidate) int { return cmp.Compare(a.from, b.from) })
 	return mergeFragments(out)
 }
 
 // mergeFragments merges a severe candidate into the severe candidate just before it, in two cases: either of them is
 // too short to be a separate slowdown, or the later one has no episode and so is the backlog of the earlier one.
-func mergeFragments(all []*candidate) (out []*candidate) {
+func mergeFragments(all []*slowdownCandidate) (out []*slowdownCandidate) {
 	for _, g := range all {
 		n := len(out) - 1
 		if n < 0 || g.from-out[n].to >= minStatsWindow || !g.severe || !out[n].severe ||
@@ -260,7 +262,7 @@ func mergeFragments(all []*candidate) (out []*candidate) {
 			out = append(out, g)
 			continue
 		}
-		out[n].add(g)
+		out[n].merge(g)
 	}
 	return out
 }

@@ -45,20 +45,20 @@ func (o *Observed) explainFinding(f *finding) run.SlowTime {
 	named, total := f.mainWaits()
 	if f.severity() < 0 {
 		t.Answer = run.Hidden
-		named = []wait{*f.hidden}
+		named = []stateWait{*f.followerWait}
 	}
 	for _, w := range named {
-		t.Suspects = append(t.Suspects, f.suspect(w, f.before, total, t.Answer == run.Hidden))
+		t.Suspects = append(t.Suspects, f.buildSuspect(w, f.before, total, t.Answer == run.Hidden))
 	}
 	if t.Answer != run.Hidden {
 		t.Method = f.method()
-		if f.byRequests() {
+		if f.usesTracedRequests() {
 			t.Suspects = f.suspectsFromRequests()
 		}
 		t.Suspects = o.withStoreCauses(f, t.Suspects)
 		t.Answer = []run.Answer{run.Unclear, run.Named, run.Several}[min(len(t.Suspects), 2)]
 	}
-	t.RuledOut = f.requests.ruledOut(f.ruledOut(t.Suspects), t.Suspects)
+	t.RuledOut = f.requests.filterRuledOut(f.ruledOutCauses(t.Suspects), t.Suspects)
 	t.Text = f.summaryText(t)
 	return t
 }
@@ -67,7 +67,7 @@ func (o *Observed) explainFinding(f *finding) run.SlowTime {
 // returns the suspects, with the explained ones replaced.
 func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
-	if waits, _, total := f.divideAddedLatency(); !f.byRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
+	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
 		all := 0.0
 		for _, x := range waits {
 			all += x.ns
@@ -91,38 +91,38 @@ func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Sus
 
 // buildSuspect returns the suspected cause to report for the wait w, which explains a part of total ns of latency. base
 // is the baseline to compare with, and may be nil. hidden is true if the wait had no client impact.
-func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool) run.Suspect {
+func (f *finding) buildSuspect(w stateWait, base *timeAccount, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
 		Culprit: culpritByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
-		Shared: w.host && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to,
+		Shared: w.causedByHost && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to,
 		Evidence: []string{},
 	}
-	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episodeCause() }); i >= 0 {
+	if i := slices.IndexFunc(f.episodes, func(e waitEpisode) bool { return e.cause == w.episodeCause() }); i >= 0 {
 		s.Onset = max(f.episodes[i].from, f.from)
 		s.End = min(f.episodes[i].to, f.to)
 	}
 	if !hidden {
-		s.Share = new(min(w.part/max(total, 1), 1))
+		s.Share = new(min(w.reportedNS/max(total, 1), 1))
 		s.Confidence = confidenceOf(*s.Share)
-		if w.shared || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) {
+		if w.onAllNodes || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) {
 			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}
 	s.Signals = f.now.signals(w.cause(), base)
 	if len(s.Signals) == 1 && s.Signals[0].Name == clientRTTName {
-		s.Peer = client
+		s.Peer = clientEnd
 	}
-	if sig, ok := f.functions[w.cause()]; ok && base != nil {
+	if sig, ok := f.functionSignals[w.cause()]; ok && base != nil {
 		s.Signals = append(s.Signals, sig)
 	}
 	for _, sig := range s.Signals {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, base), sig.Why))
 	}
-	if w.state == run.Runnable && w.node == f.now.confinedNode(base) {
-		cpus := f.now.nodes[w.node].cpus
+	if w.state == run.Runnable && w.node == f.now.cpuLimitedNode(base) {
+		cpus := f.now.nodes[w.node].allowedCPUs
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: confined to %.0f of the host's CPUs", w.node, cpus))
 	}
-	if w.shared && w.state == run.InDisk {
+	if w.onAllNodes && w.state == run.InDisk {
 		s.Evidence = append(s.Evidence, f.now.sharedDiskEvidence(base))
 	}
 	s.Evidence = append(s.Evidence, f.now.stageEvidence(w, base)...)
@@ -132,17 +132,17 @@ func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool)
 // signals returns the measurements that are evidence for a cause, with the largest increase over base first.
 func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 	var found []int
-	rise := func(i int) float64 { return meters[i].rise(a.reading(c.node, i), base.reading(c.node, i)) }
-	for i, m := range meters {
-		if m.state == c.state && a.reading(c.node, i).known && (base != nil || !m.relative) {
+	rise := func(i int) float64 { return stateMeters[i].waitIncrease(a.reading(c.node, i), base.reading(c.node, i)) }
+	for i, m := range stateMeters {
+		if m.state == c.state && a.reading(c.node, i).known && (base != nil || !m.needsBaseline) {
 			found = append(found, i)
 		}
 	}
 	slices.SortStableFunc(found, func(i, j int) int { return cmp.Compare(rise(j), rise(i)) })
 	for _, i := range found {
-		if m := &meters[i]; i == found[0] || rise(i) > minShare*rise(found[0]) {
+		if m := &stateMeters[i]; i == found[0] || rise(i) > minShare*rise(found[0]) {
 			out = append(out, run.Signal{
-				Name: m.name, Node: c.node, Unit: m.unit, Why: m.why,
+				Name: m.name, Node: c.node, Unit: m.unit, Why: m.explanation,
 				Before: base.reading(c.node, i).value, Now: a.reading(c.node, i).value,
 			})
 		}
@@ -153,12 +153,12 @@ func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 // sharedDiskEvidence returns a sentence that compares the nodes' disks with the host's own fsync probe.
 func (a *timeAccount) sharedDiskEvidence(base *timeAccount) string {
 	const all = "all nodes waited for their disks alike"
-	if a.hostFsync == 0 {
+	if a.hostFsyncLatency == 0 {
 		return all
 	}
-	probe := run.Signal{Name: "fsync latency", Unit: "ns", Now: a.hostFsync}
+	probe := run.Signal{Name: "fsync latency", Unit: "ns", Now: a.hostFsyncLatency}
 	if base != nil {
-		probe.Before = base.hostFsync
+		probe.Before = base.hostFsyncLatency
 	}
 	return all + "; a probe beside them on the host's disk had " + formatSignal(probe, base)
 }
@@ -187,9 +187,9 @@ func formatValue(v float64, unit string) string {
 
 // summaryText summarizes a slowdown in one sentence, with the strongest evidence and the strongest client impact.
 func (f *finding) summaryText(t run.SlowTime) string {
-	impact := strongestImpact(t.Felt)
+	impact := formatStrongestImpact(t.Felt)
 	if f.before == nil {
-		impact = highestMedianText(t.Felt) + ", no baseline"
+		impact = formatHighestMedian(t.Felt) + ", no baseline"
 	}
 	if len(t.Suspects) == 0 {
 		return "clients were slowed down (" + impact + "); no node metric explains it"
@@ -199,7 +199,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 		names = append(names, describeSuspect(s))
 	}
 	suspects := strings.Join(names, " and ")
-	why := headline(t.Suspects[0])
+	why := firstEvidence(t.Suspects[0])
 	if t.Answer == run.Hidden {
 		return suspects + ", with no client impact: " + why
 	}
@@ -207,7 +207,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 }
 
 // firstEvidence returns a suspect's first line of evidence without the node prefix and the explanation.
-func headline(s run.Suspect) string {
+func firstEvidence(s run.Suspect) string {
 	if len(s.Evidence) == 0 {
 		return ""
 	}
@@ -238,25 +238,25 @@ func describeSuspect(s run.Suspect) string {
 	return text
 }
 
-// degradation returns the factor by which a client metric got worse.
-func degradation(f run.Felt) float64 {
+// degradationFactor returns the factor by which a client metric got worse.
+func degradationFactor(f run.Felt) float64 {
 	if f.Unit == "per_s" {
 		return f.Before / max(f.Now, 1e-9)
 	}
 	return f.Now / max(f.Before, 1e-9)
 }
 
-// strongestImpact formats the client metric that got worse by the largest factor.
-func strongestImpact(all []run.Felt) string {
+// formatStrongestImpact formats the client metric that got worse by the largest factor.
+func formatStrongestImpact(all []run.Felt) string {
 	if len(all) == 0 {
 		return "too few operations"
 	}
-	f := slices.MaxFunc(all, func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) })
+	f := slices.MaxFunc(all, func(a, b run.Felt) int { return cmp.Compare(degradationFactor(a), degradationFactor(b)) })
 	return fmt.Sprintf("%s %s → %s", f.What, formatValue(f.Before, f.Unit), formatValue(f.Now, f.Unit))
 }
 
-// highestMedianText formats the highest median latency among the client metrics.
-func highestMedianText(all []run.Felt) string {
+// formatHighestMedian formats the highest median latency among the client metrics.
+func formatHighestMedian(all []run.Felt) string {
 	text := "too few operations"
 	highest := 0.0
 	for _, f := range all {
@@ -270,21 +270,21 @@ func highestMedianText(all []run.Felt) string {
 
 // ruledOutCauses lists the causes whose measurements did not rise on any node or, without a baseline, are too small to
 // matter. It omits a cause if the only measurements of it are sampled or could have missed it.
-func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
+func (f *finding) ruledOutCauses(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal
 		maxWait := -1.0
 		unchanged := !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
-		for i, m := range meters {
-			for _, node := range f.now.names {
+		for i, m := range stateMeters {
+			for _, node := range f.now.nodeNames {
 				now := f.now.reading(node, i)
 				before := f.before.reading(node, i)
 				if culpritByState[m.state] != culprit || !now.known {
 					continue
 				}
-				unchanged = unchanged && now.load < saturatedUtilization &&
-					m.rise(now, before) <= max(minAddedWait, minImpact*before.wait)
-				if !m.partial && !now.sampled && now.wait > maxWait {
+				unchanged = unchanged && now.utilization < saturatedUtilization &&
+					m.waitIncrease(now, before) <= max(minAddedWait, minImpact*before.wait)
+				if !m.mayMissState && !now.sampled && now.wait > maxWait {
 					maxWait = now.wait
 					highest = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}
 				}

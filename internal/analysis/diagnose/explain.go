@@ -11,25 +11,25 @@ import (
 // A finding is the analysis of one period: where requests spent their time in it and in its baseline, and how much the
 // clients were affected.
 type finding struct {
-	*candidate
+	*slowdownCandidate
 	baselines    []span
-	base         span // the baseline period that the before field describes
+	baselineSpan span // the baseline period that the before field describes
 	now, before  *timeAccount
 	impact       []run.Felt
 	impactFactor float64 // factor by which clients were slowed down; 1 if they were not
 	failing      bool    // whether requests were refused, or queued without bound
 	// a follower's long wait, which is reported if there was no client impact; may be nil
-	hidden *wait
+	followerWait *stateWait
 	// further causes, each of which dominated the latency while no stronger cause was active
-	soloCauses []wait
-	functions  map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
+	secondaryCauses []stateWait
+	functionSignals map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
 	// scheduled and successful requests per second: index 0 is the period, index 1 its baseline
-	offered, served [2]float64
-	outerThrottled  float64 // fraction of the time in which an outer CPU quota throttled brownout itself
+	offeredRate, servedRate [2]float64
+	outerThrottledShare     float64 // fraction of the time in which an outer CPU quota throttled brownout itself
 
-	requests     *requestAnalysis // the analysis of kernel-traced requests; nil if there is none
-	metersReason string           // the reason to report if the diagnosis uses node metrics instead of traced requests
-	instrumented bool             // whether the target times its own locks, codecs and calls
+	requests             *requestAnalysis // the analysis of kernel-traced requests; nil if there is none
+	fallbackReason       string           // the reason to report if the diagnosis uses node metrics instead of traced requests
+	targetIsInstrumented bool             // whether the target times its own locks, codecs and calls
 }
 
 // Minimum shares of the latency that a cause must explain.
@@ -42,25 +42,25 @@ const (
 )
 
 // analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
-func (o *Observed) examine(g *candidate, baselines []span) *finding {
-	f := &finding{candidate: g, baselines: baselines, impactFactor: 1, functions: map[cause]run.Signal{}}
-	f.outerThrottled, _ = o.nodes[host]["host.outer_throttled_ns"].rate(g.from, g.to)
+func (o *Observed) analyzePeriod(g *slowdownCandidate, baselines []span) *finding {
+	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionSignals: map[cause]run.Signal{}}
+	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.from, g.to)
 	leader := o.leaderIn(span{g.from - 3*scanWindow, g.from - scanWindow})
-	f.instrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil
+	f.targetIsInstrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil
 	base := o.fasterBaseline(baselines, g.span)
-	f.offered[0], f.served[0] = o.rates(g.span)
+	f.offeredRate[0], f.servedRate[0] = o.offeredAndServedRates(g.span)
 	if base.length() == 0 {
-		f.now = o.accountPerSecond(g.span, o.mainClass(g.span), o.leaderIn(g.span), median)
+		f.now = o.accountPerSecond(g.span, o.dominantRequestClass(g.span), o.leaderIn(g.span), median)
 		f.impact = o.metricsWithoutBaseline(g.span)
-		o.addRequests(f)
+		o.addRequestAnalysis(f)
 		return f
 	}
-	f.base = base
-	class := o.slowedClass(g.span, base)
+	f.baselineSpan = base
+	class := o.mostSlowedRequestClass(g.span, base)
 	f.now = o.accountPerSecond(g.span, class, leader, average)
 	f.before = o.accountPerSecond(base, class, cmp.Or(o.leaderIn(base), leader), median).withLeader(leader)
-	f.offered[1], f.served[1] = o.rates(base)
-	o.addRequests(f)
+	f.offeredRate[1], f.servedRate[1] = o.offeredAndServedRates(base)
+	o.addRequestAnalysis(f)
 	sigmas := f.requiredSigmas()
 	if sigmas == 0 {
 		baselines = []span{base}
@@ -72,15 +72,15 @@ func (o *Observed) examine(g *candidate, baselines []span) *finding {
 		f.impactFactor = f.latencyRatio()
 		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
 	}
-	f.hidden = f.hiddenWait()
+	f.followerWait = f.slowFollowerWait()
 	for _, e := range g.episodes[min(1, len(g.episodes)):] {
-		if w, ok := o.dominatesAlone(f, e); ok {
-			f.soloCauses = append(f.soloCauses, w)
+		if w, ok := o.waitIfDominantAlone(f, e); ok {
+			f.secondaryCauses = append(f.secondaryCauses, w)
 		}
 	}
-	for _, w := range f.now.waitsOver(f.before) {
+	for _, w := range f.now.addedWaits(f.before) {
 		if sig, ok := o.functionSignal(w.cause(), g.span, f.baselines); ok {
-			f.functions[w.cause()] = sig
+			f.functionSignals[w.cause()] = sig
 		}
 	}
 	return f
@@ -88,18 +88,18 @@ func (o *Observed) examine(g *candidate, baselines []span) *finding {
 
 // addRequestAnalysis analyzes the traced requests in f's period, and looks up the function responsible for each of
 // their largest costs.
-func (o *Observed) addRequests(f *finding) {
-	f.requests, f.metersReason = o.analyzeRequests(f)
+func (o *Observed) addRequestAnalysis(f *finding) {
+	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainCosts() {
 		at := cause{c.state, c.node}
 		if sig, ok := o.functionSignal(at, f.span, f.baselines); ok {
-			f.functions[at] = sig
+			f.functionSignals[at] = sig
 		}
 	}
 }
 
 func (f *finding) method() run.Method {
-	if f.byRequests() {
+	if f.usesTracedRequests() {
 		return run.ByRequests
 	}
 	return run.ByMeters
@@ -121,7 +121,7 @@ func (f *finding) requiredSigmas() float64 {
 		return 0
 	}
 	named, _ := f.mainWaits()
-	if len(named) == 0 || named[0].direct < max(minAddedWait, f.before.latency/20) {
+	if len(named) == 0 || named[0].rawWait < max(minAddedWait, f.before.latency/20) {
 		return 3
 	}
 	w := named[0]
@@ -136,8 +136,8 @@ func (f *finding) requiredSigmas() float64 {
 
 // hasLastingEpisode reports whether the wait w was raised for over half of f's period, or for longer than host noise
 // can last.
-func (f *finding) hasLastingEpisode(w wait) bool {
-	return slices.ContainsFunc(f.episodes, func(e episode) bool {
+func (f *finding) hasLastingEpisode(w stateWait) bool {
+	return slices.ContainsFunc(f.episodes, func(e waitEpisode) bool {
 		return e.cause == w.episodeCause() && 2*e.overlap(f.span) > min(f.length(), 2*maxNoiseDuration)
 	})
 }
@@ -147,29 +147,29 @@ const minSoloDuration = int64(12e8)
 
 // waitIfDominantAlone returns the wait of episode e and true if that wait is the main cause of a client impact at a
 // time when no stronger episode is active.
-func (o *Observed) dominatesAlone(f *finding, e episode) (wait, bool) {
+func (o *Observed) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait, bool) {
 	var stronger []span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
 		stronger = append(stronger, x.span)
 	}
-	for _, s := range complement(e.span, stronger) {
+	for _, s := range subtractSpans(e.span, stronger) {
 		if s.length() < minSoloDuration {
 			continue
 		}
-		a := o.readAccount(s, f.now.class, f.now.leader)
+		a := o.readAccount(s, f.now.requestClass, f.now.leader)
 		added := a.latency - f.before.latency
-		waits, _ := a.allocate(a.waitsOver(f.before), added, f.before)
+		waits, _ := a.divideLatency(a.addedWaits(f.before), added, f.before)
 		if len(waits) == 0 || waits[0].episodeCause() != e.cause || waits[0].ns < minMainShare*added {
 			continue
 		}
-		if waits[0].mayBeNoise() || (waits[0].state == run.Runnable && !waits[0].imposed) {
+		if waits[0].mayBeNoise() || (waits[0].state == run.Runnable && !waits[0].cannotBeNoise) {
 			continue // the backlog of an earlier cause can keep the host busy
 		}
 		if _, times := o.clientImpact(s, f.baselines, 3); times > 1 {
 			return waits[0], true
 		}
 	}
-	return wait{}, false
+	return stateWait{}, false
 }
 
 // addedLatency returns the latency to explain, in ns: the rise over the baseline, or all of the latency if there is no
@@ -183,22 +183,22 @@ func (f *finding) addedLatency() float64 {
 
 // divideAddedLatency divides the added latency among the waits that rose. If they do not explain it, the latency is
 // attributed to a resource that was already saturated, whose queue can grow without any change in its meters.
-func (f *finding) divideAddedLatency() (waits []wait, unexplained, total float64) {
-	waits = f.now.waitsOver(f.before)
+func (f *finding) divideAddedLatency() (waits []stateWait, unexplained, total float64) {
+	waits = f.now.addedWaits(f.before)
 	total = f.addedLatency()
 	if len(waits) > 0 && f.before != nil {
 		total = max(total, min(waits[0].ns, minAddedWait)) // a rise in the tail alone can be invisible in the mean
 	}
-	waits, unexplained = f.now.allocate(waits, total, f.before)
+	waits, unexplained = f.now.divideLatency(waits, total, f.before)
 	if f.topWaitExplains(waits, total) {
 		return waits, unexplained, total
 	}
-	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].load >= saturatedUtilization &&
+	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].utilization >= saturatedUtilization &&
 		all[0].ns > minMainShare*latency &&
 		!all[0].mayBeNoise() && total > 0 {
 		all[0].ns *= total / latency
-		all[0].part *= total / latency
-		return all[:1], total - all[0].part, total
+		all[0].reportedNS *= total / latency
+		return all[:1], total - all[0].reportedNS, total
 	}
 	return waits, unexplained, total
 }
@@ -206,51 +206,53 @@ func (f *finding) divideAddedLatency() (waits []wait, unexplained, total float64
 // topWaitExplains reports whether the largest wait explains the slowdown. It does if its share of total is large
 // enough, or if it at least doubles the latency of every request and makes other requests queue. A link's fixed delay
 // does not make requests queue.
-func (f *finding) topWaitExplains(waits []wait, total float64) bool {
+func (f *finding) topWaitExplains(waits []stateWait, total float64) bool {
 	if len(waits) == 0 {
 		return false
 	}
 	w := waits[0]
-	queues := w.state != run.OnLink || w.load >= 0.5
+	queues := w.state != run.OnLink || w.utilization >= 0.5
 	return w.ns >= minMeterShare*total ||
-		(f.before != nil && queues && f.now.nodes[w.node].requestShare*w.direct >= f.before.latency)
+		(f.before != nil && queues && f.now.nodes[w.node].requestShare*w.rawWait >= f.before.latency)
 }
 
 // mainWaits returns the waits that are reported as the causes of a slowdown with client impact, and the total latency
 // in ns of which they are parts.
-func (f *finding) mainWaits() (named []wait, total float64) {
+func (f *finding) mainWaits() (main []stateWait, total float64) {
 	waits, _, total := f.divideAddedLatency()
 	if !f.topWaitExplains(waits, total) {
 		return nil, total
 	}
 	// The host's speed drifts. A wait that began with the slowdown takes precedence over such drift.
-	marked := func(w wait) bool { return !w.mayBeNoise() && f.hasLastingEpisode(w) && w.ns >= minMeterShare*total }
-	if waits[0].mayBeNoise() && !f.hasLastingEpisode(waits[0]) && slices.ContainsFunc(waits, marked) {
-		waits = waits[slices.IndexFunc(waits, marked):]
+	isDistinctCause := func(w stateWait) bool {
+		return !w.mayBeNoise() && f.hasLastingEpisode(w) && w.ns >= minMeterShare*total
+	}
+	if waits[0].mayBeNoise() && !f.hasLastingEpisode(waits[0]) && slices.ContainsFunc(waits, isDistinctCause) {
+		waits = waits[slices.IndexFunc(waits, isDistinctCause):]
 	}
 	for i, w := range waits {
 		if i == 0 || (f.hasLastingEpisode(w) && w.ns >= minShare*total) {
-			named = append(named, w)
+			main = append(main, w)
 		}
 	}
-	for _, w := range f.soloCauses {
-		if !slices.ContainsFunc(named, func(x wait) bool { return x.cause() == w.cause() }) {
+	for _, w := range f.secondaryCauses {
+		if !slices.ContainsFunc(main, func(x stateWait) bool { return x.cause() == w.cause() }) {
 			w.ns = 0
-			w.part = 0
-			if i := slices.IndexFunc(waits, func(x wait) bool { return x.cause() == w.cause() }); i >= 0 {
+			w.reportedNS = 0
+			if i := slices.IndexFunc(waits, func(x stateWait) bool { return x.cause() == w.cause() }); i >= 0 {
 				w.ns = waits[i].ns
-				w.part = waits[i].part
+				w.reportedNS = waits[i].reportedNS
 			}
-			named = append(named, w)
+			main = append(main, w)
 		}
 	}
-	return named, total
+	return main, total
 }
 
 // slowFollowerWait returns a follower's wait that is far longer than a request takes, or nil if there is none.
-func (f *finding) hiddenWait() *wait {
-	for _, w := range f.now.waitsOver(f.before) {
-		slow := w.direct >= max(3*significantWait, f.before.latency) || (w.state == run.Runnable && w.imposed)
+func (f *finding) slowFollowerWait() *stateWait {
+	for _, w := range f.now.addedWaits(f.before) {
+		slow := w.rawWait >= max(3*significantWait, f.before.latency) || (w.state == run.Runnable && w.cannotBeNoise)
 		if slow && f.hasLastingEpisode(w) && !w.mayBeNoise() && f.now.nodes[w.node].role == roleFollower {
 			return &w
 		}
@@ -263,21 +265,21 @@ const maxNoiseDuration = int64(25e8)
 
 // isReportable reports whether f is a real slowdown, with or without client impact. The more its cause resembles host
 // noise, the longer and stronger the slowdown must be.
-func (f *finding) reportable() bool {
+func (f *finding) isReportable() bool {
 	if f.impactFactor == 1 {
-		return f.hidden != nil
+		return f.followerWait != nil
 	}
 	named, _ := f.mainWaits()
 	switch {
-	case len(named) > 0 && named[0].imposed, f.severe && f.now.latency > outageLatency, f.requestsProveSlowdown():
+	case len(named) > 0 && named[0].cannotBeNoise, f.severe && f.now.latency > outageLatency, f.requestsProveSlowdown():
 		return true
 	case len(named) > 0 && !named[0].mayBeNoise() &&
 		(f.hasLastingEpisode(named[0]) || !slices.Contains(hostStates, named[0].state)):
-		return f.length() > minSlowTime
+		return f.length() > minSlowdownLength
 	}
-	marked := len(named) > 0 && ((f.latencyRatio() > 2 && named[0].direct >= named[0].baseline) ||
-		slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == named[0].cause() }))
-	return f.length() > maxNoiseDuration && (f.latencyRatio() > 5 || marked)
+	hasClearCause := len(named) > 0 && ((f.latencyRatio() > 2 && named[0].rawWait >= named[0].baseline) ||
+		slices.ContainsFunc(f.episodes, func(e waitEpisode) bool { return e.cause == named[0].cause() }))
+	return f.length() > maxNoiseDuration && (f.latencyRatio() > 5 || hasClearCause)
 }
 
 // outageLatency is the mean latency above which even a short period counts as a slowdown, in ns.
@@ -292,9 +294,9 @@ func (o *Observed) fasterBaseline(baselines []span, s span) span {
 	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
 	before := nearestBaseline(baselines[:i], s)
 	after := nearestBaseline(baselines[i:], s)
-	class := o.mainClass(s)
+	class := o.dominantRequestClass(s)
 	if before.length() == 0 || (after.length() >= 2*minStatsWindow &&
-		(before.length() < 2*minStatsWindow || o.medians(after)[class] < 0.85*o.medians(before)[class])) {
+		(before.length() < 2*minStatsWindow || o.medianLatencies(after)[class] < 0.85*o.medianLatencies(before)[class])) {
 		return after
 	}
 	return before

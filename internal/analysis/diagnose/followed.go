@@ -11,18 +11,18 @@ import (
 type requestAnalysis struct {
 	now, before *callGraphWalk // before is nil without a baseline
 	// latency is the mean request latency seen by the clients, in ns. Index 0 is the period, and index 1 its baseline.
-	latency      [2]float64
-	costs        []siteCost // sorted by increase over the baseline, largest first
-	droppedPolls bool       // whether an [Inspection] excluded long polls
+	latency          [2]float64
+	costs            []siteCost // sorted by increase over the baseline, largest first
+	droppedLongPolls bool       // whether an [Inspection] excluded long polls
 }
 
 // Reasons why a diagnosis used node metrics instead of the traced requests.
 const (
-	reasonNotTraced    = "requests were not traced in the kernel"
-	reasonMultiplexed  = "the clients' connections are multiplexed or pipelined"
-	reasonFewRequests  = "too few requests were seen"
-	reasonMismatch     = "the requests at the nodes do not match the clients' operations"
-	reasonMetersBetter = "the nodes' counters explain more than the requests do"
+	reasonNotTraced          = "requests were not traced in the kernel"
+	reasonMultiplexed        = "the clients' connections are multiplexed or pipelined"
+	reasonFewRequests        = "too few requests were seen"
+	reasonMismatch           = "the requests at the nodes do not match the clients' operations"
+	reasonMetricsExplainMore = "the nodes' counters explain more than the requests do"
 )
 
 // minTracedRequests is the smallest number of requests whose mean is meaningful.
@@ -40,31 +40,31 @@ func (s span) withoutEdges() span {
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observed) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	read := func(s span, a *timeAccount) *traffic {
-		t := trafficIn(o.requests, s.withoutEdges())
+	read := func(s span, a *timeAccount) *clusterTraffic {
+		t := collectTraffic(o.requests, s.withoutEdges())
 		t.codecShare = codecShares(a.export())
-		t.links = (&period{o: o, span: s}).readLinks()
+		t.links = (&period{observed: o, span: s}).readLinks()
 		return t
 	}
 	now := read(f.span, f.now)
 	if len(now.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
-	var before *traffic
+	var before *clusterTraffic
 	if f.before == nil {
 		now.dropLongPolls(now)
 	} else {
-		before = read(f.base, f.before)
+		before = read(f.baselineSpan, f.before)
 		now.dropLongPolls(before)
 		before.dropLongPolls(before)
 	}
-	r := &requestAnalysis{now: now.walk(serverLoads(now, before), fromClients)}
-	if before != nil && 2*r.now.latency*r.now.rate < o.inFlight(now.span) {
-		now.addHanging(isResourceWait)
-		r.now = now.walk(serverLoads(now, before), fromClients)
+	r := &requestAnalysis{now: now.walkCallGraph(serverLoads(now, before), isFromClient)}
+	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.span) {
+		now.addHangingRequests(isResourceWait)
+		r.now = now.walkCallGraph(serverLoads(now, before), isFromClient)
 	}
 	if before != nil {
-		r.before = before.walk(r.now.servers, fromClients)
+		r.before = before.walkCallGraph(r.now.servers, isFromClient)
 	}
 	for i, d := range []*callGraphWalk{r.now, r.before} {
 		if d == nil {
@@ -72,23 +72,23 @@ func (o *Observed) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		}
 		streams := 0.0
 		for _, n := range d.nodes {
-			streams += n.streams[client]
+			streams += n.streamMessages[clientEnd]
 		}
 		switch {
-		case streams > d.count:
+		case streams > d.requestCount:
 			return nil, reasonMultiplexed
-		case d.count < minTracedRequests:
+		case d.requestCount < minTracedRequests:
 			return nil, reasonFewRequests
 		}
 		// One operation can consist of several requests, so compare clients and nodes by their total time in flight.
-		seen := o.inFlight(d.span) / d.rate
+		seen := o.meanOpsInFlight(d.span) / d.requestRate
 		if len(o.ops) > 0 && d.latency > 3*seen+minAddedWait {
 			return nil, reasonMismatch
 		}
 		r.latency[i] = max(seen, d.latency)
 	}
-	r.costs = r.now.costsOver(r.before)
-	return r, reasonMetersBetter
+	r.costs = r.now.costsComparedWith(r.before)
+	return r, reasonMetricsExplainMore
 }
 
 // isResourceWait reports whether w is a wait for a resource. Long polls and one-way messages have no such waits.
@@ -96,12 +96,12 @@ func isResourceWait(w run.RequestWait) bool {
 	return w.State == run.StateUnread || w.State == run.StateDisk || w.State == run.StatePeer || w.In == "lock"
 }
 
-// inFlight returns the mean number of operations in flight: the total service time of the operations sent in s, divided
+// meanOpsInFlight returns the mean number of operations in flight: the total service time of the operations sent in s, divided
 // by the length of s.
-func (o *Observed) inFlight(s span) (n float64) {
+func (o *Observed) meanOpsInFlight(s span) (n float64) {
 	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
-		if sent := op.due + op.latency() - int64(op.service()); s.from <= sent && sent < s.to {
-			n += op.service()
+		if sent := op.due + op.latency() - int64(op.serviceTime()); s.from <= sent && sent < s.to {
+			n += op.serviceTime()
 		}
 	}
 	return n / float64(s.length())
@@ -112,12 +112,14 @@ func (o *Observed) inFlight(s span) (n float64) {
 func (r *requestAnalysis) addedLatency() float64 {
 	risen := 0.0
 	for _, c := range r.costs {
-		risen += max(c.added(), 0)
+		risen += max(c.increase(), 0)
 	}
 	return max(r.latency[0]-r.latency[1], risen)
 }
 
-func (r *requestAnalysis) share(c siteCost) float64 { return safeDiv(c.added(), r.addedLatency()) }
+func (r *requestAnalysis) latencyShare(c siteCost) float64 {
+	return safeDiv(c.increase(), r.addedLatency())
+}
 
 // mainCosts returns the costs that explain a large part of the latency, merged so that there is one for each
 // combination of cause, node and peer. r may be nil.
@@ -126,7 +128,7 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 		return nil
 	}
 	for _, c := range r.costs {
-		if c.state == run.Unexplained || c.added() <= 0 {
+		if c.state == run.Unexplained || c.increase() <= 0 {
 			continue
 		}
 		i := slices.IndexFunc(out, func(x siteCost) bool {
@@ -137,18 +139,18 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 			continue
 		}
 		out[i].ns += c.ns
-		out[i].before += c.before
-		out[i].inferred += c.inferred
+		out[i].baselineNS += c.baselineNS
+		out[i].inferredNS += c.inferredNS
 		out[i].waits = slices.Concat(out[i].waits, c.waits)
 	}
-	slices.SortStableFunc(out, func(a, b siteCost) int { return cmp.Compare(b.added(), a.added()) })
+	slices.SortStableFunc(out, func(a, b siteCost) int { return cmp.Compare(b.increase(), a.increase()) })
 	// If many nodes have the same cause, report it at the worst of them even if that node's share alone is small.
 	sameStateShare := 0.0
 	for _, c := range out {
-		sameStateShare += r.share(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
+		sameStateShare += r.latencyShare(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
 	}
 	return slices.DeleteFunc(slices.Clone(out), func(c siteCost) bool {
-		return r.share(c) < minMainShare && (c.costSite != out[0].costSite || sameStateShare < 2*minMainShare)
+		return r.latencyShare(c) < minMainShare && (c.costSite != out[0].costSite || sameStateShare < 2*minMainShare)
 	})
 }
 
@@ -170,9 +172,9 @@ var statesHiddenFromRequests = []run.State{run.Exited, run.NotRunning, run.OnMem
 
 // usesTracedRequests reports whether the slowdown is explained from the traced requests. Node metrics are used instead
 // if they show a cause that the requests cannot show.
-func (f *finding) byRequests() bool {
+func (f *finding) usesTracedRequests() bool {
 	named := f.requests.mainCosts()
-	if len(named) == 0 || f.now.stages != nil || f.instrumented {
+	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
 		return false
 	}
 	lead := named[0]
@@ -185,7 +187,7 @@ func (f *finding) byRequests() bool {
 	switch {
 	case w.loadsHost, w.state == run.Exited && (sameNode || f.failing):
 		return false
-	case slices.Contains(hostStates, lead.state) && slices.ContainsFunc(waits, wait.isReclaim):
+	case slices.Contains(hostStates, lead.state) && slices.ContainsFunc(waits, stateWait.isReclaim):
 		return false // memory reclaim on any node loads the host's disk
 	case w.state == run.InGC || w.state == run.InCodec:
 		return !sameNode || w.ns < minMainShare*total || lead.state == run.InDisk || lead.state == run.OnLink
@@ -195,34 +197,34 @@ func (f *finding) byRequests() bool {
 		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
 	case culpritByState[w.state] == culpritOf(lead.state) && sameNode:
 		return true
-	case w.imposed && w.state != run.OnLink && sameNode && slices.Contains(hostStates, lead.state):
+	case w.cannotBeNoise && w.state != run.OnLink && sameNode && slices.Contains(hostStates, lead.state):
 		return false
 	}
 	// A slow link can look like lock contention: a lock is held longer if the client whose request holds it is further
 	// away.
-	weak := 2*lead.inferred > lead.ns || f.requests.share(lead) < 0.5 ||
+	weak := 2*lead.inferredNS > lead.ns || f.requests.latencyShare(lead) < 0.5 ||
 		(w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient)
 	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDependent)
 }
 
 // requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.
 func (f *finding) requestsProveSlowdown() bool {
-	if f.before == nil || !f.byRequests() || f.latencyRatio() < 1+minImpact {
+	if f.before == nil || !f.usesTracedRequests() || f.latencyRatio() < 1+minImpact {
 		return false
 	}
 	lead := f.requests.mainCosts()[0]
-	if lead.added() < 2*minAddedWait || f.requests.share(lead) < 0.5 || lead.state == run.Runnable {
+	if lead.increase() < 2*minAddedWait || f.requests.latencyShare(lead) < 0.5 || lead.state == run.Runnable {
 		return false
 	}
-	if slices.Contains(hostStates, lead.state) || 2*lead.inferred > lead.ns || lead.added() < 2*significantWait {
-		return f.length() > maxNoiseDuration && lead.ns > 4*lead.before && f.latencyRatio() > 2
+	if slices.Contains(hostStates, lead.state) || 2*lead.inferredNS > lead.ns || lead.increase() < 2*significantWait {
+		return f.length() > maxNoiseDuration && lead.ns > 4*lead.baselineNS && f.latencyRatio() > 2
 	}
-	return f.length() > minSlowTime
+	return f.length() > minSlowdownLength
 }
 
 // filterRuledOut narrows the list of causes that node metrics ruled out. Probe packets bypass the store's sockets, so
 // only traced requests can rule out the network, and only if nearly all their time is attributed. r may be nil.
-func (r *requestAnalysis) ruledOut(byMeters []run.RuledOut, suspects []run.Suspect) (out []run.RuledOut) {
+func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run.Suspect) (out []run.RuledOut) {
 	if r == nil {
 		return slices.DeleteFunc(byMeters, func(x run.RuledOut) bool { return x.Culprit == run.CulpritNetwork })
 	}
@@ -230,9 +232,9 @@ func (r *requestAnalysis) ruledOut(byMeters []run.RuledOut, suspects []run.Suspe
 	shares := map[string]float64{}
 	attributed := 0.0
 	for _, c := range r.costs {
-		shares[culpritOf(c.state)] += max(r.share(c), 0)
-		if c.state != run.Unexplained && 2*c.inferred < c.ns {
-			attributed += max(r.share(c), 0)
+		shares[culpritOf(c.state)] += max(r.latencyShare(c), 0)
+		if c.state != run.Unexplained && 2*c.inferredNS < c.ns {
+			attributed += max(r.latencyShare(c), 0)
 		}
 	}
 	for _, s := range suspects {
@@ -255,6 +257,6 @@ func (r *requestAnalysis) fillAccounts(accounts []run.Account, selects requestSe
 		a.Of = "round trips"
 		a.Latency = r.latency[i]
 		a.Parts = d.exportParts(a.Latency, safeDiv(d.latency, a.Latency))
-		d.addSlowest(a, selects)
+		d.addSlowRequestBreakdown(a, selects)
 	}
 }

@@ -16,7 +16,7 @@ type requestFlow struct {
 	caller, node string
 	count        int64
 	parts        []run.RequestPart
-	network      int64 // network time of each call, in ns
+	networkNS    int64 // network time of each call, in ns
 	stream       bool
 }
 
@@ -57,15 +57,15 @@ func endpoint(name string) run.Endpoint {
 
 // clientFlow returns the clients' requests to n1, which consist of parts and 1 ms of CPU time.
 func clientFlow(parts ...run.RequestPart) requestFlow {
-	return requestFlow{caller: client, node: "n1", parts: append(parts, parsePart(1, "cpu"))}
+	return requestFlow{caller: clientEnd, node: "n1", parts: append(parts, parsePart(1, "cpu"))}
 }
 
 func nodeFlow(caller, node string, network int64, parts ...run.RequestPart) requestFlow {
-	return requestFlow{caller: caller, node: node, network: network, parts: parts}
+	return requestFlow{caller: caller, node: node, networkNS: network, parts: parts}
 }
 
-// samplesOf returns the request samples that the flows produce during s.
-func samplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
+// requestSamplesOf returns the request samples that the flows produce during s.
+func requestSamplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 	for at := s.from + 250e6; at <= s.to; at += 250e6 {
 		for _, node := range []string{"n1", "n2", "n3"} {
 			sample := run.RequestSample{T: at, For: 250e6, Traced: 250e6, Node: node}
@@ -88,7 +88,7 @@ func samplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 					sample.Served = append(sample.Served, g)
 				case f.caller:
 					sample.Calls = append(sample.Calls, run.Calls{
-						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.network, Joined: n, Network: n * f.network,
+						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.networkNS, Joined: n, Network: n * f.networkNS,
 					})
 				}
 			}
@@ -100,16 +100,16 @@ func samplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 
 // diagnoseWithFlows diagnoses a run whose operations take 30 ms longer during the fault. The traced requests are
 // duringFault while the fault is active, and baseline at other times.
-func diagnoseWithFlows(w syntheticRun, usual, during []requestFlow) run.Diagnosis {
+func diagnoseWithFlows(w syntheticRun, baseline, duringFault []requestFlow) run.Diagnosis {
 	w.writeDelay = 30e6
 	w.readDelay = 30e6
-	o := w.observed()
-	if usual == nil {
-		usual = []requestFlow{clientFlow()}
+	o := w.observations()
+	if baseline == nil {
+		baseline = []requestFlow{clientFlow()}
 	}
-	o.requests = slices.Concat(samplesOf(span{0, faultStart}, usual...),
-		samplesOf(span{faultStart, faultEnd}, during...),
-		samplesOf(span{faultEnd, runEnd}, usual...))
+	o.requests = slices.Concat(requestSamplesOf(span{0, faultStart}, baseline...),
+		requestSamplesOf(span{faultStart, faultEnd}, duringFault...),
+		requestSamplesOf(span{faultEnd, runEnd}, baseline...))
 	return o.Diagnose(Options{BlackBox: true})
 }
 
@@ -117,9 +117,9 @@ func formatSuspect(s run.Suspect) string {
 	return strings.TrimSpace(s.Culprit + " " + s.Node + " " + s.Peer)
 }
 
-func TestTracedRequestsIdentifyCulpritAndNode(t *testing.T) {
+func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 	one := func(text string) []requestFlow { return []requestFlow{clientFlow(parsePart(30, text))} }
-	poll := requestFlow{caller: client, node: "n1", count: 5, parts: []run.RequestPart{parsePart(1000, "queued blocked/timer")}}
+	poll := requestFlow{caller: clientEnd, node: "n1", count: 5, parts: []run.RequestPart{parsePart(1000, "queued blocked/timer")}}
 	calling := []requestFlow{clientFlow(parsePart(0.3, "peer peer=n2")), nodeFlow("n1", "n2", 0, parsePart(0.3, "cpu"))}
 	for _, tt := range []struct {
 		name          string
@@ -192,14 +192,14 @@ func TestTracedRequestsIdentifyCulpritAndNode(t *testing.T) {
 	}
 }
 
-func TestSuspectShareMatchesMeasuredDelay(t *testing.T) {
+func TestReportedShareOfLatencyMatchesMeasuredLinkDelay(t *testing.T) {
 	for _, tt := range []struct {
 		delay      float64
 		answer     run.Answer
 		confidence float64
 	}{{3e6, run.Unclear, 0}, {6e6, run.Named, confidenceDoubtful}, {15e6, run.Named, confidencePossible}, {33e6, run.Named, confidenceLikely}} {
 		links := map[string]float64{"n1 link.to_n2_ns": tt.delay, "n1 link.to_n3_ns": tt.delay}
-		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observed().Diagnose(Options{})
+		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observations().Diagnose(Options{})
 		if d.Answer != tt.answer || d.Method != run.ByMeters || d.MethodWhy != reasonNotTraced {
 			t.Errorf("%s of 33ms: %s, by %s", formatNS(tt.delay), d.Text, d.Method)
 		}
@@ -211,13 +211,13 @@ func TestSuspectShareMatchesMeasuredDelay(t *testing.T) {
 	}
 }
 
-func TestOnlyAttributedRequestsRuleOutTheNetwork(t *testing.T) {
+func TestNetworkIsRuledOutOnlyIfTracedRequestsExplainLatency(t *testing.T) {
 	stream := clientFlow(parsePart(30, "blocked/timer"))
 	stream.stream = true
 	for _, tt := range []struct {
 		during requestFlow
 		why    string
-	}{{clientFlow(parsePart(30, "blocked/timer")), ""}, {clientFlow(), reasonMetersBetter}, {stream, reasonMultiplexed}} {
+	}{{clientFlow(parsePart(30, "blocked/timer")), ""}, {clientFlow(), reasonMetricsExplainMore}, {stream, reasonMultiplexed}} {
 		d := diagnoseWithFlows(syntheticRun{}, nil, []requestFlow{tt.during})
 		out := slices.ContainsFunc(d.Slow[0].RuledOut, func(r run.RuledOut) bool {
 			return r.Culprit == run.CulpritNetwork
@@ -228,7 +228,7 @@ func TestOnlyAttributedRequestsRuleOutTheNetwork(t *testing.T) {
 	}
 }
 
-func TestInspectionBlamesResourceWaitsButNotLongPolls(t *testing.T) {
+func TestProcessDiagnosisBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		part run.RequestPart
@@ -247,7 +247,7 @@ func TestInspectionBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 		some := clientFlow(tt.part)
 		some.count = 5
 		in := newInspection(Process{Name: "n1"}, nil)
-		in.Requests = samplesOf(span{0, 5e9}, clientFlow(), some)
+		in.Requests = requestSamplesOf(span{0, 5e9}, clientFlow(), some)
 		d, err := in.Diagnose()
 		if err != nil {
 			t.Fatal(err)
@@ -266,7 +266,7 @@ func TestInspectionBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 	}
 }
 
-func TestInspectionDoesNotBlamePeerForCPUSteal(t *testing.T) {
+func TestProcessDiagnosisDoesNotBlamePeerForCPUSteal(t *testing.T) {
 	for _, tt := range []struct {
 		steal, ms float64
 		suspects  int
@@ -274,14 +274,14 @@ func TestInspectionDoesNotBlamePeerForCPUSteal(t *testing.T) {
 		calls := clientFlow(parsePart(tt.ms, "peer peer=10.0.0.2:80"))
 		calls.count = 5
 		in := newInspection(Process{Name: "n1"}, metricRates{"host.steal_ns": tt.steal})
-		in.Requests = samplesOf(span{0, 5e9}, calls)
+		in.Requests = requestSamplesOf(span{0, 5e9}, calls)
 		if d, err := in.Diagnose(); err != nil || len(d.Suspects) != tt.suspects {
 			t.Errorf("%+v: got %+v, %v", tt, d.Suspects, err)
 		}
 	}
 }
 
-func TestInspectionCountsCPUOfShortLivedChildren(t *testing.T) {
+func TestProcessDiagnosisCountsCPUOfShortLivedChildren(t *testing.T) {
 	in := newInspection(Process{Name: "n1"}, metricRates{"sched.cpus": 1})
 	in.Requests = []run.RequestSample{{T: 5e9, For: 5e9, Traced: 5e9, Node: "n1", CPU: map[string]int64{"awk": 48e8}}}
 	d, err := in.Diagnose()
@@ -300,7 +300,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 		others := clientFlow()
 		others.count = fast
 		in := newInspection(Process{Name: "n1"}, nil)
-		in.Requests = samplesOf(span{0, 5e9}, waiting, others)
+		in.Requests = requestSamplesOf(span{0, 5e9}, waiting, others)
 		if d, err := in.Diagnose(); err != nil || d.Answer != want {
 			t.Errorf("%d fast requests for 6 that wait: %s, %v; want %s", fast, d.Text, err, want)
 		}
@@ -309,10 +309,10 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 
 func TestStackSamplesSplitRequestCPUIntoCodecAndOther(t *testing.T) {
 	all := span{0, 2e9}
-	seen := trafficIn(samplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
+	seen := collectTraffic(requestSamplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
 	node := run.NodeAccount{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.6, run.OnCPU: 0.2}}
 	seen.codecShare = codecShares(run.Account{Nodes: []run.NodeAccount{node}})
-	costs := seen.walk(serverLoads(seen, nil), fromClients).costsOver(nil)
+	costs := seen.walkCallGraph(serverLoads(seen, nil), isFromClient).costsComparedWith(nil)
 	if len(costs) != 2 || costs[0].state != run.InCodec || math.Abs(costs[0].ns-30e6)+math.Abs(costs[1].ns-10e6) > 1 {
 		t.Errorf("got %+v, want 30 ms of serialization and 10 ms of other CPU time", costs)
 	}

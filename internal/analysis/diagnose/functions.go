@@ -20,17 +20,17 @@ func (p codeLocation) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
 
 // kindsKeptInRequest are the kinds of off-CPU stack that keep their kind when the thread is handling a request. Other
 // kinds are relabelled "off.request".
-var kindsWithOwnMeter = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
+var kindsKeptInRequest = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
 // classifyStack returns the kind of a stack and the function to report for it. For GC or a codec, that is the outermost
 // function of that work. Otherwise it is the innermost function of the program itself, which took the lock, called
 // fsync or did the work.
-func locationOf(frames string, on bool) codeLocation {
-	kind := run.StackKind(frames, on)
+func classifyStack(frames string, onCPU bool) codeLocation {
+	kind := run.StackKind(frames, onCPU)
 	p := codeLocation{kind: "off." + kind}
-	if on {
+	if onCPU {
 		p.kind = "on." + kind
-	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(kindsWithOwnMeter, p.kind) {
+	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(kindsKeptInRequest, p.kind) {
 		p.kind = "off.request"
 	} else if kind == run.StackIdle || kind == run.StackNetwork {
 		return p
@@ -41,7 +41,7 @@ func locationOf(frames string, on bool) codeLocation {
 	}
 	for _, name := range names {
 		if (kind == run.StackGC || kind == run.StackSerialization) && !strings.HasPrefix(name, "[") &&
-			run.StackKind(name, on) == kind {
+			run.StackKind(name, onCPU) == kind {
 			p.function = name
 			break
 		}
@@ -110,9 +110,9 @@ func (o *Observed) largestIncrease(
 		if p.node != node || !wanted(p) {
 			continue
 		}
-		r := locationIncrease{codeLocation: p, now: total(line.valuesIn(s.from, s.to)) / now}
+		r := locationIncrease{codeLocation: p, now: sumOf(line.valuesIn(s.from, s.to)) / now}
 		for _, c := range baselines {
-			r.before += total(line.valuesIn(c.from, c.to)) / before
+			r.before += sumOf(line.valuesIn(c.from, c.to)) / before
 		}
 		numSamples := now * threadCountsPerSecond
 		if p.onCPU() {

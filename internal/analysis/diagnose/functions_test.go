@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLocationOf(t *testing.T) {
+func TestClassifyStackReturnsKindAndResponsibleFunction(t *testing.T) {
 	const futex = ";__x64_sys_futex;do_futex;futex_wait"
 	for _, tt := range []struct {
 		on     bool
@@ -24,7 +24,7 @@ func TestLocationOf(t *testing.T) {
 		{false, "main;next" + futex + ";[condition]", codeLocation{kind: "off.idle"}},
 		{true, "[other];[gc]", codeLocation{kind: "on.gc"}},
 	} {
-		if got := locationOf(tt.frames, tt.on); got != tt.want {
+		if got := classifyStack(tt.frames, tt.on); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.frames, got, tt.want)
 		}
 	}
@@ -32,14 +32,14 @@ func TestLocationOf(t *testing.T) {
 
 // addSyntheticStacks adds stack samples for every node. During the fault, n1 has an additional stack with the given
 // frames, in which the given number of threads spend their time.
-func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
+func addSyntheticStacks(o *Observed, onCPU bool, frames string, threads float64) {
 	known := map[stackKey]codeLocation{}
 	for at := int64(1e9); at <= runEnd; at += 1e9 {
 		for _, node := range o.storeNodes() {
 			s := run.StackSample{T: at, For: 1e9, Node: node, On: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
 			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > faultStart &&
 				at <= faultEnd {
-				if on {
+				if onCPU {
 					s.On = append(s.On, more)
 				} else {
 					s.Off = append(s.Off, more)
@@ -51,7 +51,7 @@ func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
 }
 
 // The diagnosed program exports no metrics of its own.
-func TestStacksNameTheFunction(t *testing.T) {
+func TestEvidenceNamesSlowFunctionFromStackSamples(t *testing.T) {
 	const lock = "main;put;pthread_mutex_lock;__x64_sys_futex;futex_wait;[mutex]"
 	works := map[string]float64{"n1 cgroup.cpu_ns": 9e8}
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
@@ -78,7 +78,7 @@ func TestStacksNameTheFunction(t *testing.T) {
 			"fsync latency",
 		},
 	} {
-		o := tt.world.observed()
+		o := tt.world.observations()
 		addSyntheticStacks(o, tt.on, tt.frames, tt.threads)
 		d := o.Diagnose(Options{BlackBox: true})
 		if got := formatDiagnosis(d); got != tt.want {
@@ -91,8 +91,8 @@ func TestStacksNameTheFunction(t *testing.T) {
 
 // Threads are sampled five times a second, and occasionally one is seen waiting for a lock. That must not cause a false
 // alarm.
-func TestRarelySampledLockIsNotBlamed(t *testing.T) {
-	o := syntheticRun{writeDelay: 2e6}.observed()
+func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
+	o := syntheticRun{writeDelay: 2e6}.observations()
 	addSyntheticStacks(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)
 	if d := o.Diagnose(Options{}); len(d.Suspects) > 0 {
 		t.Error(d.Text)

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRoleOfNonReplicaIsItsGroup(t *testing.T) {
+func TestNonReplicaNodeHasItsGroupNameAsRole(t *testing.T) {
 	o := &Observed{nodes: map[string]nodeMetrics{"db-1": {}, "db-2": {}, "n3": {}}}
 	events := `{"t_ns":0,"type":"leader","node":"db-1","data":{"term":1}}
 {"t_ns":0,"type":"node.non_replica","node":"n3","group":"pool"}
@@ -22,11 +22,11 @@ func TestRoleOfNonReplicaIsItsGroup(t *testing.T) {
 	}
 }
 
-func TestEachShardHasALeader(t *testing.T) {
+func TestLeaderOfAnyShardHasLeaderRole(t *testing.T) {
 	leads := func(node string, shard int) run.Event {
 		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Shard: &shard})}
 	}
-	o := &Observed{leaders: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
+	o := &Observed{leaderEvents: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
 	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": roleFollower} {
 		if got := o.role(node, span{1, 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)

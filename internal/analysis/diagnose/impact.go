@@ -21,7 +21,9 @@ func (s span) length() int64        { return s.to - s.from }
 func (s span) overlap(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
 // opsDue returns the operations that were scheduled to start in s.
-func (o *Observed) opsDue(s span) []op { return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)] }
+func (o *Observed) opsDue(s span) []packedOp {
+	return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)]
+}
 
 // countDueBefore returns the number of operations that were scheduled to start before t.
 func (o *Observed) countDueBefore(t int64) int {
@@ -37,22 +39,22 @@ func (o *Observed) meanLatencies(s span) (mean, n [2]float64) {
 	return [2]float64{mean[0] / max(n[0], 1), mean[1] / max(n[1], 1)}, n
 }
 
-// mainClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
-func (o *Observed) mainClass(s span) int {
+// dominantRequestClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
+func (o *Observed) dominantRequestClass(s span) int {
 	mean, n := o.meanLatencies(s)
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
-// slowedClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
+// mostSlowedRequestClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
 // states than reads, so it prefers writes unless reads slowed down clearly more.
-func (o *Observed) slowedClass(s, base span) int {
+func (o *Observed) mostSlowedRequestClass(s, base span) int {
 	now, n := o.meanLatencies(s)
 	before, _ := o.meanLatencies(base)
 	return btoi(n[1] > 0 && (n[0] == 0 || 2*(now[1]-before[1]) >= now[0]-before[0]))
 }
 
 func (o *Observed) className(class int) string {
-	if len(o.ops) > 0 && o.ops[0].is(isRequest|isMean) {
+	if len(o.ops) > 0 && o.ops[0].hasFlag(flagToolRequest|flagIntervalMean) {
 		return "requests"
 	}
 	return []string{"reads", "writes"}[class]
@@ -60,7 +62,7 @@ func (o *Observed) className(class int) string {
 
 // offeredAndServedRates returns the number of operations per second that were scheduled to start in s, and the number
 // per second that succeeded in s.
-func (o *Observed) rates(s span) (offered, served float64) {
+func (o *Observed) offeredAndServedRates(s span) (offered, served float64) {
 	if o.maxLatency == 0 {
 		for _, op := range o.ops {
 			o.maxLatency = max(o.maxLatency, op.latency())
@@ -68,7 +70,7 @@ func (o *Observed) rates(s span) (offered, served float64) {
 	}
 	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
 		at := op.due + op.latency()
-		served += float64(btoi(op.is(isOK) && s.from <= at && at < s.to))
+		served += float64(btoi(op.hasFlag(flagOK) && s.from <= at && at < s.to))
 	}
 	seconds := float64(s.length()) / 1e9
 	return float64(len(o.opsDue(s))) / seconds, served / seconds
@@ -76,8 +78,8 @@ func (o *Observed) rates(s span) (offered, served float64) {
 
 // clientStats holds the clients' latency quantiles, in ns, and their throughput in one span.
 type clientStats struct {
-	p50, p99 [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
-	rate     float64    // successful operations per second
+	p50, p99   [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
+	throughput float64    // successful operations per second
 }
 
 // minQuantileOps is the smallest number of operations for which quantiles are reported.
@@ -88,7 +90,7 @@ func (o *Observed) clientStatsIn(s span) clientStats {
 		return m
 	}
 	var m clientStats
-	_, m.rate = o.rates(s)
+	_, m.throughput = o.offeredAndServedRates(s)
 	for c, v := range o.latencies(o.opsDue(s)) {
 		m.p50[c] = nthSmallest(v, len(v)/2)
 		m.p99[c] = nthSmallest(v, len(v)*99/100)
@@ -112,28 +114,28 @@ var impactMetrics = []clientMetric{
 	{"p99(get)", "ns", func(m clientStats) float64 { return m.p99[0] }, 1},
 	{"p50(put)", "ns", func(m clientStats) float64 { return m.p50[1] }, 1},
 	{"p99(put)", "ns", func(m clientStats) float64 { return m.p99[1] }, 1},
-	{"throughput", "per_s", func(m clientStats) float64 { return m.rate }, -1},
+	{"throughput", "per_s", func(m clientStats) float64 { return m.throughput }, -1},
 }
 
 // clientMetricsFor returns the client metrics that suit the workload of the first non-empty list of operations.
-func metricsOf(opLists ...[]op) []clientMetric {
+func clientMetricsFor(opLists ...[]packedOp) []clientMetric {
 	p50 := impactMetrics[2]
 	p99 := impactMetrics[3]
 	rate := impactMetrics[4]
 	for _, ops := range opLists {
 		switch {
 		case len(ops) == 0:
-		case ops[0].is(isRequest):
+		case ops[0].hasFlag(flagToolRequest):
 			p50.name = "p50"
 			p99.name = "p99"
 			return []clientMetric{p50, p99, rate}
-		case ops[0].is(isMean):
+		case ops[0].hasFlag(flagIntervalMean):
 			// each operation is the mean of a load tool's reporting interval, so this is the median of those means
 			p50.name = "mean"
 			return []clientMetric{p50, rate}
 		default:
 			named := slices.Clone(impactMetrics)
-			for class, kind := range ops[0].classKinds() {
+			for class, kind := range ops[0].classNames() {
 				named[2*class].name = "p50(" + kind + ")"
 				named[2*class+1].name = "p99(" + kind + ")"
 			}
@@ -159,7 +161,7 @@ func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impac
 		windowStats[i] = o.clientStatsIn(c)
 	}
 	factor = 1
-	for _, n := range metricsOf(o.opsDue(s), o.opsDue(span{0, s.from})) {
+	for _, n := range clientMetricsFor(o.opsDue(s), o.opsDue(span{0, s.from})) {
 		current := n.value(now)
 		usual := n.typicalNear(windowStats, all, s, -1)
 		if math.IsNaN(current) || math.IsNaN(usual) {
@@ -186,7 +188,7 @@ func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impac
 
 // metricsWithoutBaseline returns the client metrics of a span that has no baseline to compare with.
 func (o *Observed) metricsWithoutBaseline(s span) (out []run.Felt) {
-	for _, n := range metricsOf(o.opsDue(s)) {
+	for _, n := range clientMetricsFor(o.opsDue(s)) {
 		if v := n.value(o.clientStatsIn(s)); !math.IsNaN(v) {
 			out = append(out, run.Felt{What: n.name, Now: v, Unit: n.unit})
 		}
@@ -247,8 +249,8 @@ func splitIntoWindows(baselines []span, length int64) (out []span) {
 	return out
 }
 
-// complement returns the parts of all that lie outside the busy spans and a margin around them.
-func complement(all span, busy []span) (out []span) {
+// subtractSpans returns the parts of all that lie outside the busy spans and a margin around them.
+func subtractSpans(all span, busy []span) (out []span) {
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	at := all.from
 	for _, b := range busy {
@@ -266,13 +268,13 @@ func complement(all span, busy []span) (out []span) {
 // excludeSpan returns the parts of the spans in all that lie outside s and a margin around it.
 func excludeSpan(all []span, s span) (out []span) {
 	for _, x := range all {
-		out = append(out, complement(x, []span{s})...)
+		out = append(out, subtractSpans(x, []span{s})...)
 	}
 	return out
 }
 
-// union joins spans that overlap.
-func union(all []span) (out []span) {
+// unionSpans joins spans that overlap.
+func unionSpans(all []span) (out []span) {
 	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	for _, s := range all {
 		if n := len(out); n > 0 && s.from <= out[n-1].to {

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestImpactNamesTheWorkloadsOperations(t *testing.T) {
+func TestLatencyMetricsAreNamedAfterWorkloadOperations(t *testing.T) {
 	for kind, want := range map[history.Kind]string{
 		history.CAS: "p50(put)", history.Txn: "p50(put)", history.Get: "p50(get)", history.Inspect: "p50(inspect)",
 		history.Publish: "p50(publish)", history.Enqueue: "p50(enqueue)", history.Transact: "p50(transact)",

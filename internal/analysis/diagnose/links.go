@@ -11,22 +11,22 @@ import (
 )
 
 // clientEnd is the name of the clients' end of a link.
-const client = "client"
+const clientEnd = "client"
 
 // A linkEnds holds the names of the two ends of a link, in sorted order.
 type linkEnds [2]string
 
-func endsOf(a, b string) linkEnds { return linkEnds{min(a, b), max(a, b)} }
+func newLinkEnds(a, b string) linkEnds { return linkEnds{min(a, b), max(a, b)} }
 
 // A linkStats holds the measurements of a network link, for both directions together, in one period.
-type link struct {
-	delay, queue     float64 // round-trip time without queueing, and the mean queueing delay on top of it, in ns
-	sent, lost       float64 // numbers of probe packets that were sent and lost
-	segments, resent float64 // TCP segments sent and retransmitted on the store's own connections
-	stuck            float64 // fraction of the time in which the store's connections had lost segments
+type linkStats struct {
+	baseRTT, queueDelay    float64 // round-trip time without queueing, and the mean queueing delay on top of it, in ns
+	probesSent, probesLost float64 // numbers of probe packets that were sent and lost
+	segments, retransmits  float64 // TCP segments sent and retransmitted on the store's own connections
+	lostSegmentTimeShare   float64 // fraction of the time in which the store's connections had lost segments
 }
 
-func (l link) rtt() float64 { return l.delay + l.queue }
+func (l linkStats) rtt() float64 { return l.baseRTT + l.queueDelay }
 
 // probeDestination returns the destination in the name of a probe latency metric, or false for any other metric.
 func probeDestination(name string) (string, bool) {
@@ -45,10 +45,10 @@ type probePath struct {
 
 // probeSeries returns the series of every direction that was probed.
 func (o *Observed) probeSeries() []probePath {
-	if o.probes != nil {
-		return o.probes
+	if o.probePaths != nil {
+		return o.probePaths
 	}
-	o.probes = []probePath{}
+	o.probePaths = []probePath{}
 	for _, from := range slices.Sorted(maps.Keys(o.nodes)) {
 		n := o.nodes[from]
 		ends := map[string]bool{}
@@ -59,18 +59,18 @@ func (o *Observed) probeSeries() []probePath {
 		}
 		for _, to := range slices.Sorted(maps.Keys(ends)) {
 			name := "link.to_" + to
-			o.probes = append(o.probes, probePath{from, to, n[name+"_ns"], n[name+"_sent"], n[name+"_arrived"]})
+			o.probePaths = append(o.probePaths, probePath{from, to, n[name+"_ns"], n[name+"_sent"], n[name+"_arrived"]})
 		}
 	}
-	return o.probes
+	return o.probePaths
 }
 
 // missingPackets returns the number of packets that were sent by t and had not arrived three samples later.
-func (p probePath) missing(t int64) float64 {
+func (p probePath) missingPackets(t int64) float64 {
 	lowest := math.Inf(1)
 	for at := t; at <= t+3*sampleInterval; at += sampleInterval {
-		sent, ok := p.sent.at(at)
-		if arrived, ok2 := p.arrived.at(at); ok && ok2 {
+		sent, ok := p.sent.valueAt(at)
+		if arrived, ok2 := p.arrived.valueAt(at); ok && ok2 {
 			lowest = min(lowest, sent-arrived)
 		}
 	}
@@ -79,10 +79,10 @@ func (p probePath) missing(t int64) float64 {
 
 // readLinks measures the links in a period. It uses probe packets, which bypass the processes, and the store's own
 // sockets.
-func (p *period) readLinks() map[linkEnds]link {
-	links := map[linkEnds]link{}
-	for _, k := range p.o.probeSeries() {
-		l := links[endsOf(k.from, k.to)]
+func (p *period) readLinks() map[linkEnds]linkStats {
+	links := map[linkEnds]linkStats{}
+	for _, k := range p.observed.probeSeries() {
+		l := links[newLinkEnds(k.from, k.to)]
 		// Skip the edges of the period: probe packets from before a delay began would make the delay look like
 		// queueing.
 		v := k.delay.valuesIn(p.withoutEdges().from, p.withoutEdges().to)
@@ -96,74 +96,74 @@ func (p *period) readLinks() map[linkEnds]link {
 		if len(v) > 0 {
 			sorted := slices.Sorted(slices.Values(v))
 			delay := sorted[len(sorted)/10]
-			l.delay += delay
-			l.queue = l.queue + max(0, average(v)-delay)
+			l.baseRTT += delay
+			l.queueDelay = l.queueDelay + max(0, average(v)-delay)
 		}
-		l.sent += sent
+		l.probesSent += sent
 		if k.sent != nil && k.arrived != nil && !p.wasDown(k.from) && !p.wasDown(k.to) {
-			if lost := k.missing(p.to) - k.missing(p.from); lost > 0 && !math.IsInf(lost, 0) {
-				l.lost += min(math.Round(lost), sent)
+			if lost := k.missingPackets(p.to) - k.missingPackets(p.from); lost > 0 && !math.IsInf(lost, 0) {
+				l.probesLost += min(math.Round(lost), sent)
 			}
-			l.stuck = max(l.stuck, p.stuckShare(k.from, k.to))
+			l.lostSegmentTimeShare = max(l.lostSegmentTimeShare, p.lostSegmentTimeShare(k.from, k.to))
 			own := "tcp.to_" + k.to
-			if k.to == client {
+			if k.to == clientEnd {
 				own = "tcp.client"
 			}
-			segments, _ := p.o.nodes[k.from][own+"_segments"].growth(p.from, p.to)
-			resent, _ := p.o.nodes[k.from][own+"_retrans"].growth(p.from, p.to)
+			segments, _ := p.observed.nodes[k.from][own+"_segments"].growth(p.from, p.to)
+			resent, _ := p.observed.nodes[k.from][own+"_retrans"].growth(p.from, p.to)
 			l.segments += segments
-			l.resent = l.resent + min(resent, segments)
+			l.retransmits = l.retransmits + min(resent, segments)
 		}
-		links[endsOf(k.from, k.to)] = l
+		links[newLinkEnds(k.from, k.to)] = l
 	}
 	return links
 }
 
 // wasDown reports whether a node had no process during or close to the period. A node without power also loses packets.
 func (p *period) wasDown(node string) bool {
-	return slices.ContainsFunc(p.o.stalls[node], func(d run.StoodData) bool {
+	return slices.ContainsFunc(p.observed.stalls[node], func(d run.StoodData) bool {
 		return d.How == run.NodeDown && p.overlap(span{d.Start - scanWindow, d.End + scanWindow}) > 0
 	})
 }
 
 // isPeer reports whether the end of a link is on the store's side, and not the client or the downstream cache.
-func isPeer(end string) bool { return end != client && end != cache }
+func isPeer(end string) bool { return end != clientEnd && end != cacheNode }
 
 // otherEnd returns the end of the link that is not node, and whether node is one of the link's ends.
-func (k linkEnds) other(node string) (string, bool) {
+func (k linkEnds) otherEnd(node string) (string, bool) {
 	if k[0] == node {
 		return k[1], true
 	}
 	return k[0], k[1] == node
 }
 
-func delayReading(l link, known bool) reading {
-	return reading{known: known, value: l.rtt(), wait: l.rtt(), load: l.queue / (l.rtt() + significantWait)}
+func delayReading(l linkStats, known bool) meterReading {
+	return meterReading{known: known, value: l.rtt(), wait: l.rtt(), utilization: l.queueDelay / (l.rtt() + significantWait)}
 }
 
 // quorumLink returns a follower's link to the leader. For any other node, it sorts the node's links to its peers by
 // cost and returns the link that completes a majority.
-func (w window) peerLink(cost func(link) float64) (link, bool) {
+func (w nodePeriod) quorumLink(cost func(linkStats) float64) (linkStats, bool) {
 	if w.leader != "" && w.node != w.leader {
-		l, ok := w.links[endsOf(w.node, w.leader)]
+		l, ok := w.links[newLinkEnds(w.node, w.leader)]
 		return l, ok
 	}
-	var all []link
+	var all []linkStats
 	for k, l := range w.links {
-		if peer, ok := k.other(w.node); ok && isPeer(peer) {
+		if peer, ok := k.otherEnd(w.node); ok && isPeer(peer) {
 			all = append(all, l)
 		}
 	}
 	if len(all) == 0 {
-		return link{}, false
+		return linkStats{}, false
 	}
-	slices.SortFunc(all, func(a, b link) int { return cmp.Compare(cost(a), cost(b)) })
+	slices.SortFunc(all, func(a, b linkStats) int { return cmp.Compare(cost(a), cost(b)) })
 	return all[(len(all)-1)/2], true
 }
 
-func readPeerRTT(w window) reading {
-	r := delayReading(w.peerLink(link.rtt))
-	if w.node == w.leader && w.latency > 0 && !w.fitsInLatency(r.wait) && w.o.leaderIn(w.span) == w.leader {
+func readPeerRTT(w nodePeriod) meterReading {
+	r := delayReading(w.quorumLink(linkStats.rtt))
+	if w.node == w.leader && w.latency > 0 && !w.fitsInLatency(r.wait) && w.observed.leaderIn(w.span) == w.leader {
 		r.wait = 0 // the leader responds without waiting for its peers, as with asynchronous replication
 	}
 	return r
@@ -172,9 +172,9 @@ func readPeerRTT(w window) reading {
 // lostSegmentTimeShare returns the fraction of the time in which the connections between two ends had lost segments.
 // The gauge covers all peers together, so a peer counts only if segments to it were retransmitted. In runs that lack
 // the per-peer counter, a peer counts only if it lost segments too.
-func (p *period) stuckShare(from, to string) float64 {
+func (p *period) lostSegmentTimeShare(from, to string) float64 {
 	share := func(node, name string) float64 {
-		v := p.o.nodes[node][name].valuesIn(p.from-scanWindow, p.to+scanWindow)
+		v := p.observed.nodes[node][name].valuesIn(p.from-scanWindow, p.to+scanWindow)
 		n := 0
 		for i := 1; i < len(v); i++ {
 			// require two samples in a row, because an ordinary loss is repaired before the next sample
@@ -182,10 +182,10 @@ func (p *period) stuckShare(from, to string) float64 {
 		}
 		return float64(n) / float64(max(len(v), 1))
 	}
-	if to == client {
+	if to == clientEnd {
 		return share(from, "tcp.client_lost")
 	}
-	resent, known := p.o.nodes[from]["tcp.to_"+to+"_retrans"].growth(p.from-int64(maxSampleGap), p.to)
+	resent, known := p.observed.nodes[from]["tcp.to_"+to+"_retrans"].growth(p.from-int64(maxSampleGap), p.to)
 	if (known && resent == 0) || (!known && share(to, "tcp.peer_lost") == 0) {
 		return 0
 	}
@@ -194,38 +194,38 @@ func (p *period) stuckShare(from, to string) float64 {
 
 // readBlackholed measures connections that lose segments although no probe packets are lost. If the leader loses
 // segments to a majority, its followers are not blamed.
-func readBlackholed(w window) reading {
+func readBlackholed(w nodePeriod) meterReading {
 	stuck := func(node string) float64 {
-		l, _ := window{w.period, node}.peerLink(func(l link) float64 { return l.stuck })
-		return max(l.stuck, w.links[endsOf(node, client)].stuck)
+		l, _ := nodePeriod{w.period, node}.quorumLink(func(l linkStats) float64 { return l.lostSegmentTimeShare })
+		return max(l.lostSegmentTimeShare, w.links[newLinkEnds(node, clientEnd)].lostSegmentTimeShare)
 	}
 	for _, l := range w.links {
-		if l.lost > 0 {
-			return reading{}
+		if l.probesLost > 0 {
+			return meterReading{}
 		}
 	}
 	share := stuck(w.node)
 	if share == 0 || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
-		return reading{known: len(w.links) > 0}
+		return meterReading{known: len(w.links) > 0}
 	}
-	return reading{known: true, value: share, load: 1, wait: share * minRetransmitTimeout}
+	return meterReading{known: true, value: share, utilization: 1, wait: share * minRetransmitTimeout}
 }
 
-func readClientRTT(w window) reading {
-	l, ok := w.links[endsOf(w.node, client)]
+func readClientRTT(w nodePeriod) meterReading {
+	l, ok := w.links[newLinkEnds(w.node, clientEnd)]
 	return delayReading(l, ok)
 }
 
 // readCacheLink measures the link to the downstream cache and the cache's stalls. It applies only to the leader, which
 // writes through to the cache.
-func readCacheLink(w window) reading {
-	if w.o.nodes[cache] == nil || w.node != w.leader {
-		return reading{}
+func readCacheLink(w nodePeriod) meterReading {
+	if w.observed.nodes[cacheNode] == nil || w.node != w.leader {
+		return meterReading{}
 	}
-	r := delayReading(w.links[endsOf(w.node, cache)], true)
-	stalls := readStopped(window{w.period, cache})
+	r := delayReading(w.links[newLinkEnds(w.node, cacheNode)], true)
+	stalls := readStopped(nodePeriod{w.period, cacheNode})
 	r.wait += stalls.wait
-	r.load = max(r.load, stalls.load)
+	r.utilization = max(r.utilization, stalls.utilization)
 	r.value = r.wait
 	return r
 }
@@ -235,19 +235,19 @@ const minRetransmitTimeout = 200e6
 
 // attributedLoss returns the fraction of packets lost on the node's links, and the number sent. A link has two ends, so
 // losses are attributed only to the node whose links lose the most. A tie goes to the leader.
-func (w window) attributedLoss(counts func(link) (sent, lost float64)) (share, packets float64) {
+func (w nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) (share, packets float64) {
 	sent := map[string]float64{}
 	lost := map[string]float64{}
 	for k, l := range w.links {
 		all, missing := counts(l)
 		for _, end := range k {
-			if k[0] != cache {
+			if k[0] != cacheNode {
 				sent[end] += all
 				lost[end] += missing
 			}
 		}
 	}
-	for _, n := range w.o.storeNodes() {
+	for _, n := range w.observed.storeNodes() {
 		if lost[n] > lost[w.node] || (lost[n] == lost[w.node] && n != w.node && n == w.leader) {
 			return 0, sent[w.node]
 		}
@@ -257,43 +257,43 @@ func (w window) attributedLoss(counts func(link) (sent, lost float64)) (share, p
 
 // readPacketLoss measures the loss of probe packets. The wait is doubled because either packet of a request's round
 // trip may be lost.
-func readPacketLoss(w window) reading {
-	share, n := w.attributedLoss(func(l link) (float64, float64) { return l.sent, l.lost })
-	return reading{known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout, load: min(0.5+2*share, 1)}
+func readPacketLoss(w nodePeriod) meterReading {
+	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.probesSent, l.probesLost })
+	return meterReading{known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout, utilization: min(0.5+2*share, 1)}
 }
 
 // readRetransmissions measures retransmissions on the store's own connections, which reveal loss that is too rare for
 // the probes. Most segments are retransmitted long before the timeout.
-func readRetransmissions(w window) reading {
-	share, n := w.attributedLoss(func(l link) (float64, float64) { return l.segments, l.resent })
+func readRetransmissions(w nodePeriod) meterReading {
+	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.segments, l.retransmits })
 	if n == 0 {
-		return reading{}
+		return meterReading{}
 	}
-	r := estimate(share, n, func(share float64) float64 { return share * minRetransmitTimeout / 2 })
-	r.load = 0.5
+	r := readingFromSamples(share, n, func(share float64) float64 { return share * minRetransmitTimeout / 2 })
+	r.utilization = 0.5
 	return r
 }
 
 // readReconnects measures how often a node reopened its connections to peers. Each reconnect counts as a short stall.
-func readReconnects(w window) reading {
-	opened := w.share("tcp.peer_opened")
+func readReconnects(w nodePeriod) meterReading {
+	opened := w.readRate("tcp.peer_opened")
 	conns, _ := w.series("tcp.peer_conns").mean(w.from, w.to)
-	if !opened.known || slices.ContainsFunc(w.o.storeNodes(), w.wasDown) {
-		return reading{}
+	if !opened.known || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
+		return meterReading{}
 	}
-	stalled := opened.busy / max(conns, 1) * float64(sampleInterval)
-	return reading{known: true, sampled: true, value: 1e9 * opened.busy, load: 0.5, wait: stallWait(stalled)}
+	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
+	return meterReading{known: true, sampled: true, value: 1e9 * opened.threadTime, utilization: 0.5, wait: stallWait(stalled)}
 }
 
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
 // they reconnect, so the count of new connections would miss such a period.
-func readDisconnected(w window) reading {
+func readDisconnected(w nodePeriod) meterReading {
 	conns := w.series("tcp.peer_conns").valuesIn(w.from, w.to)
-	if len(conns) == 0 || len(w.o.storeNodes()) == 1 || slices.ContainsFunc(w.o.storeNodes(), w.wasDown) {
-		return reading{}
+	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
+		return meterReading{}
 	}
 	share := 1 - fractionPositive(conns)
-	return reading{known: true, value: share, load: share, wait: stallWait(share)}
+	return meterReading{known: true, value: share, utilization: share, wait: stallWait(share)}
 }
 
 // nsPerByte is the time to transmit one byte on a link of 10 Gbit/s, in ns.
@@ -302,24 +302,24 @@ const nsPerByte = 0.8
 // readOtherTraffic measures the bytes on the node's interfaces that are not the store's own. Like lost packets, they
 // are attributed only to the node with the most. The reading is unknown if the links were not probed, because the node
 // may then share its interfaces with the whole host.
-func readForeignTraffic(w window) reading {
+func readOtherTraffic(w nodePeriod) meterReading {
 	bytes := func(node string) (foreign, own float64, ok bool) {
-		v := window{w.period, node}
-		all := addReadings(v.share("tcp.interface_sent_bytes"), v.share("tcp.interface_received_bytes"))
-		own = addReadings(addReadings(v.share("tcp.peer_sent_bytes"), v.share("tcp.peer_received_bytes")),
-			addReadings(v.share("tcp.client_sent_bytes"), v.share("tcp.client_received_bytes"))).busy
+		v := nodePeriod{w.period, node}
+		all := addReadings(v.readRate("tcp.interface_sent_bytes"), v.readRate("tcp.interface_received_bytes"))
+		own = addReadings(addReadings(v.readRate("tcp.peer_sent_bytes"), v.readRate("tcp.peer_received_bytes")),
+			addReadings(v.readRate("tcp.client_sent_bytes"), v.readRate("tcp.client_received_bytes"))).threadTime
 		// the factor 4 allows for the headers and acknowledgements of small messages
-		return max(0, all.busy-4*own), own, all.known
+		return max(0, all.threadTime-4*own), own, all.known
 	}
 	foreign, own, ok := bytes(w.node)
-	if !ok || len(w.o.probeSeries()) == 0 {
-		return reading{}
+	if !ok || len(w.observed.probeSeries()) == 0 {
+		return meterReading{}
 	}
-	for _, n := range w.o.storeNodes() {
+	for _, n := range w.observed.storeNodes() {
 		if more, _, _ := bytes(n); foreign > 0 && more > 1.2*foreign {
-			return reading{known: true}
+			return meterReading{known: true}
 		}
 	}
 	load := foreign / (foreign + 10*own + 1e-3)
-	return reading{known: true, value: 1e9 * foreign, load: load, wait: w.workPerRequest(foreign * nsPerByte)}
+	return meterReading{known: true, value: 1e9 * foreign, utilization: load, wait: w.workPerRequest(foreign * nsPerByte)}
 }

@@ -12,12 +12,12 @@ import (
 
 // Durations for the diagnosis of a long run, in ns.
 const (
-	longRunThreshold = int64(300e9) // a longer run is diagnosed in steps
-	firstStepLength  = int64(20e9)
-	minStepLength    = int64(5e9)
-	keptBaseline     = int64(60e9) // how much baseline data is carried over from one step to the next
-	stepOverlap      = int64(5e9)  // the time at the end of a step that the next step diagnoses again
-	sampleDelay      = int64(3e9)  // how far beyond the end of a step samples are read
+	longRunThreshold      = int64(300e9) // a longer run is diagnosed in steps
+	firstStepLength       = int64(20e9)
+	minStepLength         = int64(5e9)
+	carriedBaselineLength = int64(60e9) // how much baseline data is carried over from one step to the next
+	stepOverlap           = int64(5e9)  // the time at the end of a step that the next step diagnoses again
+	sampleLookahead       = int64(3e9)  // how far beyond the end of a step samples are read
 )
 
 // A steppedDiagnosis diagnoses a long run in steps, in memory that does not grow with the run. Each step appends new
@@ -25,143 +25,143 @@ const (
 // baseline, so a slowdown that lasts for hours never becomes the baseline.
 type steppedDiagnosis struct {
 	*Recent
-	table       *history.Table
-	opt         Options
-	load        span
-	all         *Observed // holds the whole run's events and the list of missing data
-	stacks      func() (run.StackSample, bool)
-	requests    func() (run.RequestSample, bool)
-	stackCache  map[stackKey]codeLocation
-	nextStepEnd int64 // time at which the next step ends
-	settled     int64 // slowdowns that start before this time are already in the slowdowns field
-	slow        []*finding
-	last        *finding // the analysis of the last step, which gives the bottleneck if the run has no slowdown
+	table             *history.Table
+	opt               Options
+	loadSpan          span
+	wholeRun          *Observed // holds the whole run's events and the list of missing data
+	nextStackSample   func() (run.StackSample, bool)
+	nextRequestSample func() (run.RequestSample, bool)
+	stackCache        map[stackKey]codeLocation
+	nextStepEnd       int64 // time at which the next step ends
+	diagnosedUntil    int64 // slowdowns that start before this time are already in the slowdowns field
+	slowdowns         []*finding
+	lastStep          *finding // the analysis of the last step, which gives the bottleneck if the run has no slowdown
 }
 
 // diagnoseLongRun diagnoses a run in steps. load is the span in which the run's operations were scheduled.
-func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
-	s := &steppedDiagnosis{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
+func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
+	s := &steppedDiagnosis{Recent: NewRecent(), table: table, opt: opt, loadSpan: load, wholeRun: &Observed{fsys: fsys}}
 	s.stackCache = map[stackKey]codeLocation{}
-	s.o.start = load.from + warmUpTime
-	s.o.end = load.from
-	s.settled = load.from
+	s.observed.start = load.from + warmUpTime
+	s.observed.end = load.from
+	s.diagnosedUntil = load.from
 	s.nextStepEnd = load.from + firstStepLength
-	if err := s.all.readEvents(fsys); err != nil {
-		s.all.addMissing("events", err)
+	if err := s.wholeRun.readEvents(fsys); err != nil {
+		s.wholeRun.recordMissingData("events", err)
 	}
 	var stop func()
-	s.stacks, stop = iter.Pull(s.all.stacksOf(fsys))
+	s.nextStackSample, stop = iter.Pull(s.wholeRun.readStackSamples(fsys))
 	defer stop()
-	s.requests, stop = iter.Pull(s.all.requestsOf(fsys))
+	s.nextRequestSample, stop = iter.Pull(s.wholeRun.readRequestSamples(fsys))
 	defer stop()
 	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
-		line := s.o.seriesOf(id)
+		line := s.observed.seriesOf(id)
 		if line == nil {
 			return nil
 		}
 		return func(t int64, v float64) {
-			for t > s.nextStepEnd+sampleDelay && s.o.end < load.to {
+			for t > s.nextStepEnd+sampleLookahead && s.observed.end < load.to {
 				s.step()
 			}
 			line.add(t, v)
 		}
 	})
 	if err != nil {
-		s.all.addMissing("telemetry", err)
+		s.wholeRun.recordMissingData("telemetry", err)
 	}
-	for s.o.end < load.to {
+	for s.observed.end < load.to {
 		s.step()
 	}
-	s.all.ops = s.o.ops
-	s.all.table = table
-	s.all.blackbox = opt.BlackBox
-	s.all.causes = causes.Read(fsys, table)
+	s.wholeRun.ops = s.observed.ops
+	s.wholeRun.table = table
+	s.wholeRun.blackbox = opt.BlackBox
+	s.wholeRun.causes = causes.Read(fsys, table)
 	var busy []span
-	for _, f := range s.slow {
+	for _, f := range s.slowdowns {
 		busy = append(busy, f.span)
 	}
-	baselines := complement(load, busy)
-	for _, f := range s.slow { // each step shifted its baseline in time, so look up the baselines again in real time
-		f.base = nearestBaseline(baselines, f.span)
-		f.baselines = []span{f.base}
+	baselines := subtractSpans(load, busy)
+	for _, f := range s.slowdowns { // each step shifted its baseline in time, so look up the baselines again in real time
+		f.baselineSpan = nearestBaseline(baselines, f.span)
+		f.baselines = []span{f.baselineSpan}
 	}
-	return s.all.report(s.slow, s.last)
+	return s.wholeRun.report(s.slowdowns, s.lastStep)
 }
 
 // step diagnoses the data up to s.nextStepEnd, and keeps the baseline for the next step.
 func (s *steppedDiagnosis) step() {
-	o := s.o
+	o := s.observed
 	s.readNextStep()
 	w := s.stepObservations()
-	found := w.slowdowns()
-	if o.end >= s.load.to {
-		s.last = w.examineWhole(span{s.settled, o.end})
+	found := w.findSlowdowns()
+	if o.end >= s.loadSpan.to {
+		s.lastStep = w.analyzeWithoutBaseline(span{s.diagnosedUntil, o.end})
 	}
-	settled := o.end
-	if o.end < s.load.to {
-		settled -= stepOverlap
+	diagnosedUntil := o.end
+	if o.end < s.loadSpan.to {
+		diagnosedUntil -= stepOverlap
 		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next step
-			if t.from < settled && t.to+baselineMargin > settled && t.from > s.settled &&
-				o.end-t.from < (s.settled-o.start)/2 {
-				settled = max(t.from-2*baselineMargin, s.settled)
+			if t.from < diagnosedUntil && t.to+baselineMargin > diagnosedUntil && t.from > s.diagnosedUntil &&
+				o.end-t.from < (s.diagnosedUntil-o.start)/2 {
+				diagnosedUntil = max(t.from-2*baselineMargin, s.diagnosedUntil)
 			}
 		}
 	}
 	var busy []span
 	for _, t := range found {
-		if t.from < settled && t.to > s.settled+scanWindow { // otherwise the slowdown lies in the carried-over baseline
-			s.record(t)
+		if t.from < diagnosedUntil && t.to > s.diagnosedUntil+scanWindow { // otherwise the slowdown lies in the carried-over baseline
+			s.recordSlowdown(t)
 			// Start after s.diagnosedUntil, so that the baseline that is carried over does not shrink.
-			busy = append(busy, span{max(t.from, s.settled+baselineMargin), t.to + baselineMargin})
+			busy = append(busy, span{max(t.from, s.diagnosedUntil+baselineMargin), t.to + baselineMargin})
 		}
 	}
-	s.keepBaseline(complement(span{o.start, settled}, busy), settled)
-	s.settled = settled
-	s.nextStepEnd = o.end + max(13*(settled-o.start)/10-(o.end-settled), minStepLength)
-	if s.nextStepEnd > s.load.to-minStepLength {
-		s.nextStepEnd = s.load.to
+	s.keepBaseline(subtractSpans(span{o.start, diagnosedUntil}, busy), diagnosedUntil)
+	s.diagnosedUntil = diagnosedUntil
+	s.nextStepEnd = o.end + max(13*(diagnosedUntil-o.start)/10-(o.end-diagnosedUntil), minStepLength)
+	if s.nextStepEnd > s.loadSpan.to-minStepLength {
+		s.nextStepEnd = s.loadSpan.to
 	}
 }
 
 // readNextStep adds the operations, stacks, requests and leader changes of the next step.
 func (s *steppedDiagnosis) readNextStep() {
-	o := s.o
+	o := s.observed
 	to := s.nextStepEnd
-	if to == s.load.to {
+	if to == s.loadSpan.to {
 		to++
 	}
 	o.addOps(s.table, span{o.end, to})
 	o.end = s.nextStepEnd
-	for sample, ok := s.stacks(); ok; sample, ok = s.stacks() {
+	for sample, ok := s.nextStackSample(); ok; sample, ok = s.nextStackSample() {
 		o.addStacks(sample, s.stackCache)
-		if sample.T > o.end+sampleDelay {
+		if sample.T > o.end+sampleLookahead {
 			break
 		}
 	}
-	for sample, ok := s.requests(); ok; sample, ok = s.requests() {
+	for sample, ok := s.nextRequestSample(); ok; sample, ok = s.nextRequestSample() {
 		o.requests = append(o.requests, sample)
-		if sample.T > o.end+sampleDelay {
+		if sample.T > o.end+sampleLookahead {
 			break
 		}
 	}
-	for ; len(s.all.leaders) > 0 && s.all.leaders[0].T <= o.end; s.all.leaders = s.all.leaders[1:] {
-		o.leaders = append(o.leaders, s.all.leaders[0])
+	for ; len(s.wholeRun.leaderEvents) > 0 && s.wholeRun.leaderEvents[0].T <= o.end; s.wholeRun.leaderEvents = s.wholeRun.leaderEvents[1:] {
+		o.leaderEvents = append(o.leaderEvents, s.wholeRun.leaderEvents[0])
 	}
 }
 
 // stepObservations returns the data of the current step. It omits the nodes' earlier stalls, because the baseline data
 // has been shifted forward to the times at which those stalls occurred.
 func (s *steppedDiagnosis) stepObservations() *Observed {
-	o := s.o.withoutCaches()
-	o.nonReplicas = s.all.nonReplicas
+	o := s.observed.withoutCaches()
+	o.nonReplicaGroups = s.wholeRun.nonReplicaGroups
 	o.blackbox = s.opt.BlackBox
-	if s.all.stalls != nil {
+	if s.wholeRun.stalls != nil {
 		o.stalls = map[string][]run.StoodData{}
 	}
-	for node, stalls := range s.all.stalls {
+	for node, stalls := range s.wholeRun.stalls {
 		for _, d := range stalls {
-			d.Start = max(d.Start, s.settled)
-			if d.Start < d.End && d.Start < o.end+sampleDelay {
+			d.Start = max(d.Start, s.diagnosedUntil)
+			if d.Start < d.End && d.Start < o.end+sampleLookahead {
 				o.stalls[node] = append(o.stalls[node], d)
 			}
 		}
@@ -170,22 +170,22 @@ func (s *steppedDiagnosis) stepObservations() *Observed {
 }
 
 // recordSlowdown adds f to the slowdowns, or extends the slowdown from the previous step that f continues.
-func (s *steppedDiagnosis) record(f *finding) {
-	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
-		was := s.slow[i]
+func (s *steppedDiagnosis) recordSlowdown(f *finding) {
+	for i := len(s.slowdowns) - 1; i >= 0 && s.slowdowns[i].to > s.diagnosedUntil; i-- {
+		was := s.slowdowns[i]
 		if f.from > was.to || (was.mainCause() != f.mainCause() && f.to > was.to+mergeGap) {
 			continue
 		}
 		for k := range was.episodes {
-			if e := &was.episodes[k]; e.to > s.settled {
+			if e := &was.episodes[k]; e.to > s.diagnosedUntil {
 				e.to = max(e.to, f.to)
 			}
 		}
 		was.to = max(was.to, f.to)
 		return
 	}
-	f.from = max(f.from, s.settled)
-	s.slow = append(s.slow, f)
+	f.from = max(f.from, s.diagnosedUntil)
+	s.slowdowns = append(s.slowdowns, f)
 }
 
 // mainCause returns the state and node of the strongest episode in f, or the zero value if f has no episode.
@@ -198,20 +198,20 @@ func (f *finding) mainCause() cause {
 
 // keepBaseline removes all data before the time diagnosedUntil except the latest baseline. If there is too little
 // baseline, the slowdown is kept and becomes the baseline.
-func (s *steppedDiagnosis) keepBaseline(baselines []span, settled int64) {
+func (s *steppedDiagnosis) keepBaseline(baselines []span, diagnosedUntil int64) {
 	var length int64
 	for i, c := range baselines {
-		baselines[i].to = max(min(c.to, settled), c.from)
+		baselines[i].to = max(min(c.to, diagnosedUntil), c.from)
 		length += baselines[i].length()
 	}
-	if length >= minBaseline {
-		at := s.o.start
-		for _, c := range append(baselines, span{settled, settled}) {
-			if from := min(c.from, settled); from > at {
-				s.cut(at, from)
+	if length >= minBaselineLength {
+		at := s.observed.start
+		for _, c := range append(baselines, span{diagnosedUntil, diagnosedUntil}) {
+			if from := min(c.from, diagnosedUntil); from > at {
+				s.removeInterval(at, from)
 			}
 			at = c.to
 		}
 	}
-	s.drop(max(settled-keptBaseline, s.o.start))
+	s.dropBefore(max(diagnosedUntil-carriedBaselineLength, s.observed.start))
 }

@@ -78,7 +78,7 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	}
 }
 
-func TestEveryMetricThatIsReadIsKept(t *testing.T) {
+func TestUsedMetricsListsEveryMetricMentionedInSource(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
 	for _, name := range files {
@@ -126,13 +126,13 @@ func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
-		if got := (window{&period{o: &o, span: span{0, 100}}, node}).recordedStalls(run.NodeDown).busy; got != want {
+		if got := (nodePeriod{&period{observed: &o, span: span{0, 100}}, node}).readRecordedStalls(run.NodeDown).threadTime; got != want {
 			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
 		}
 	}
 }
 
-func TestTimeline(t *testing.T) {
+func TestTimelineShowsDiskWaitOnlyWhileDiskIsSlow(t *testing.T) {
 	files, table := longRunWithSlowDisk(100e9, []span{{40e9, 60e9}})
 	defer table.Close()
 	files[run.EventsFile].Data = append(files[run.EventsFile].Data,

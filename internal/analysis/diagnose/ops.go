@@ -9,7 +9,7 @@ import (
 )
 
 // A packedOp is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
-type op struct {
+type packedOp struct {
 	due int64
 	// bits holds, from the highest bit down: the latency in ns, the operation's kind, the share of the latency spent in
 	// the client queue, and the flags.
@@ -18,14 +18,14 @@ type op struct {
 
 // Flags and bit offsets in packedOp.bits.
 const (
-	isWrite = 1 << iota
-	isOK
-	isRequest // the operation is a request of a load tool or of an HTTP load
-	isMean    // the operation stands for the mean of one reporting interval of a load tool
+	flagWrite = 1 << iota
+	flagOK
+	flagToolRequest  // the operation is a request of a load tool or of an HTTP load
+	flagIntervalMean // the operation stands for the mean of one reporting interval of a load tool
 	// offset of the share of the latency that passed before the call was sent, in units of 1/255
-	queueShift = iota
-	kindShift  = queueShift + 8 // offset of the kind's index in history.Kinds
-	flagBits   = kindShift + 6
+	queueShift   = iota
+	kindShift    = queueShift + 8 // offset of the kind's index in history.Kinds
+	latencyShift = kindShift + 6
 )
 
 // An opPacker converts history operations to [packedOp] values. It caches the flags of each kind.
@@ -34,15 +34,15 @@ type opPacker struct {
 	flags []int64
 }
 
-func (p *opPacker) pack(o *history.Op) op {
+func (p *opPacker) pack(o *history.Op) packedOp {
 	i := slices.Index(p.kinds, o.Kind)
 	if i < 0 {
 		if len(p.kinds) >= 16 {
 			*p = opPacker{}
 		}
 		request := o.Kind.Row().Kind == "" && o.Kind != history.IntervalMean
-		flags := isWrite*btoi(!o.Kind.IsRead()) | isRequest*btoi(request) |
-			isMean*btoi(o.Kind == history.IntervalMean)
+		flags := flagWrite*btoi(!o.Kind.IsRead()) | flagToolRequest*btoi(request) |
+			flagIntervalMean*btoi(o.Kind == history.IntervalMean)
 		row := slices.IndexFunc(history.Kinds, func(r history.KindRow) bool { return r.Kind == o.Kind })
 		flags |= max(row, 0) << kindShift
 		i = len(p.kinds)
@@ -51,23 +51,23 @@ func (p *opPacker) pack(o *history.Op) op {
 	}
 	took := o.Return - o.Due
 	queued := min(max(255*(o.Call-o.Due)/max(took, 1), 0), 255)
-	return op{o.Due, took<<flagBits | queued<<queueShift | p.flags[i] | int64(isOK*btoi(o.Outcome == history.OK))}
+	return packedOp{o.Due, took<<latencyShift | queued<<queueShift | p.flags[i] | int64(flagOK*btoi(o.Outcome == history.OK))}
 }
 
-func (o op) latency() int64     { return o.bits >> flagBits }
-func (o op) is(flag int64) bool { return o.bits&flag != 0 }
+func (o packedOp) latency() int64          { return o.bits >> latencyShift }
+func (o packedOp) hasFlag(flag int64) bool { return o.bits&flag != 0 }
 
-// service returns the time from call to response, in ns.
-func (o op) service() float64 {
+// serviceTime returns the time from call to response, in ns.
+func (o packedOp) serviceTime() float64 {
 	return float64(o.latency()) * (255.5 - float64(o.bits>>queueShift&255)) / 255.5
 }
 
 // class returns 0 for a read and 1 for a write.
-func (o op) class() int { return int(o.bits & isWrite) }
+func (o packedOp) class() int { return int(o.bits & flagWrite) }
 
 // classNames returns the names under which reads and writes are reported for the operation's workload: the workload's
 // first read kind and first write kind, ignoring background kinds.
-func (o op) classKinds() (kinds [2]string) {
+func (o packedOp) classNames() (kinds [2]string) {
 	workload := history.Kinds[o.bits>>kindShift&63].Workloads[0]
 	for _, row := range slices.Backward(history.Kinds) {
 		if !row.Background && slices.Contains(row.Workloads, workload) {
@@ -79,7 +79,7 @@ func (o op) classKinds() (kinds [2]string) {
 
 // sortByDue sorts operations that are mostly in order already. It uses insertion sort, and falls back to a general sort
 // if that moves too many.
-func sortByDue(ops []op) {
+func sortByDue(ops []packedOp) {
 	budget := 32 * len(ops)
 	for i := 1; i < len(ops); i++ {
 		o := ops[i]
@@ -90,24 +90,24 @@ func sortByDue(ops []op) {
 		ops[j] = o
 		budget -= i - j
 		if budget < 0 {
-			slices.SortStableFunc(ops, func(a, b op) int { return cmp.Compare(a.due, b.due) })
+			slices.SortStableFunc(ops, func(a, b packedOp) int { return cmp.Compare(a.due, b.due) })
 			return
 		}
 	}
 }
 
 // latencies returns the latencies of reads and of writes, in buffers that the next call reuses.
-func (o *Observed) latencies(ops []op) [2][]int64 {
-	times := [2][]int64{o.scratch[0][:0], o.scratch[1][:0]}
+func (o *Observed) latencies(ops []packedOp) [2][]int64 {
+	times := [2][]int64{o.latencyBuffers[0][:0], o.latencyBuffers[1][:0]}
 	for _, op := range ops {
 		times[op.class()] = append(times[op.class()], op.latency())
 	}
-	o.scratch = times
+	o.latencyBuffers = times
 	return times
 }
 
-// medians returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
-func (o *Observed) medians(s span) (p50 [2]float64) {
+// medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
+func (o *Observed) medianLatencies(s span) (p50 [2]float64) {
 	for c, v := range o.latencies(o.opsDue(s)) {
 		p50[c] = nthSmallest(v, len(v)/2)
 	}

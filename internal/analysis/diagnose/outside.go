@@ -18,8 +18,8 @@ func (o *Observed) externalDistortion(f *finding, suspects []run.Suspect) string
 	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {
 		return ""
 	}
-	if f.outerThrottled > maxExternalShare {
-		return "an outer CPU quota throttled brownout for " + percent(min(f.outerThrottled, 1)) + " of the time"
+	if f.outerThrottledShare > maxExternalShare {
+		return "an outer CPU quota throttled brownout for " + formatPercent(min(f.outerThrottledShare, 1)) + " of the time"
 	}
 	if o.table == nil {
 		return ""

@@ -47,8 +47,8 @@ type Path struct {
 	Conns, Stuck float64
 }
 
-// maxLinks bounds the number of links that are reported for one process.
-const maxLinks = 16
+// maxLinksPerProcess bounds the number of links that are reported for one process.
+const maxLinksPerProcess = 16
 
 // ErrTooShort is returned for an inspection that has too few samples to compute a rate.
 var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", minInspectionTime)
@@ -74,7 +74,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	for _, p := range in.Processes {
 		u := in.usageOf(p)
 		stolen = max(stolen, u.values["host.steal_ns"])
-		if u.length < float64(minInspectionTime) && p.Exited == 0 {
+		if u.observedNS < float64(minInspectionTime) && p.Exited == 0 {
 			return d, ErrTooShort
 		}
 		at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name })
@@ -82,34 +82,34 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		if at >= 0 {
 			node = &account.Nodes[at]
 		}
-		if cpus, name := in.tracedCPU(p.Name); at >= 0 && cpus > u.values["sched.run_ns"]+waitingLimit {
+		if cpus, name := in.tracedCPU(p.Name); at >= 0 && cpus > u.values["sched.run_ns"]+waitShareLimit {
 			u.values["sched.run_ns"] = cpus
-			u.shortLived = name
+			u.shortLivedThreadName = name
 			node.Time[run.OnCPU] = cpus
 		}
-		u.gc = node.Time[run.InGC]
+		u.gcCPUs = node.Time[run.InGC]
 		node.Saturated = nil
-		for _, w := range u.resources() {
-			if !w.exceeds {
+		for _, w := range u.resourceCosts() {
+			if !w.exceedsLimit {
 				withinLimit = append(withinLimit, w)
 				continue
 			}
 			overLimit = append(overLimit, w)
 			node.Saturated = append(node.Saturated, w.culprit)
 		}
-		for _, path := range p.Paths[:min(len(p.Paths), maxLinks)] {
-			if l := u.link(path); path.Segments > 0 {
+		for _, path := range p.Paths[:min(len(p.Paths), maxLinksPerProcess)] {
+			if l := u.linkAccount(path); path.Segments > 0 {
 				account.Links = append(account.Links, l)
 			}
 		}
 		d.Missing = append(d.Missing, u.ambiguousRTTNotes()...)
 	}
-	slices.SortStableFunc(overLimit, func(a, b resourceCost) int { return cmp.Compare(b.cost, a.cost) })
-	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.o, stolen), overLimit)...)
+	slices.SortStableFunc(overLimit, func(a, b resourceCost) int { return cmp.Compare(b.delayNS, a.delayNS) })
+	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.observed, stolen), overLimit)...)
 	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
 		d.Missing = append(d.Missing,
 			fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
-				"a CPU and can look like any wait", precisePercent(stolen)))
+				"a CPU and can look like any wait", formatPrecisePercent(stolen)))
 	}
 	for i := range d.Suspects {
 		d.Suspects[i].Onset = account.Start
@@ -121,8 +121,8 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.MethodWhy = why
 	}
 	if requests != nil {
-		requests.fillAccounts(d.Accounts[:1], fromOutside)
-		d.Graph = requests.callGraph(fromOutside)
+		requests.fillAccounts(d.Accounts[:1], isFromUninspectedCaller)
+		d.Graph = requests.callGraph(isFromUninspectedCaller)
 	}
 	d.Bottleneck = &run.Bottleneck{Window: account.Window, Start: account.Start, End: account.End, NoBaseline: true}
 	concludeInspection(&d, withinLimit)
@@ -161,21 +161,21 @@ func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
 	b.Evidence = s.Evidence
 	b.Remedy = s.Remedy
 	b.Command = s.Command
-	b.Text = names[0] + ": " + headline(s)
+	b.Text = names[0] + ": " + firstEvidence(s)
 	if s.Share != nil {
 		b.Share = *s.Share
-		b.Text += "; " + percent(b.Share) + " of a request's time"
+		b.Text += "; " + formatPercent(b.Share) + " of a request's time"
 	}
 }
 
 // A processUsage holds the metrics of one process over the time in which it ran.
 type processUsage struct {
 	Process
-	length float64            // how long the process was observed, in ns
-	values map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
-	gc     float64            // CPUs used by the garbage collector
+	observedNS float64            // how long the process was observed, in ns
+	values     map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
+	gcCPUs     float64            // CPUs used by the garbage collector
 
-	shortLived string // name of the busiest threads if polling missed much of the CPU time, else ""
+	shortLivedThreadName string // name of the busiest threads if polling missed much of the CPU time, else ""
 }
 
 func (in *Inspection) usageOf(p Process) *processUsage {
@@ -188,24 +188,24 @@ func (in *Inspection) usageOf(p Process) *processUsage {
 			key := s.Source + "." + name
 			if lines[key] == nil {
 				m, _ := run.MetricNamed(s.Source, name)
-				lines[key] = &series{counter: m.Kind == run.Counter}
+				lines[key] = &series{isCounter: m.Kind == run.Counter}
 			}
-			if lines[key].counter && v < lines[key].last {
-				lines[key].last = v // the total dropped because a process exited, so do not treat it as a counter reset
+			if lines[key].isCounter && v < lines[key].lastRawValue {
+				lines[key].lastRawValue = v // the total dropped because a process exited, so do not treat it as a counter reset
 			}
 			lines[key].add(s.T, v)
 		}
 	}
 	u := &processUsage{Process: p, values: map[string]float64{}}
 	for key, line := range lines {
-		last := len(line.t) - 1
-		switch length := float64(line.t[last] - line.t[0]); {
-		case !line.counter:
-			u.values[key] = total(line.v) / float64(len(line.v))
+		last := len(line.times) - 1
+		switch length := float64(line.times[last] - line.times[0]); {
+		case !line.isCounter:
+			u.values[key] = sumOf(line.values) / float64(len(line.values))
 		case length > 0:
-			u.values[key] = line.v[last] / length
+			u.values[key] = line.values[last] / length
 			if key == "sched.run_ns" {
-				u.length = length
+				u.observedNS = length
 			}
 		}
 	}

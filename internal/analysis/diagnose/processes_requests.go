@@ -23,13 +23,13 @@ const (
 // the requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead. Requests
 // that are excluded from the analysis are described in d.Missing.
 func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, string) {
-	t := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64})
+	t := collectTraffic(in.Requests, span{math.MinInt64, math.MaxInt64})
 	if len(t.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
 	t.span = span{d.Accounts[0].Start, d.Accounts[0].End}
 	t.links = in.links(t)
-	polling := t.dropLongPolls(t) + t.dropSubscribers()
+	polling := t.dropLongPolls(t) + t.dropEventWaiters()
 	if polling > 0 {
 		d.Missing = append(d.Missing, fmt.Sprintf("the reason why %d requests waited for a timeout or another "+
 			"client. They look like long polls and are left out; if the server has none, look for a sleep or a lock",
@@ -39,23 +39,23 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 		d.Missing = append(d.Missing, fmt.Sprintf("the end of %d requests that were unanswered for a second or more: "+
 			"long polls, or waits for a lock that was not released. Observe for longer with --for", n))
 	}
-	t.addHanging(isResourceWait)
+	t.addHangingRequests(isResourceWait)
 	t.codecShare = codecShares(d.Accounts[0])
-	r := &requestAnalysis{now: t.walk(serverLoads(t, nil), fromOutside)}
+	r := &requestAnalysis{now: t.walkCallGraph(serverLoads(t, nil), isFromUninspectedCaller)}
 	streams := 0.0
 	for _, n := range t.nodes {
-		streams += n.streams[""] + n.streams[client]
+		streams += n.streamMessages[""] + n.streamMessages[clientEnd]
 	}
 	switch {
-	case streams > max(r.now.count, minTracedRequests):
+	case streams > max(r.now.requestCount, minTracedRequests):
 		return nil, reasonMultiplexed
-	case r.now.count < minTracedRequests:
+	case r.now.requestCount < minTracedRequests:
 		return nil, reasonFewRequests
 	}
 	r.latency[0] = r.now.latency
-	r.costs = r.now.costsOver(nil)
-	r.droppedPolls = polling > 0
-	return r, reasonMetersBetter
+	r.costs = r.now.costsComparedWith(nil)
+	r.droppedLongPolls = polling > 0
+	return r, reasonMetricsExplainMore
 }
 
 // awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. Such a wait
@@ -68,7 +68,7 @@ func awaitsEvent(w run.RequestWait) bool {
 // dropEventWaiters removes a node's requests that wait for an event, if they are about half of the node's requests or
 // more. It returns how many it removed. With lock contention, there would be more fast requests: those that take and
 // release the lock, and those that find it free.
-func (t *traffic) dropSubscribers() (dropped int64) {
+func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
 	waits := func(g run.Served) bool {
 		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
 	}
@@ -98,12 +98,14 @@ func (in *Inspection) countUnanswered() (n int64) {
 	return n
 }
 
-func fromOutside(_ string, g run.Served) bool { return g.Caller.Node == "" || g.Caller.Node == client }
+func isFromUninspectedCaller(_ string, g run.Served) bool {
+	return g.Caller.Node == "" || g.Caller.Node == clientEnd
+}
 
 // links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [Path]
 // has none.
-func (in *Inspection) links(t *traffic) map[linkEnds]link {
-	out := map[linkEnds]link{}
+func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
+	out := map[linkEnds]linkStats{}
 	for _, p := range in.Processes {
 		for _, part := range sumRequests(t.node(p.Name).served, anyRequest).parts {
 			host := endpointName(part.Peer)
@@ -111,7 +113,7 @@ func (in *Inspection) links(t *traffic) map[linkEnds]link {
 				host = addr.Addr().String()
 			}
 			if i := slices.IndexFunc(p.Paths, func(x Path) bool { return x.Peer == host }); i >= 0 {
-				out[endsOf(p.Name, endpointName(part.Peer))] = link{delay: median(p.Paths[i].Least)}
+				out[newLinkEnds(p.Name, endpointName(part.Peer))] = linkStats{baseRTT: median(p.Paths[i].Least)}
 			}
 		}
 	}
@@ -120,14 +122,14 @@ func (in *Inspection) links(t *traffic) map[linkEnds]link {
 
 // meanWaitingRequests returns the mean number of requests that are waiting in the given state and node at any time. It
 // counts only requests of at least the given latency in ns, and returns 0 if there were very few.
-func (r *requestAnalysis) meanWaiting(at costSite, latency float64) float64 {
-	slow := r.now.walk(r.now.servers, func(node string, g run.Served) bool {
-		return fromOutside(node, g) && float64(g.NS) >= latency*float64(g.Count)
+func (r *requestAnalysis) meanWaitingRequests(at costSite, latency float64) float64 {
+	slow := r.now.walkCallGraph(r.now.servers, func(node string, g run.Served) bool {
+		return isFromUninspectedCaller(node, g) && float64(g.NS) >= latency*float64(g.Count)
 	})
-	if slow.costs[at] == nil || slow.count < minTracedRequests {
+	if slow.costs[at] == nil || slow.requestCount < minTracedRequests {
 		return 0
 	}
-	return slow.costs[at].ns * slow.rate
+	return slow.costs[at].ns * slow.requestRate
 }
 
 // suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits. Run-queue wait counts
@@ -135,18 +137,18 @@ func (r *requestAnalysis) meanWaiting(at costSite, latency float64) float64 {
 // delay a request in any state, so it raises the limit. r may be nil.
 func (r *requestAnalysis) suspectsBeyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
 	for _, c := range r.mainCosts() {
-		if r.droppedPolls && 2*c.inferred > c.ns && c.peer == "" {
+		if r.droppedLongPolls && 2*c.inferredNS > c.ns && c.peer == "" {
 			continue // while an event loop holds a long poll, its other work and its timers are attributed to that poll
 		}
 		if c.state == run.Runnable {
 			c.state = run.OnCPU
 		}
-		contended := c.state == run.OnLocks && r.meanWaiting(c.costSite, significantWait) >= lockWaitersLimit
-		slow := r.meanWaiting(c.costSite, slowRequestLatency)
-		if !contended && slow < max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.rate) {
+		contended := c.state == run.OnLocks && r.meanWaitingRequests(c.costSite, significantWait) >= lockWaitersLimit
+		slow := r.meanWaitingRequests(c.costSite, slowRequestLatency)
+		if !contended && slow < max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.requestRate) {
 			continue
 		}
-		s := r.suspect(c)
+		s := r.buildSuspect(c)
 		if awaitsEvent(c.waits[0].RequestWait) {
 			s.Confidence = min(s.Confidence, confidencePossible)
 			s.Evidence = append(s.Evidence, "long polls that wait on a condition variable look the same")
@@ -195,10 +197,10 @@ func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
 // tracedCPU returns the number of CPUs that a process used, including children that exited between two samples, and the
 // name of the threads that used the most.
 func (in *Inspection) tracedCPU(name string) (cpus float64, busiest string) {
-	n := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64}).node(name)
-	for _, ns := range n.cpu {
+	n := collectTraffic(in.Requests, span{math.MinInt64, math.MaxInt64}).node(name)
+	for _, ns := range n.cpuByThread {
 		cpus += ns
 	}
-	busiest, _ = largestOf(n.cpu)
-	return safeDiv(cpus, n.traced), busiest
+	busiest, _ = maxEntry(n.cpuByThread)
+	return safeDiv(cpus, n.tracedNS), busiest
 }

@@ -14,19 +14,19 @@ import (
 // Fixed limits above which a resource is a suspected cause, for inspections, which have no baseline.
 // docs/diagnose/processes.md lists them.
 const (
-	stalledLimit = 0.05 // fraction of the time throttled, stopped or stalled on memory
+	stallShareLimit = 0.05 // fraction of the time throttled, stopped or stalled on memory
 	// fraction of the time in which the cgroup stalls on memory; applies only if the process stalls too
-	pressureLimit   = 0.01
-	waitingLimit    = 0.1  // fraction of the time spent in a slow wait
-	blockedLimit    = 0.04 // fraction of the time blocked on a slow disk
-	saturatedLimit  = 0.85 // fraction of the time in which the resource is in use
-	runQueueLimit   = 1e6  // run-queue wait per wake-up, in ns
-	diskLimit       = 4e6  // latency of one fsync, in ns
-	rttLimit        = 2e6  // round-trip time, in ns
-	lossLimit       = 0.005
-	minLostSegments = 5    // minimum number of lost segments for loss to count
-	minPathSegments = 10   // a path with fewer segments than this is ignored
-	minPathShare    = 0.05 // a path with a smaller fraction of the process's segments is ignored
+	memoryPressureLimit   = 0.01
+	waitShareLimit        = 0.1  // fraction of the time spent in a slow wait
+	diskBlockedShareLimit = 0.04 // fraction of the time blocked on a slow disk
+	utilizationLimit      = 0.85 // fraction of the time in which the resource is in use
+	runQueueWaitLimit     = 1e6  // run-queue wait per wake-up, in ns
+	fsyncLatencyLimit     = 4e6  // latency of one fsync, in ns
+	rttLimit              = 2e6  // round-trip time, in ns
+	lossLimit             = 0.005
+	minLostSegments       = 5    // minimum number of lost segments for loss to count
+	minPathSegments       = 10   // a path with fewer segments than this is ignored
+	minPathShare          = 0.05 // a path with a smaller fraction of the process's segments is ignored
 )
 
 // Assumed costs of each cause to one request. They only order the suspects, and are not reported as shares.
@@ -39,8 +39,8 @@ const (
 // A resourceCost is one resource as a possible cause, with its estimated cost to a process.
 type resourceCost struct {
 	culprit, node, peer string
-	cost                float64 // estimated delay of one request, in ns
-	exceeds             bool    // whether the resource exceeds its limit
+	delayNS             float64 // estimated delay of one request, in ns
+	exceedsLimit        bool    // whether the resource exceeds its limit
 	evidence            []string
 }
 
@@ -48,15 +48,15 @@ func (w *resourceCost) addEvidence(format string, a ...any) {
 	w.evidence = append(w.evidence, fmt.Sprintf(format, a...))
 }
 
-// resources returns the cost of every resource to the process.
-func (u *processUsage) resources() []resourceCost {
+// resourceCosts returns the cost of every resource to the process.
+func (u *processUsage) resourceCosts() []resourceCost {
 	var all []resourceCost
-	if u.length >= float64(minInspectionTime) {
-		all = []resourceCost{u.throttling(), u.cpu(), u.disk(), u.memory(), u.network(), u.pause()}
-		locks := u.locks()
+	if u.observedNS >= float64(minInspectionTime) {
+		all = []resourceCost{u.throttlingCost(), u.cpuCost(), u.diskCost(), u.memoryCost(), u.networkCost(), u.pauseCost()}
+		locks := u.lockCost()
 		// Blame locks only if nothing else exceeds its limit, because threads also queue for a lock whose holder waits
 		// for another resource.
-		if !slices.ContainsFunc(all, func(w resourceCost) bool { return w.exceeds }) {
+		if !slices.ContainsFunc(all, func(w resourceCost) bool { return w.exceedsLimit }) {
 			all = append(all, locks)
 		}
 	}
@@ -64,7 +64,7 @@ func (u *processUsage) resources() []resourceCost {
 		all[i].node = u.Name
 	}
 	if u.Exited > 0 { // an exit has no cost, so it ranks after the resources that delayed the process while it ran
-		w := resourceCost{culprit: run.CulpritDown, node: u.Name, exceeds: true}
+		w := resourceCost{culprit: run.CulpritDown, node: u.Name, exceedsLimit: true}
 		w.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
 		all = append(all, w)
 	}
@@ -72,7 +72,7 @@ func (u *processUsage) resources() []resourceCost {
 }
 
 // hasTracepoints reports whether the kernel's tracepoints were available.
-func (u *processUsage) traced() bool {
+func (u *processUsage) hasTracepoints() bool {
 	_, ok := u.values["kernel.runs"]
 	return ok
 }
@@ -81,37 +81,37 @@ func (u *processUsage) traced() bool {
 func (u *processUsage) throttledShare() float64 {
 	v := u.values
 	threads := v["sched.wait_ns"]
-	if u.traced() {
+	if u.hasTracepoints() {
 		threads = v["kernel.throttled_ns"]
 	}
-	if _, ok := v["cgroup.throttled_ns"]; !ok && u.traced() {
+	if _, ok := v["cgroup.throttled_ns"]; !ok && u.hasTracepoints() {
 		return min(threads, 1)
 	}
 	return min(threads, v["cgroup.throttled_ns"], 1) // the cgroup may hold other processes too
 }
 
-func (u *processUsage) throttling() resourceCost {
+func (u *processUsage) throttlingCost() resourceCost {
 	v, share := u.values, u.throttledShare()
-	w := resourceCost{culprit: run.CulpritThrottling, cost: share * assumedStallLength, exceeds: share >= stalledLimit}
+	w := resourceCost{culprit: run.CulpritThrottling, delayNS: share * assumedStallLength, exceedsLimit: share >= stallShareLimit}
 	if share > 0 {
-		w.addEvidence("throttled %s of the time", precisePercent(share))
+		w.addEvidence("throttled %s of the time", formatPrecisePercent(share))
 	}
 	if u.Quota > 0 {
 		w.addEvidence("uses %s of a CPU with a quota of %s; throttled in %s of the periods",
-			precisePercent(v["sched.run_ns"]),
-			precisePercent(u.Quota/100), precisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
+			formatPrecisePercent(v["sched.run_ns"]),
+			formatPrecisePercent(u.Quota/100), formatPrecisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
 	}
 	return w
 }
 
-func (u *processUsage) cpu() resourceCost {
+func (u *processUsage) cpuCost() resourceCost {
 	v := u.values
 	running := v["sched.run_ns"] - v["kernel.reclaim_ns"]
 	runnable := v["kernel.runnable_ns"]
 	busiest := v["sched.busiest_run_ns"] + v["sched.busiest_wait_ns"]
-	if u.throttledShare() >= stalledLimit { // the scheduler counts throttled time as run-queue wait
+	if u.throttledShare() >= stallShareLimit { // the scheduler counts throttled time as run-queue wait
 		busiest = v["sched.busiest_run_ns"]
-	} else if !u.traced() {
+	} else if !u.hasTracepoints() {
 		runnable = v["sched.wait_ns"]
 	}
 	busiest -= v["kernel.reclaim_ns"]
@@ -120,62 +120,62 @@ func (u *processUsage) cpu() resourceCost {
 	// Exclude the wait behind the process's own threads: they wake each other, and all wake at once after a throttled
 	// period.
 	queued := runnable - v["kernel.behind_own_ns"]
-	saturated := busiest >= saturatedLimit || running >= saturatedLimit*cpus
+	saturated := busiest >= utilizationLimit || running >= utilizationLimit*cpus
 	w := resourceCost{
-		culprit: run.CulpritCPU, cost: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
-		exceeds: saturated || (queued >= waitingLimit && waitPerWakeup >= runQueueLimit) ||
+		culprit: run.CulpritCPU, delayNS: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
+		exceedsLimit: saturated || (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) ||
 			(queued >= 0.5 && queued >= 2*running),
 	}
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
-		w.cost = min(max(w.cost, diskLimit/2), assumedStallLength)
+		w.delayNS = min(max(w.delayNS, fsyncLatencyLimit/2), assumedStallLength)
 	}
 	w.addEvidence("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
-		precisePercent(v["sched.run_ns"]), precisePercent(runnable), formatNS(waitPerWakeup))
+		formatPrecisePercent(v["sched.run_ns"]), formatPrecisePercent(runnable), formatNS(waitPerWakeup))
 	if saturated {
 		w.addEvidence("the busiest thread is on a CPU or runnable %s of the time; the process may use %.0f CPUs",
-			precisePercent(min(busiest, 1)), cpus)
+			formatPrecisePercent(min(busiest, 1)), cpus)
 	}
-	if u.shortLived != "" {
-		w.addEvidence("short-lived processes are included; %s used the most CPU time", u.shortLived)
+	if u.shortLivedThreadName != "" {
+		w.addEvidence("short-lived processes are included; %s used the most CPU time", u.shortLivedThreadName)
 	}
-	if names := u.neighbours(runnable); names != "" {
+	if names := u.formatCPUCompetitors(runnable); names != "" {
 		w.addEvidence("the CPU was taken by %s", names)
 	}
 	if total := v["host.total_ns"]; total > 0 {
-		w.addEvidence("the host's CPUs are %s busy, with %s steal", precisePercent(v["host.busy_ns"]/total),
-			precisePercent(v["host.steal_ns"]/total))
+		w.addEvidence("the host's CPUs are %s busy, with %s steal", formatPrecisePercent(v["host.busy_ns"]/total),
+			formatPrecisePercent(v["host.steal_ns"]/total))
 	}
-	if u.gc >= waitingLimit && u.gc >= running/2 {
+	if u.gcCPUs >= waitShareLimit && u.gcCPUs >= running/2 {
 		w.culprit = run.CulpritGC
-		w.exceeds = true
-		w.evidence = slices.Insert(w.evidence, 0, "the garbage collector uses "+precisePercent(u.gc)+" of a CPU")
+		w.exceedsLimit = true
+		w.evidence = slices.Insert(w.evidence, 0, "the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
 	}
 	return w
 }
 
 // formatCPUCompetitors lists up to three tasks behind which the process waited longest for a CPU.
-func (u *processUsage) neighbours(runnable float64) string {
+func (u *processUsage) formatCPUCompetitors(runnable float64) string {
 	var names []string
 	for _, name := range slices.SortedFunc(maps.Keys(u.Neighbours), func(a, b string) int {
 		return cmp.Or(cmp.Compare(u.Neighbours[b], u.Neighbours[a]), cmp.Compare(a, b))
 	}) {
-		if share := safeDiv(float64(u.Neighbours[name]), runnable*u.length); share >= waitingLimit && len(names) < 3 {
-			names = append(names, fmt.Sprintf("%s (%s of the wait)", name, precisePercent(min(share, 1))))
+		if share := safeDiv(float64(u.Neighbours[name]), runnable*u.observedNS); share >= waitShareLimit && len(names) < 3 {
+			names = append(names, fmt.Sprintf("%s (%s of the wait)", name, formatPrecisePercent(min(share, 1))))
 		}
 	}
 	return strings.Join(names, ", ")
 }
 
-func (u *processUsage) disk() resourceCost {
+func (u *processUsage) diskCost() resourceCost {
 	v := u.values
 	w := resourceCost{culprit: run.CulpritDisk}
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.memoryStallShare())
 	blocked := v["kernel.disk_blocked_ns"]
 	syncs := v["kernel.fsync_count"]
 	// Fall back to sampled thread states if needed: tracepoints miss a call that began before they were attached.
-	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.traced() {
-		w.cost = diskLimit * 2 * sampled
-		w.exceeds = sampled >= 0.5
+	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.hasTracepoints() {
+		w.delayNS = fsyncLatencyLimit * 2 * sampled
+		w.exceedsLimit = sampled >= 0.5
 		w.addEvidence("%s threads are blocked on files on average, by sampling", quantity.Digits(sampled))
 		return w
 	}
@@ -187,31 +187,31 @@ func (u *processUsage) disk() resourceCost {
 		inSyncs = 0
 		calls = v["kernel.disk_count"]
 	}
-	w.cost = min(safeDiv(blocked, max(calls, 1/u.length)), 1e9)
-	w.exceeds = (blocked >= blockedLimit && w.cost >= diskLimit) || blocked >= saturatedLimit
-	if blocked >= saturatedLimit {
-		w.cost = max(w.cost, diskLimit)
+	w.delayNS = min(safeDiv(blocked, max(calls, 1/u.observedNS)), 1e9)
+	w.exceedsLimit = (blocked >= diskBlockedShareLimit && w.delayNS >= fsyncLatencyLimit) || blocked >= utilizationLimit
+	if blocked >= utilizationLimit {
+		w.delayNS = max(w.delayNS, fsyncLatencyLimit)
 	}
-	w.cost *= min(1, blocked/blockedLimit)
+	w.delayNS *= min(1, blocked/diskBlockedShareLimit)
 	switch {
 	case inSyncs > 0 && syncs == 0:
-		w.addEvidence("an fsync has not returned for %s", formatNS(inSyncs*u.length))
+		w.addEvidence("an fsync has not returned for %s", formatNS(inSyncs*u.observedNS))
 	case inSyncs > 0:
 		w.addEvidence("fsync takes %s on average, %s times a second", formatNS(v["kernel.fsync_ns"]/syncs),
 			quantity.Digits(syncs*1e9))
 	}
 	w.addEvidence("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)",
-		precisePercent(blocked),
-		precisePercent(v["kernel.fsync_ns"]), precisePercent(v["kernel.file_read_ns"]),
-		precisePercent(v["kernel.file_write_ns"]),
-		precisePercent(v["kernel.file_other_ns"]))
+		formatPrecisePercent(blocked),
+		formatPrecisePercent(v["kernel.fsync_ns"]), formatPrecisePercent(v["kernel.file_read_ns"]),
+		formatPrecisePercent(v["kernel.file_write_ns"]),
+		formatPrecisePercent(v["kernel.file_other_ns"]))
 	return w
 }
 
 // memoryStallShare returns the thread time spent in memory stalls, in thread-seconds per second.
 func (u *processUsage) memoryStallShare() float64 {
 	v := u.values
-	if u.traced() {
+	if u.hasTracepoints() {
 		return max(v["kernel.fault_ns"]+v["kernel.reclaim_ns"], v["threads.in_fault"]-0.5)
 	}
 	if v["io.major_faults"] == 0 && v["threads.uninterruptible"] == 0 {
@@ -221,56 +221,56 @@ func (u *processUsage) memoryStallShare() float64 {
 	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
 }
 
-func (u *processUsage) memory() resourceCost {
+func (u *processUsage) memoryCost() resourceCost {
 	v, share := u.values, u.memoryStallShare()
 	w := resourceCost{
-		culprit: run.CulpritMemory, cost: min(share, 1) * assumedStallLength,
-		exceeds: share >= stalledLimit,
+		culprit: run.CulpritMemory, delayNS: min(share, 1) * assumedStallLength,
+		exceedsLimit: share >= stallShareLimit,
 	}
-	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", precisePercent(share),
+	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
 		quantity.Digits(v["io.major_faults"]*1e9))
-	if pressure := v["cgroup.memory_some_ns"]; !w.exceeds && share > 0 && pressure >= pressureLimit {
+	if pressure := v["cgroup.memory_some_ns"]; !w.exceedsLimit && share > 0 && pressure >= memoryPressureLimit {
 		// Reclaim writes pages out and reads them again, so add the disk wait to the cost of memory.
-		w.cost = pressure*assumedStallLength + u.disk().cost
-		w.exceeds = true
+		w.delayNS = pressure*assumedStallLength + u.diskCost().delayNS
+		w.exceedsLimit = true
 		w.evidence = slices.Insert(w.evidence, 0,
-			"its cgroup is under memory pressure "+precisePercent(pressure)+" of the time")
+			"its cgroup is under memory pressure "+formatPrecisePercent(pressure)+" of the time")
 	}
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
-		w.addEvidence("the cgroup uses %s of its limit of %s", precisePercent(used/float64(u.MemoryLimit)),
+		w.addEvidence("the cgroup uses %s of its limit of %s", formatPrecisePercent(used/float64(u.MemoryLimit)),
 			quantity.Size(u.MemoryLimit))
 	}
 	return w
 }
 
-func (u *processUsage) pause() resourceCost {
+func (u *processUsage) pauseCost() resourceCost {
 	v := u.values
 	share := max(safeDiv(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
-	w := resourceCost{culprit: run.CulpritPause, cost: share * u.length / 2, exceeds: share >= stalledLimit}
+	w := resourceCost{culprit: run.CulpritPause, delayNS: share * u.observedNS / 2, exceedsLimit: share >= stallShareLimit}
 	if share > 0 {
-		w.addEvidence("stopped or frozen %s of the time", precisePercent(share))
+		w.addEvidence("stopped or frozen %s of the time", formatPrecisePercent(share))
 	}
 	return w
 }
 
-func (u *processUsage) locks() resourceCost {
+func (u *processUsage) lockCost() resourceCost {
 	waiting := u.values["kernel.lock_ns"]
 	count := u.values["kernel.lock_count"]
-	w := resourceCost{culprit: run.CulpritLocks, exceeds: waiting >= 0.5 && count*1e9 >= 2}
-	if w.exceeds {
-		w.cost = waiting / count
+	w := resourceCost{culprit: run.CulpritLocks, exceedsLimit: waiting >= 0.5 && count*1e9 >= 2}
+	if w.exceedsLimit {
+		w.delayNS = waiting / count
 		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.Digits(waiting),
-			formatNS(w.cost))
+			formatNS(w.delayNS))
 	}
 	return w
 }
 
 // linkAccount returns the delay, loss and queueing time of the connections to one peer.
-func (u *processUsage) link(p Path) run.LinkAccount {
+func (u *processUsage) linkAccount(p Path) run.LinkAccount {
 	return run.LinkAccount{
 		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(safeDiv(max(p.Lost, 0), p.Segments), 1),
 		// by Little's law, the queueing time is the queue length divided by the throughput
-		Queue: min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length,
+		Queue: min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.observedNS,
 	}
 }
 
@@ -291,16 +291,16 @@ func (u *processUsage) isCutOff(p Path) bool {
 	for _, other := range u.Paths {
 		sum += other.Conns
 	}
-	return p.Stuck >= max(minLostSegments, waitingLimit*sum)
+	return p.Stuck >= max(minLostSegments, waitShareLimit*sum)
 }
 
-func (u *processUsage) network() resourceCost {
+func (u *processUsage) networkCost() resourceCost {
 	var slow []resourceCost
 	worst := resourceCost{culprit: run.CulpritNetwork}
 	for _, p := range u.busyPaths() {
-		l := u.link(p)
-		w := resourceCost{culprit: run.CulpritNetwork, peer: p.Peer, cost: l.Delay + l.Queue}
-		w.exceeds = w.cost >= rttLimit
+		l := u.linkAccount(p)
+		w := resourceCost{culprit: run.CulpritNetwork, peer: p.Peer, delayNS: l.Delay + l.Queue}
+		w.exceedsLimit = w.delayNS >= rttLimit
 		text := fmt.Sprintf("RTT to %s is %s", p.Peer, formatNS(l.Delay))
 		if upper := median(p.Most); upper > 2*l.Delay {
 			text += " to " + formatNS(upper)
@@ -309,26 +309,26 @@ func (u *processUsage) network() resourceCost {
 			text += ", and data wait " + formatNS(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= minLostSegments {
-			w.cost += l.Loss * retransmissionCost
-			w.exceeds = true
-			text += ", and " + precisePercent(l.Loss) + " of the segments are lost"
+			w.delayNS += l.Loss * retransmissionCost
+			w.exceedsLimit = true
+			text += ", and " + formatPrecisePercent(l.Loss) + " of the segments are lost"
 		}
 		if u.isCutOff(p) {
-			w.cost += retransmissionCost
-			w.exceeds = true
+			w.delayNS += retransmissionCost
+			w.exceedsLimit = true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}
 		w.addEvidence("%s", text)
-		if w.exceeds {
+		if w.exceedsLimit {
 			slow = append(slow, w)
-		} else if w.cost >= worst.cost {
+		} else if w.delayNS >= worst.delayNS {
 			worst = w
 		}
 	}
 	if len(slow) == 0 {
 		return worst
 	}
-	slices.SortStableFunc(slow, func(a, b resourceCost) int { return cmp.Compare(b.cost, a.cost) })
+	slices.SortStableFunc(slow, func(a, b resourceCost) int { return cmp.Compare(b.delayNS, a.delayNS) })
 	worst = slow[0]
 	for _, w := range slow[1:] {
 		worst.peer = ""
@@ -343,7 +343,7 @@ func (u *processUsage) network() resourceCost {
 			bias += 0.1
 		}
 	}
-	worst.cost *= 1 + min(max(bias+0.2*float64(len(slow)-1), -0.2), 0.6)
+	worst.delayNS *= 1 + min(max(bias+0.2*float64(len(slow)-1), -0.2), 0.6)
 	return worst
 }
 
@@ -366,12 +366,12 @@ func safeDiv(a, b float64) float64 {
 	return a / b
 }
 
-// precisePercent is like [percent], but shows one decimal for shares below 10 %.
-func precisePercent(share float64) string {
+// formatPrecisePercent is like [formatPercent], but shows one decimal for shares below 10 %.
+func formatPrecisePercent(share float64) string {
 	if share < 0.1 {
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", 100*max(share, 0)), ".0") + " %"
 	}
-	return percent(share)
+	return formatPercent(share)
 }
 
 func formatNS(ns float64) string { return quantity.Time(int64(ns)) }

@@ -39,7 +39,7 @@ func newInspection(p Process, change metricRates) *Inspection {
 	return in
 }
 
-func TestInspectionBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
+func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 	link := func(least, most, segments, lost float64) Path {
 		return Path{Peer: "10.0.0.2", Least: []float64{least}, Most: []float64{most}, Segments: segments, Lost: lost}
 	}
@@ -121,7 +121,7 @@ func TestInspectionBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 	}
 }
 
-func TestSlowLinkIsBlamedOnEndWithoutFastLinks(t *testing.T) {
+func TestSlowLinkIsBlamedOnProcessThatHasNoFastLinks(t *testing.T) {
 	link := func(peer string, rtt float64) Path {
 		return Path{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
 	}
@@ -133,7 +133,7 @@ func TestSlowLinkIsBlamedOnEndWithoutFastLinks(t *testing.T) {
 	}
 }
 
-func TestInspectionWithoutSamplesReturnsErrTooShort(t *testing.T) {
+func TestProcessDiagnosisFailsWithoutSamples(t *testing.T) {
 	in := Inspection{Processes: []Process{{Name: "server[1]"}}}
 	if _, err := in.Diagnose(); !errors.Is(err, ErrTooShort) {
 		t.Errorf("got %v, want %v", err, ErrTooShort)

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestUnansweredRequestsAreReportedWithoutASuspect(t *testing.T) {
+func TestUnansweredRequestsAreReportedButNotBlamed(t *testing.T) {
 	d, err := newInspection(Process{Name: "nginx[1]", Unanswered: []Unanswered{
 		{Port: 81, Age: 40e9}, {Port: 80, Age: 30e9, Peer: "10.0.0.2:90"}, {Port: 80, Age: 20e9, Peer: "10.0.0.2:90"},
 	}}, nil).Diagnose()

@@ -16,30 +16,30 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops         []op // sorted by scheduled start time
-	nodes       map[string]nodeMetrics
-	locations   map[codeLocation]*series   // thread time at each code location, from the stack samples
-	leaders     []run.Event                // leader change events, in time order
-	stalls      map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
-	nonReplicas map[string]string          // the group of each node that is not a replica, by node name
-	requests    []run.RequestSample
-	missing     []string
-	table       *history.Table // all measured operations; set together with fsys
-	fsys        fs.FS          // the run's files, for reading trace records; nil in a live diagnosis
+	ops              []packedOp // sorted by scheduled start time
+	nodes            map[string]nodeMetrics
+	locations        map[codeLocation]*series   // thread time at each code location, from the stack samples
+	leaderEvents     []run.Event                // leader change events, in time order
+	stalls           map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
+	nonReplicaGroups map[string]string          // the group of each node that is not a replica, by node name
+	requests         []run.RequestSample
+	missingData      []string
+	table            *history.Table // all measured operations; set together with fsys
+	fsys             fs.FS          // the run's files, for reading trace records; nil in a live diagnosis
 	// input for detecting causes in the load or in the store's own work; nil in a live diagnosis
 	causes *causes.Evidence
 
-	start, end int64 // the time range of the load that is diagnosed
-	loadEnded  int64 // time of the LoadEnded event, or of the last event if there is none
-	resolution int64 // minimum distance between kept samples in ns; see [series]
-	blackbox   bool
+	start, end  int64 // the time range of the load that is diagnosed
+	loadEndTime int64 // time of the LoadEnded event, or of the last event if there is none
+	resolution  int64 // minimum distance between kept samples in ns; see [series]
+	blackbox    bool
 
 	// The remaining fields are caches.
-	nodeNames  []string
-	probes     []probePath
-	statsCache map[span]clientStats
-	maxLatency int64      // highest latency of any operation, in ns
-	scratch    [2][]int64 // buffers that the latencies method reuses
+	nodeNames      []string
+	probePaths     []probePath
+	statsCache     map[span]clientStats
+	maxLatency     int64      // highest latency of any operation, in ns
+	latencyBuffers [2][]int64 // buffers that the latencies method reuses
 }
 
 // nodeMetrics holds the series of one node by "source.name".
@@ -78,7 +78,7 @@ func (o *Observed) seriesOf(id run.Series) *series {
 		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
 	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(usedMetrics, name)) {
 		_, isDelay := probeDestination(name)
-		n[name] = &series{counter: m.Kind == run.Counter, isProbeDelay: isDelay, resolution: o.resolution}
+		n[name] = &series{isCounter: m.Kind == run.Counter, isProbeDelay: isDelay, resolution: o.resolution}
 	}
 	return n[name]
 }
@@ -90,19 +90,19 @@ func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
 	if load.length() > 8*warmUpTime {
 		o.start += warmUpTime
 	}
-	o.ops = make([]op, 0, table.Len())
+	o.ops = make([]packedOp, 0, table.Len())
 	o.addOps(table, span{load.from, load.to + 1})
 	o.causes = causes.Read(fsys, table)
 	if err := o.readTelemetry(fsys); err != nil {
-		o.addMissing("telemetry", err)
+		o.recordMissingData("telemetry", err)
 	}
 	known := map[stackKey]codeLocation{}
-	for s := range o.stacksOf(fsys) {
+	for s := range o.readStackSamples(fsys) {
 		o.addStacks(s, known)
 	}
-	o.requests = slices.Collect(o.requestsOf(fsys))
+	o.requests = slices.Collect(o.readRequestSamples(fsys))
 	if err := o.readEvents(fsys); err != nil {
-		o.addMissing("events", err)
+		o.recordMissingData("events", err)
 	}
 	return o
 }
@@ -131,7 +131,7 @@ func (o *Observed) addOps(table *history.Table, s span) {
 // withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
 func (o *Observed) withoutCaches() *Observed {
 	return &Observed{
-		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaders: o.leaders,
+		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaderEvents: o.leaderEvents,
 		start: o.start, end: o.end,
 	}
 }
@@ -143,20 +143,20 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		return err
 	}
 	o.stalls = restartPeriods(events)
-	o.nonReplicas = map[string]string{}
+	o.nonReplicaGroups = map[string]string{}
 	members := memberships(events)
 	ended := false
 	for _, e := range events {
 		if e.Type == run.LoadEnded || !ended {
-			o.loadEnded = max(o.loadEnded, e.T)
+			o.loadEndTime = max(o.loadEndTime, e.T)
 			ended = e.Type == run.LoadEnded
 		}
 		if e.Type == run.NonReplica {
-			o.nonReplicas[e.Node] = e.Group
+			o.nonReplicaGroups[e.Node] = e.Group
 		}
 		// Ignore events that name no leader: a leader that briefly fails to respond is still the leader.
 		if e.Type == run.LeaderChanged && e.Node != "" {
-			o.leaders = append(o.leaders, e)
+			o.leaderEvents = append(o.leaderEvents, e)
 		}
 		if e.Type != run.NodeStood {
 			continue
@@ -222,25 +222,25 @@ func memberships(events []run.Event) map[string][]span {
 // warmUpTime is the time at the start of a load in which requests are slower because they are the first, in ns.
 const warmUpTime = int64(1e9)
 
-// addMissing records that the named data could not be read, or could be read only in part.
-func (o *Observed) addMissing(what string, err error) {
+// recordMissingData records that the named data could not be read, or could be read only in part.
+func (o *Observed) recordMissingData(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("not recorded in this run")
 	}
-	o.missing = append(o.missing, fmt.Sprintf("%s: %v", what, err))
+	o.missingData = append(o.missingData, fmt.Sprintf("%s: %v", what, err))
 }
 
 // Names that appear as nodes in the telemetry but are not nodes of the store.
 const (
-	host  = "host"
-	cache = "cache" // the downstream store to which the leader writes through
+	hostNode  = "host"
+	cacheNode = "cache" // the downstream store to which the leader writes through
 )
 
 // storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.
 func (o *Observed) storeNodes() []string {
 	if o.nodeNames == nil {
 		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {
-			return n == host || !isPeer(n)
+			return n == hostNode || !isPeer(n)
 		}))
 	}
 	return o.nodeNames

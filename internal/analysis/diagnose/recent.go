@@ -11,21 +11,21 @@ import (
 
 // Limits on the data that [Recent] keeps, in ns.
 const (
-	maxKeptBaseline = int64(60e9)
-	maxKeptSlowdown = int64(20e9) // the maximum length that is kept of an ongoing slowdown
-	minKeptSlowdown = int64(6e9)  // no slowdown is shortened to less than this
-	keptOnset       = int64(2e9)  // length of the start of a slowdown, which is always kept to show when it began
-	slowdownEndGap  = mergeGap    // a slowdown is over once it has not been observed for this long
-	minBaseline     = int64(5e9)  // the length of data that is needed before a diagnosis is possible
+	maxKeptBaseline   = int64(60e9)
+	maxKeptSlowdown   = int64(20e9) // the maximum length that is kept of an ongoing slowdown
+	minKeptSlowdown   = int64(6e9)  // no slowdown is shortened to less than this
+	keptOnsetLength   = int64(2e9)  // length of the start of a slowdown, which is always kept to show when it began
+	slowdownEndGap    = mergeGap    // a slowdown is over once it has not been observed for this long
+	minBaselineLength = int64(5e9)  // the length of data that is needed before a diagnosis is possible
 )
 
 // Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
 // would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
 // forward in time.
 type Recent struct {
-	o     *Observed
-	cache map[run.Series]*series
-	cuts  []removedInterval
+	observed         *Observed
+	seriesCache      map[run.Series]*series
+	removedIntervals []removedInterval
 }
 
 // A removedInterval records that length ns of data were removed from the buffer. Data with a timestamp before at really
@@ -35,7 +35,7 @@ type removedInterval struct{ at, length int64 }
 // NewRecent returns an empty buffer.
 func NewRecent() *Recent {
 	o := &Observed{nodes: map[string]nodeMetrics{}, locations: map[codeLocation]*series{}, start: -1}
-	return &Recent{o: o, cache: map[run.Series]*series{}}
+	return &Recent{observed: o, seriesCache: map[run.Series]*series{}}
 }
 
 // Add adds new samples and operations, in any order. All times must be relative to the same zero.
@@ -43,17 +43,17 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
 			id := run.Series{Node: s.Node, Source: s.Source, Name: name}
-			line, known := r.cache[id]
+			line, known := r.seriesCache[id]
 			if !known {
-				line = r.o.seriesOf(id)
-				r.cache[id] = line
+				line = r.observed.seriesOf(id)
+				r.seriesCache[id] = line
 			}
 			if line != nil {
 				line.add(s.T, v)
 			}
 		}
 	}
-	o := r.o
+	o := r.observed
 	var packer opPacker
 	for i := range ops {
 		o.ops = append(o.ops, packer.pack(&ops[i]))
@@ -71,21 +71,21 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 func (r *Recent) AddStacks(stacks []run.StackSample) {
 	known := map[stackKey]codeLocation{}
 	for _, s := range stacks {
-		r.o.addStacks(s, known)
+		r.observed.addStacks(s, known)
 	}
 }
 
 // Leads records that node was the leader at the given time. An empty node is ignored.
 func (r *Recent) Leads(node string, at int64) {
-	if n := len(r.o.leaders); node != "" && (n == 0 || r.o.leaders[n-1].Node != node) {
-		r.o.leaders = append(r.o.leaders, run.Event{T: at, Node: node})
+	if n := len(r.observed.leaderEvents); node != "" && (n == 0 || r.observed.leaderEvents[n-1].Node != node) {
+		r.observed.leaderEvents = append(r.observed.leaderEvents, run.Event{T: at, Node: node})
 	}
 }
 
 // allSeries returns the series of all metrics and code locations.
 func (r *Recent) allSeries() []*series {
-	all := slices.Collect(maps.Values(r.o.locations))
-	for _, node := range r.o.nodes {
+	all := slices.Collect(maps.Values(r.observed.locations))
+	for _, node := range r.observed.nodes {
 		all = slices.AppendSeq(all, maps.Values(node))
 	}
 	return all
@@ -94,14 +94,14 @@ func (r *Recent) allSeries() []*series {
 // Now diagnoses the slowdowns that are ongoing, and drops old data. ok is false until there is enough data for a
 // baseline.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
-	if r.o.end-r.o.start < minBaseline {
+	if r.observed.end-r.observed.start < minBaselineLength {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
-	o := r.o.withoutCaches()
+	o := r.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
-	all := o.slowdowns()
+	all := o.findSlowdowns()
 	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > slowdownEndGap })
-	d = o.report(ongoing, o.examineWhole(span{o.end - minBaseline, o.end}))
+	d = o.report(ongoing, o.analyzeWithoutBaseline(span{o.end - minBaselineLength, o.end}))
 	for i := range d.Slow {
 		t := &d.Slow[i]
 		t.Start, t.End = r.originalTime(t.Start), r.originalTime(t.End)
@@ -122,20 +122,20 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 // Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
 // baseline.
 func (r *Recent) Summary(opt Options) run.Diagnosis {
-	o := r.o.withoutCaches()
+	o := r.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := span{math.MaxInt64, 0}
 	for _, s := range r.allSeries() {
-		if len(s.t) > 0 {
-			all = span{min(all.from, s.t[0]), max(all.to, s.t[len(s.t)-1])}
+		if len(s.times) > 0 {
+			all = span{min(all.from, s.times[0]), max(all.to, s.times[len(s.times)-1])}
 		}
 	}
-	return o.report(nil, o.examineWhole(all))
+	return o.report(nil, o.analyzeWithoutBaseline(all))
 }
 
 // originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.
 func (r *Recent) originalTime(t int64) int64 {
-	for _, c := range r.cuts {
+	for _, c := range r.removedIntervals {
 		if t < c.at {
 			t -= c.length
 		}
@@ -145,7 +145,7 @@ func (r *Recent) originalTime(t int64) int64 {
 
 // compact removes the middle of long slowdowns, and drops data that is too old.
 func (r *Recent) compact(slow []*finding) {
-	o := r.o
+	o := r.observed
 	baseline := o.end - o.start
 	for _, t := range slow {
 		baseline -= t.length()
@@ -157,80 +157,80 @@ func (r *Recent) compact(slow []*finding) {
 		if o.end-t.to <= slowdownEndGap {
 			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)
 		}
-		if from, to := max(t.from+keptOnset, done), t.to-(keep-keptOnset); to-from >= int64(1e9) {
-			r.cut(from, to)
+		if from, to := max(t.from+keptOnsetLength, done), t.to-(keep-keptOnsetLength); to-from >= int64(1e9) {
+			r.removeInterval(from, to)
 			done = to
 		}
 	}
 	if from := o.end - maxKeptBaseline - maxKeptSlowdown; from > o.start {
-		r.drop(from)
+		r.dropBefore(from)
 	}
 }
 
-// drop removes all data from before the given time.
-func (r *Recent) drop(before int64) {
+// dropBefore removes all data from before the given time.
+func (r *Recent) dropBefore(before int64) {
 	for _, s := range r.allSeries() {
-		i, _ := slices.BinarySearch(s.t, before)
-		s.t = slices.Delete(s.t, 0, i)
-		s.v = slices.Delete(s.v, 0, i)
+		i, _ := slices.BinarySearch(s.times, before)
+		s.times = slices.Delete(s.times, 0, i)
+		s.values = slices.Delete(s.values, 0, i)
 	}
-	maps.DeleteFunc(r.o.locations, func(_ codeLocation, s *series) bool { return len(s.t) == 0 })
-	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due < before })
-	r.o.requests = slices.DeleteFunc(r.o.requests, func(s run.RequestSample) bool { return s.T < before })
-	for len(r.o.leaders) > 1 && r.o.leaders[1].T <= before {
-		r.o.leaders = r.o.leaders[1:]
+	maps.DeleteFunc(r.observed.locations, func(_ codeLocation, s *series) bool { return len(s.times) == 0 })
+	r.observed.ops = slices.DeleteFunc(r.observed.ops, func(op packedOp) bool { return op.due < before })
+	r.observed.requests = slices.DeleteFunc(r.observed.requests, func(s run.RequestSample) bool { return s.T < before })
+	for len(r.observed.leaderEvents) > 1 && r.observed.leaderEvents[1].T <= before {
+		r.observed.leaderEvents = r.observed.leaderEvents[1:]
 	}
-	r.cuts = slices.DeleteFunc(r.cuts, func(c removedInterval) bool { return c.at <= before })
-	r.o.start = before
+	r.removedIntervals = slices.DeleteFunc(r.removedIntervals, func(c removedInterval) bool { return c.at <= before })
+	r.observed.start = before
 }
 
-// cut removes the interval [from, to), and shifts all earlier data forward to close the gap.
-func (r *Recent) cut(from, to int64) {
+// removeInterval removes the interval [from, to), and shifts all earlier data forward to close the gap.
+func (r *Recent) removeInterval(from, to int64) {
 	length := to - from
 	for _, s := range r.allSeries() {
-		s.cut(from, to)
+		s.removeInterval(from, to)
 	}
-	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due >= from && op.due < to })
-	for i := range r.o.ops {
-		op := &r.o.ops[i]
+	r.observed.ops = slices.DeleteFunc(r.observed.ops, func(op packedOp) bool { return op.due >= from && op.due < to })
+	for i := range r.observed.ops {
+		op := &r.observed.ops[i]
 		if op.due >= from {
 			break
 		}
 		op.due += length
 	}
-	r.o.requests = slices.DeleteFunc(r.o.requests, func(s run.RequestSample) bool { return s.T >= from && s.T < to })
-	for i := range r.o.requests {
-		if s := &r.o.requests[i]; s.T < from {
+	r.observed.requests = slices.DeleteFunc(r.observed.requests, func(s run.RequestSample) bool { return s.T >= from && s.T < to })
+	for i := range r.observed.requests {
+		if s := &r.observed.requests[i]; s.T < from {
 			s.T += length
 		}
 	}
-	for i := range r.o.leaders {
-		if e := &r.o.leaders[i]; e.T < to {
+	for i := range r.observed.leaderEvents {
+		if e := &r.observed.leaderEvents[i]; e.T < to {
 			e.T = min(e.T+length, to)
 		}
 	}
-	for i := range r.cuts {
-		if c := &r.cuts[i]; c.at < to {
+	for i := range r.removedIntervals {
+		if c := &r.removedIntervals[i]; c.at < to {
 			c.at = min(c.at+length, to)
 		}
 	}
-	r.cuts = append([]removedInterval{{to, length}}, r.cuts...)
-	r.o.start += length
+	r.removedIntervals = append([]removedInterval{{to, length}}, r.removedIntervals...)
+	r.observed.start += length
 }
 
-// cut removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes the growth
+// removeInterval removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes the growth
 // in that interval.
-func (s *series) cut(from, to int64) {
-	i, _ := slices.BinarySearch(s.t, from)
-	j, _ := slices.BinarySearch(s.t, to)
+func (s *series) removeInterval(from, to int64) {
+	i, _ := slices.BinarySearch(s.times, from)
+	j, _ := slices.BinarySearch(s.times, to)
 	grown := 0.0
-	if s.counter && i < len(s.t) {
-		grown = s.v[min(j, len(s.t)-1)] - s.v[i]
+	if s.isCounter && i < len(s.times) {
+		grown = s.values[min(j, len(s.times)-1)] - s.values[i]
 	}
 	for k := range i {
-		s.t[k] = s.t[k] + to - from
-		s.v[k] += grown
+		s.times[k] = s.times[k] + to - from
+		s.values[k] += grown
 	}
-	s.t = slices.Delete(s.t, i, j)
-	s.v = slices.Delete(s.v, i, j)
+	s.times = slices.Delete(s.times, i, j)
+	s.values = slices.Delete(s.values, i, j)
 }

@@ -10,7 +10,7 @@ import (
 
 // The test adds data to a [Recent] one second at a time. The leader, n1, has a slow disk from second 12 to second 200,
 // which is much longer than the buffer holds.
-func TestLiveDiagnosisKeepsNamingLongSlowdown(t *testing.T) {
+func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	r := NewRecent()
@@ -74,7 +74,7 @@ func TestLiveDiagnosisKeepsNamingLongSlowdown(t *testing.T) {
 	if named == 0 || named > 3*second || over == 0 || over > 4*second {
 		t.Errorf("named after %d s, over after %d s; want at most 3 and 4", named/second, over/second)
 	}
-	if n := len(r.o.ops); n > 40*90 {
+	if n := len(r.observed.ops); n > 40*90 {
 		t.Errorf("%d operations are remembered", n)
 	}
 }

@@ -13,23 +13,23 @@ import (
 // suspectsFromRequests returns the causes that the traced requests show for a slowdown, with supporting evidence from
 // node metrics and stack samples.
 func (f *finding) suspectsFromRequests() (out []run.Suspect) {
-	waits := f.now.waitsOver(f.before)
+	waits := f.now.addedWaits(f.before)
 	for _, c := range f.requests.mainCosts() {
-		s := f.requests.suspect(c)
+		s := f.requests.buildSuspect(c)
 		s.Onset = f.from
 		s.End = f.to
 		var signals []run.Signal
 		for _, w := range waits {
-			if w.state != c.state || (w.node != c.node && w.node != c.peer) || w.direct < minAddedWait {
+			if w.state != c.state || (w.node != c.node && w.node != c.peer) || w.rawWait < minAddedWait {
 				continue
 			}
 			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == roleFollower {
 				s.Node, s.Peer = s.Peer, s.Node // blame the follower, because the leader's other links are fast
 			}
-			s.Shared = w.host && w.state != run.OnCPU
+			s.Shared = w.causedByHost && w.state != run.OnCPU
 			signals = f.now.signals(w.cause(), f.before)
 		}
-		if sig, ok := f.functions[cause{c.state, c.node}]; ok {
+		if sig, ok := f.functionSignals[cause{c.state, c.node}]; ok {
 			signals = append(signals, sig)
 		}
 		for _, sig := range signals {
@@ -44,17 +44,17 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 }
 
 // buildSuspect returns the suspected cause to report for a cost, with its evidence and remedy.
-func (r *requestAnalysis) suspect(c siteCost) run.Suspect {
-	share := min(r.share(c), 1)
+func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
+	share := min(r.latencyShare(c), 1)
 	s := run.Suspect{
 		Culprit: culpritOf(c.state), Node: c.node, Peer: c.peer, Share: &share, Confidence: confidenceOf(share),
 	}
-	if 2*c.inferred > c.ns || c.state == run.Runnable {
+	if 2*c.inferredNS > c.ns || c.state == run.Runnable {
 		s.Confidence = min(s.Confidence, confidencePossible)
 	}
 	name := "time of a request " + siteText(c.costSite)
 	s.Signals = []run.Signal{
-		{Name: name, Node: c.node, Before: c.before, Now: c.ns, Unit: "ns", Why: "the kernel timed each request"},
+		{Name: name, Node: c.node, Before: c.baselineNS, Now: c.ns, Unit: "ns", Why: "the kernel timed each request"},
 	}
 	note := func(format string, a ...any) { s.Evidence = append(s.Evidence, fmt.Sprintf(format, a...)) }
 	if text := r.expensiveRequestEvidence(c); text != "" {
@@ -62,25 +62,25 @@ func (r *requestAnalysis) suspect(c siteCost) run.Suspect {
 		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
 			"more CPUs do not help a single thread"
 	}
-	note("%s %s; %s", name, r.formatChange(c.before, c.ns), s.Signals[0].Why)
+	note("%s %s; %s", name, r.formatChange(c.baselineNS, c.ns), s.Signals[0].Why)
 	for i, w := range c.waits {
 		if w.State != "" && (i == 0 || w.ns >= c.ns/10) {
-			note("%s of it %s", percent(w.ns/c.ns), w)
+			note("%s of it %s", formatPercent(w.ns/c.ns), w)
 		}
 	}
-	if waiting := c.ns * r.now.rate; waiting >= 0.5 {
+	if waiting := c.ns * r.now.requestRate; waiting >= 0.5 {
 		note("%s requests were in this state on average", quantity.Digits(waiting))
 	}
-	if len(c.path) > 2 {
-		note("call path: %s", strings.Join(c.path, " → "))
+	if len(c.callPath) > 2 {
+		note("call path: %s", strings.Join(c.callPath, " → "))
 	}
 	s.Evidence = append(s.Evidence, r.callEvidence(c)...)
 	n := r.now.node(c.node)
-	name, ns := largestOf(n.cpu)
+	name, ns := maxEntry(n.cpuByThread)
 	if (s.Culprit == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
-		note("threads named %s used %s of a CPU together", name, precisePercent(ns/n.traced))
+		note("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS))
 	}
-	if demand := r.now.servers[c.node].demandRatio; demand > growthThreshold {
+	if demand := r.now.servers[c.node].requestRateRatio; demand > growthThreshold {
 		note("%s got %s times as many requests as in the baseline", c.node, quantity.Digits(demand))
 	}
 	s.Remedy = cmp.Or(s.Remedy, remedyFor(c))
@@ -102,7 +102,7 @@ func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 	from := c.node
 	to := c.peer
 	if to == "" {
-		from = c.path[len(c.path)-2]
+		from = c.callPath[len(c.callPath)-2]
 		to = c.node
 	}
 	now := r.now.node(from).callsTo(to)
@@ -133,7 +133,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 	var worst run.SlowRequest
 	var times []float64
 	maxCPU := 0.0
-	for _, request := range r.now.node(c.node).slow {
+	for _, request := range r.now.node(c.node).slowRequests {
 		ns := 0.0
 		for _, step := range request.Steps {
 			ns += float64(step.NS * int64(btoi(step.State == run.StateCPU)))
@@ -145,9 +145,9 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 		}
 	}
 	all := r.now.servers[c.node].now
-	usual := all.ownTime(run.RequestWait{Behind: run.StateCPU})
+	usual := all.meanBlockingWorkTime(run.RequestWait{Behind: run.StateCPU})
 	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequestLatency, 5*usual) })
-	if len(times) == 0 || total(times) < minShare*usual*all.count {
+	if len(times) == 0 || sumOf(times) < minShare*usual*all.count {
 		return ""
 	}
 	return fmt.Sprintf("a few expensive requests computed for up to %s each, the longest from %s",
@@ -213,7 +213,7 @@ func (w measuredWait) String() string {
 	}
 	switch {
 	case w.By == "":
-	case rootWhy(w.RequestWait) == run.WhyChild:
+	case rootWaitReason(w.RequestWait) == run.WhyChild:
 		facts = append(facts, "child "+w.By)
 	default:
 		facts = append(facts, fmt.Sprintf("released by %s[%d]", w.By, w.pid))
@@ -230,7 +230,7 @@ const remedyCommitSooner = "commit sooner: the lock is held while its holder wai
 // is none.
 func remedyFor(c siteCost) string {
 	w := c.waits[0]
-	switch why := rootWhy(w.RequestWait); {
+	switch why := rootWaitReason(w.RequestWait); {
 	case why == run.WhyNagle:
 		return "set TCP_NODELAY on the socket, or send each message with one write"
 	case why == run.WhyCork:

@@ -11,12 +11,12 @@ import (
 	"brownout/internal/run"
 )
 
-// requestsOf yields the request samples of a run. If the file is damaged, it records that in o.missing.
-func (o *Observed) requestsOf(fsys fs.FS) iter.Seq[run.RequestSample] {
+// readRequestSamples yields the request samples of a run. If the file is damaged, it records that in o.missing.
+func (o *Observed) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample] {
 	return func(yield func(run.RequestSample) bool) {
 		for s, err := range run.Requests(fsys) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				o.addMissing("requests", err)
+				o.recordMissingData("requests", err)
 			}
 			if err != nil || !yield(s) {
 				return
@@ -27,32 +27,32 @@ func (o *Observed) requestsOf(fsys fs.FS) iter.Seq[run.RequestSample] {
 
 // AddRequests adds request samples.
 func (r *Recent) AddRequests(samples []run.RequestSample) {
-	r.o.requests = append(r.o.requests, samples...)
+	r.observed.requests = append(r.observed.requests, samples...)
 }
 
 // A clusterTraffic holds the traced requests and calls of all nodes in one span.
-type traffic struct {
+type clusterTraffic struct {
 	span
 	codecShare map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
 	nodes      map[string]*nodeTraffic
-	links      map[linkEnds]link
+	links      map[linkEnds]linkStats
 }
 
 // A nodeTraffic holds the requests that one node served and the calls that it made.
 type nodeTraffic struct {
-	traced float64      // time during which new requests were traced, in ns
-	served []run.Served // requests that began in the span, excluding streams
+	tracedNS float64      // time during which new requests were traced, in ns
+	served   []run.Served // requests that began in the span, excluding streams
 	// unfinished holds the requests that had no reply yet when a sample was taken.
-	open    []run.Served
-	streams map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
-	calls   map[run.Endpoint]run.Calls
-	slow    []run.SlowRequest
-	cpu     map[string]float64 // CPU time in ns, by thread name
+	unfinished     []run.Served
+	streamMessages map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
+	calls          map[run.Endpoint]run.Calls
+	slowRequests   []run.SlowRequest
+	cpuByThread    map[string]float64 // CPU time in ns, by thread name
 }
 
-// trafficIn collects the requests and calls that began in s.
-func trafficIn(samples []run.RequestSample, s span) *traffic {
-	t := &traffic{span: s, nodes: map[string]*nodeTraffic{}}
+// collectTraffic collects the requests and calls that began in s.
+func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
+	t := &clusterTraffic{span: s, nodes: map[string]*nodeTraffic{}}
 	for i := range samples {
 		sample := &samples[i]
 		if sample.T < s.from {
@@ -61,13 +61,13 @@ func trafficIn(samples []run.RequestSample, s span) *traffic {
 		n := t.nodes[sample.Node]
 		if n == nil {
 			n = &nodeTraffic{
-				streams: map[string]float64{}, calls: map[run.Endpoint]run.Calls{}, cpu: map[string]float64{},
+				streamMessages: map[string]float64{}, calls: map[run.Endpoint]run.Calls{}, cpuByThread: map[string]float64{},
 			}
 			t.nodes[sample.Node] = n
 		}
 		n.add(sample, s)
 	}
-	maps.DeleteFunc(t.nodes, func(_ string, n *nodeTraffic) bool { return n.traced <= 0 })
+	maps.DeleteFunc(t.nodes, func(_ string, n *nodeTraffic) bool { return n.tracedNS <= 0 })
 	return t
 }
 
@@ -82,7 +82,7 @@ func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 		switch {
 		case !began(g.NS, g.Count):
 		case g.Stream:
-			n.streams[g.Caller.Node] += float64(g.Count)
+			n.streamMessages[g.Caller.Node] += float64(g.Count)
 		default:
 			n.served = append(n.served, g)
 		}
@@ -94,19 +94,19 @@ func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 	}
 	for _, r := range sample.Slow {
 		if began(r.NS, 1) {
-			n.slow = append(n.slow, r)
+			n.slowRequests = append(n.slowRequests, r)
 		}
 	}
 	if !began(0, 1) {
 		return
 	}
-	n.traced += float64(sample.Traced)
+	n.tracedNS += float64(sample.Traced)
 	for name, ns := range sample.CPU {
-		n.cpu[name] += float64(ns)
+		n.cpuByThread[name] += float64(ns)
 	}
 	for _, g := range sample.Open {
 		if !g.Stream {
-			n.open = append(n.open, g)
+			n.unfinished = append(n.unfinished, g)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func addCalls(a, b run.Calls) run.Calls {
 }
 
 // node returns the traffic of a node, which is empty if it has none. t may be nil.
-func (t *traffic) node(name string) *nodeTraffic {
+func (t *clusterTraffic) node(name string) *nodeTraffic {
 	if t == nil || t.nodes[name] == nil {
 		return &nodeTraffic{}
 	}
@@ -146,7 +146,7 @@ func mean(ns, count int64) float64 { return safeDiv(float64(ns), float64(count))
 
 // Mean latencies, in ns, at or above which a wait inside a server may be a long poll that the client requested.
 const (
-	minPollTime = 200e6 // threshold for a wait with a timeout, or for a request that an event loop has set aside
+	minTimeoutPollTime = 200e6 // threshold for a wait with a timeout, or for a request that an event loop has set aside
 	// threshold for other idle waits too, such as a sleep or a wait for a thread that was itself idle
 	longPollTime = 900e6
 )
@@ -157,15 +157,15 @@ func looksLikeLongPoll(g run.Served) bool {
 	took := mean(g.NS, g.Count)
 	idle := int64(0)
 	for _, p := range g.Parts {
-		why := rootWhy(p.RequestWait)
+		why := rootWaitReason(p.RequestWait)
 		switch root := p.Root(); {
 		case p.State == run.StateUnread, p.In == "lock", p.In == "child":
 		case root != run.StateBlocked && root != run.StateQueued && root != run.StateUnattributed:
 		case p.State == run.StateBlocked && p.Why == run.WhyRequest && (p.In != "futex" || why == run.WhyTimer):
 		case why == run.WhyMemory, why == run.WhyStopped:
 		case took >= longPollTime, p.Why == run.WhyMessage, p.Why == run.WhyClient,
-			p.State == run.StateQueued && (why == run.WhyMessage || took >= minPollTime),
-			p.Why == run.WhyTimer && p.In != "sleep" && took >= minPollTime:
+			p.State == run.StateQueued && (why == run.WhyMessage || took >= minTimeoutPollTime),
+			p.Why == run.WhyTimer && p.In != "sleep" && took >= minTimeoutPollTime:
 			idle += p.NS
 		}
 	}
@@ -174,7 +174,7 @@ func looksLikeLongPoll(g run.Served) bool {
 
 // rootWaitReason returns the reason why the thread that blocks w is waiting, or w's own reason if no other thread
 // blocks it.
-func rootWhy(w run.RequestWait) string {
+func rootWaitReason(w run.RequestWait) string {
 	if w.Behind != "" {
 		return w.BehindWhy
 	}
@@ -183,7 +183,7 @@ func rootWhy(w run.RequestWait) string {
 
 // dropLongPolls removes the long polls of the callers that also have long polls in reference, and returns how many it
 // removed. Long polls from other callers are new, so they are kept and count as a slowdown.
-func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
+func (t *clusterTraffic) dropLongPolls(reference *clusterTraffic) (dropped int64) {
 	for name, n := range t.nodes {
 		usual := map[string]bool{}
 		for _, g := range reference.node(name).served {
@@ -201,10 +201,10 @@ func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
 // addHangingRequests counts unfinished requests as served if wanted returns true for their wait. It does so only at
 // nodes where their time far exceeds that of the finished requests. At other nodes, the finished requests already
 // include most of that time.
-func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
+func (t *clusterTraffic) addHangingRequests(wanted func(run.RequestWait) bool) {
 	for _, n := range t.nodes {
 		var hanging []run.Served
-		for _, g := range n.open {
+		for _, g := range n.unfinished {
 			if len(g.Parts) > 0 && wanted(g.Parts[0].RequestWait) && g.Below > longPollTime {
 				hanging = append(hanging, g)
 			}
@@ -250,11 +250,11 @@ func sumRequests(all []run.Served, wanted func(run.Served) bool) (t requestTotal
 	return t
 }
 
-func (t requestTotals) mean() float64 { return safeDiv(t.ns, t.count) }
+func (t requestTotals) meanLatency() float64 { return safeDiv(t.ns, t.count) }
 
 // meanBlockingWorkTime returns the mean time in ns that a request spends doing the kind of work that w is queued
 // behind.
-func (t requestTotals) ownTime(w run.RequestWait) float64 {
+func (t requestTotals) meanBlockingWorkTime(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {
 		if p.State == w.Behind && p.Behind == "" && (p.State != run.StatePeer || p.Peer == w.Peer) {
@@ -264,8 +264,8 @@ func (t requestTotals) ownTime(w run.RequestWait) float64 {
 	return safeDiv(ns, t.count)
 }
 
-// largestOf returns the key with the largest positive value, and that value. A tie goes to the smallest key.
-func largestOf[K cmp.Ordered](values map[K]float64) (key K, largest float64) {
+// maxEntry returns the key with the largest positive value, and that value. A tie goes to the smallest key.
+func maxEntry[K cmp.Ordered](values map[K]float64) (key K, largest float64) {
 	for k, v := range values {
 		if v > largest || (v == largest && k < key) {
 			key = k

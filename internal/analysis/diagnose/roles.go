@@ -17,7 +17,7 @@ const (
 // role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
 // leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
 func (o *Observed) role(node string, s span) string {
-	if group := o.nonReplicas[node]; group != "" {
+	if group := o.nonReplicaGroups[node]; group != "" {
 		return group
 	}
 	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.from, s.to); len(r) > 0 && !o.blackbox {
@@ -27,19 +27,19 @@ func (o *Observed) role(node string, s span) string {
 		return roleFollower
 	}
 	switch by := o.leaderIn(s); {
-	case by == node, o.amongLeaders(node, s):
+	case by == node, o.isOneOfSeveralLeaders(node, s):
 		return roleLeader
-	case by == "" || node == "" || node == host || node == client || node == cache:
+	case by == "" || node == "" || node == hostNode || node == clientEnd || node == cacheNode:
 		return ""
 	}
 	return roleFollower
 }
 
-// amongLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
+// isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
 // sets.
-func (o *Observed) amongLeaders(node string, s span) bool {
+func (o *Observed) isOneOfSeveralLeaders(node string, s span) bool {
 	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
-	for _, e := range o.leaders {
+	for _, e := range o.leaderEvents {
 		d, err := run.Unpack[run.LeaderData](e)
 		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || (d.Set == "" && d.Shard == nil && e.Nodes == nil) {
 			continue
@@ -59,7 +59,7 @@ func (o *Observed) leaderIn(s span) (node string) {
 		}
 	}
 	if !o.blackbox {
-		for _, e := range o.leaders {
+		for _, e := range o.leaderEvents {
 			if e.T <= (s.from+s.to)/2 {
 				node = e.Node
 			}
@@ -72,7 +72,7 @@ func (o *Observed) leaderIn(s span) (node string) {
 	for _, name := range o.storeNodes() {
 		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].growth(s.from, s.to)
 		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].growth(s.from, s.to)
-		if ok && ok2 && sent-received > maxNetSent && o.nonReplicas[name] == "" && len(o.storeNodes()) > 1 {
+		if ok && ok2 && sent-received > maxNetSent && o.nonReplicaGroups[name] == "" && len(o.storeNodes()) > 1 {
 			maxNetSent = sent - received
 			node = name
 		}

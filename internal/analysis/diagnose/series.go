@@ -9,82 +9,82 @@ import (
 // A series holds one metric of one node over time. A counter is stored as its growth since the first sample, so it
 // never decreases when a program restarts.
 type series struct {
-	counter      bool
+	isCounter    bool
 	isProbeDelay bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
-	last         float64 // the latest raw value of a counter
+	lastRawValue float64 // the latest raw value of a counter
 	// resolution is the minimum distance between kept samples, in ns. If the last two samples are closer, the next one
 	// replaces the last. 0 keeps all samples.
 	resolution int64
-	t          []int64
-	v          []float64
+	times      []int64
+	values     []float64
 }
 
 // probeInterval is the interval between the probe packets that measure a link's delay, in ns.
 const probeInterval = int64(100e6)
 
 func (s *series) add(t int64, v float64) {
-	if n := len(s.t); n > 0 && t <= s.t[n-1] {
+	if n := len(s.times); n > 0 && t <= s.times[n-1] {
 		return // ignore a duplicate or out-of-order sample
 	}
-	if s.counter {
+	if s.isCounter {
 		grown := 0.0
-		if len(s.v) > 0 {
-			grown = v - s.last
+		if len(s.values) > 0 {
+			grown = v - s.lastRawValue
 			if grown < 0 {
 				grown = v // the counter was reset
 			}
-			grown += s.v[len(s.v)-1]
+			grown += s.values[len(s.values)-1]
 		}
-		s.last = v
+		s.lastRawValue = v
 		v = grown
 	}
-	if n := len(s.t); n > 1 && s.t[n-1]-s.t[n-2] < s.resolution {
-		s.t = s.t[:n-1]
-		s.v = s.v[:n-1]
+	if n := len(s.times); n > 1 && s.times[n-1]-s.times[n-2] < s.resolution {
+		s.times = s.times[:n-1]
+		s.values = s.values[:n-1]
 	}
 	// A delayed probe leaves a gap in the samples. Fill the time in which it was in flight with its delay.
-	if n := len(s.t); s.isProbeDelay && n > 0 && s.resolution == 0 {
-		for at := max(s.t[n-1]+probeInterval, t-int64(v)); at+probeInterval/2 < t; at += probeInterval {
-			s.t = append(s.t, at)
-			s.v = append(s.v, v)
+	if n := len(s.times); s.isProbeDelay && n > 0 && s.resolution == 0 {
+		for at := max(s.times[n-1]+probeInterval, t-int64(v)); at+probeInterval/2 < t; at += probeInterval {
+			s.times = append(s.times, at)
+			s.values = append(s.values, v)
 		}
 	}
-	s.t = append(s.t, t)
-	s.v = append(s.v, v)
+	s.times = append(s.times, t)
+	s.values = append(s.values, v)
 }
 
 // maxSampleGap is the largest distance between two samples across which values are interpolated, in ns.
 const maxSampleGap = 3e9
 
-// at returns a counter's value at t, interpolated linearly between two samples. It returns false if the value is
+// valueAt returns a counter's value at t, interpolated linearly between two samples. It returns false if the value is
 // unknown.
-func (s *series) at(t int64) (float64, bool) {
-	i := sort.Search(len(s.t), func(i int) bool { return s.t[i] >= t })
+func (s *series) valueAt(t int64) (float64, bool) {
+	i := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= t })
 	switch {
-	case i == len(s.t):
+	case i == len(s.times):
 		return 0, false
-	case s.t[i] == t:
-		return s.v[i], true
-	case i == 0 || s.t[i]-s.t[i-1] > maxSampleGap+s.resolution:
+	case s.times[i] == t:
+		return s.values[i], true
+	case i == 0 || s.times[i]-s.times[i-1] > maxSampleGap+s.resolution:
 		return 0, false
 	}
-	share := float64(t-s.t[i-1]) / float64(s.t[i]-s.t[i-1])
-	return s.v[i-1] + share*(s.v[i]-s.v[i-1]), true
+	share := float64(t-s.times[i-1]) / float64(s.times[i]-s.times[i-1])
+	return s.values[i-1] + share*(s.values[i]-s.values[i-1]), true
 }
 
 // growth returns how much a counter grew between two times. If the end time is less than maxSampleGap after the last
 // sample, the last sample is used.
 func (s *series) growth(from, to int64) (float64, bool) {
-	if s == nil || len(s.t) == 0 {
+	if s == nil || len(s.times) == 0 {
 		return 0, false
 	}
-	end := s.t[len(s.t)-1]
+	end := s.times[len(s.times)-1]
 	if to > end && to-end < maxSampleGap && end > from {
 		to = end
 	}
-	from = max(from, s.t[0])
-	a, ok := s.at(from)
-	b, ok2 := s.at(to)
+	from = max(from, s.times[0])
+	a, ok := s.valueAt(from)
+	b, ok2 := s.valueAt(to)
 	return b - a, ok && ok2 && to > from
 }
 
@@ -96,13 +96,13 @@ func (s *series) typicalStallLength(from, to int64) float64 {
 		return 0
 	}
 	var sum, squares, burst float64
-	i := max(sort.Search(len(s.t), func(i int) bool { return s.t[i] > from }), 1)
-	for ; i < len(s.t) && s.t[i-1] < to; i++ {
-		grown := s.v[i] - s.v[i-1]
+	i := max(sort.Search(len(s.times), func(i int) bool { return s.times[i] > from }), 1)
+	for ; i < len(s.times) && s.times[i-1] < to; i++ {
+		grown := s.values[i] - s.values[i-1]
 		squares += grown * (2*burst + grown)
 		sum += grown
 		burst += grown
-		if grown < 0.9*float64(s.t[i]-s.t[i-1]) {
+		if grown < 0.9*float64(s.times[i]-s.times[i-1]) {
 			burst = 0
 		}
 	}
@@ -111,10 +111,10 @@ func (s *series) typicalStallLength(from, to int64) float64 {
 
 // rate returns a counter's growth per ns between two times.
 func (s *series) rate(from, to int64) (float64, bool) {
-	if s == nil || len(s.t) == 0 {
+	if s == nil || len(s.times) == 0 {
 		return 0, false
 	}
-	from, to = max(from, s.t[0]), min(to, s.t[len(s.t)-1])
+	from, to = max(from, s.times[0]), min(to, s.times[len(s.times)-1])
 	g, ok := s.growth(from, to)
 	return g / float64(max(to-from, 1)), ok
 }
@@ -124,9 +124,9 @@ func (s *series) valuesIn(from, to int64) []float64 {
 	if s == nil {
 		return nil
 	}
-	i := sort.Search(len(s.t), func(i int) bool { return s.t[i] >= from })
-	j := sort.Search(len(s.t), func(i int) bool { return s.t[i] >= to })
-	return s.v[i:max(i, j)]
+	i := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= from })
+	j := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= to })
+	return s.values[i:max(i, j)]
 }
 
 func (s *series) mean(from, to int64) (float64, bool) {
@@ -134,10 +134,10 @@ func (s *series) mean(from, to int64) (float64, bool) {
 	if len(v) == 0 {
 		return 0, false
 	}
-	return total(v) / float64(len(v)), true
+	return sumOf(v) / float64(len(v)), true
 }
 
-func total(v []float64) (sum float64) {
+func sumOf(v []float64) (sum float64) {
 	for _, x := range v {
 		sum += x
 	}
@@ -152,4 +152,4 @@ func median(v []float64) float64 {
 	return stats.UpperQuantile(v, 0.5)
 }
 
-func average(v []float64) float64 { return total(v) / float64(max(len(v), 1)) }
+func average(v []float64) float64 { return sumOf(v) / float64(max(len(v), 1)) }

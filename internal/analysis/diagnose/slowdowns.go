@@ -31,7 +31,7 @@ func (o *Observed) slowPeriods() (severe, moderate []span) {
 			}
 		}
 	}
-	usual := min(stats.UpperQuantile(mean, 0.35), 2*fastestLevel(mean))
+	usual := min(stats.UpperQuantile(mean, 0.35), 2*lowestSustainedLatency(mean))
 	around := make([]float64, numWindows) // number of late requests in and around each scan window
 	for i := range late {
 		for j := max(0, i-lateCountRadius); j <= min(numWindows-1, i+lateCountRadius); j += 2 {
@@ -45,12 +45,12 @@ func (o *Observed) slowPeriods() (severe, moderate []span) {
 	moderate = o.spansWhere(numWindows, func(i int) bool {
 		return mild[i] || (late[i] > 0 && around[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
 	})
-	return o.extendWhileMild(severe, mild), moderate
+	return o.extendWhileMildlySlow(severe, mild), moderate
 }
 
 // lowestSustainedLatency returns the lowest median of the scan windows' mean latencies over any two seconds. It serves
 // as the baseline if a run was slow for most of its time.
-func fastestLevel(means []float64) float64 {
+func lowestSustainedLatency(means []float64) float64 {
 	const n = int(2e9 / scanStep)
 	lowest := math.Inf(1)
 	for i := 0; i+n <= len(means); i++ {
@@ -61,29 +61,29 @@ func fastestLevel(means []float64) float64 {
 	return lowest
 }
 
-// driftWindows is the number of scan windows on each side of a window that define its typical latency. The reference is
+// typicalLatencyRadius is the number of scan windows on each side of a window that define its typical latency. The reference is
 // local because a host's speed drifts.
-const driftWindows = 80
+const typicalLatencyRadius = 80
 
-// extendWhileMild extends each span for as long as the following scan windows are mildly slow, and joins spans that
+// extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans that
 // then overlap.
-func (o *Observed) extendWhileMild(times []span, mild []bool) []span {
+func (o *Observed) extendWhileMildlySlow(times []span, mild []bool) []span {
 	for k := range times {
 		for i := int((times[k].to - o.start) / scanStep); i < len(mild) && mild[i]; i++ {
 			times[k].to += scanStep
 		}
 	}
-	return union(times)
+	return unionSpans(times)
 }
 
 // mostlyFailed reports whether most reads or most writes failed or got no response. Such a period never counts as a
 // baseline, however long it lasts.
-func mostlyFailed(ops []op) bool {
+func mostlyFailed(ops []packedOp) bool {
 	var all, failed [2]int
 	for i := range ops {
 		c := ops[i].class()
 		all[c]++
-		failed[c] += btoi(!ops[i].is(isOK))
+		failed[c] += btoi(!ops[i].hasFlag(flagOK))
 	}
 	return slices.ContainsFunc([]int{0, 1},
 		func(c int) bool { return all[c] >= minQuantileOps/4 && failed[c] > all[c]/2 })
@@ -96,7 +96,7 @@ func (o *Observed) spansWhere(numWindows int, match func(int) bool) (out []span)
 			out = append(out, span{from, from + scanWindow})
 		}
 	}
-	return union(out)
+	return unionSpans(out)
 }
 
 // mergeAndDropShort merges sorted spans that are less than gap apart, and then drops the short ones.
@@ -142,13 +142,13 @@ func (o *Observed) mildlySlowWindows(numWindows int) []bool {
 	var logs [2][]float64
 	for i := range numWindows {
 		from := o.start + int64(i)*scanStep
-		for c, p50 := range o.medians(span{from - scanWindow, from + 2*scanWindow}) {
+		for c, p50 := range o.medianLatencies(span{from - scanWindow, from + 2*scanWindow}) {
 			logs[c] = append(logs[c], math.Log(p50))
 		}
 	}
 	for _, typical := range logs {
 		for i, current := range typical {
-			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-driftWindows):min(numWindows, i+driftWindows)]),
+			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-typicalLatencyRadius):min(numWindows, i+typicalLatencyRadius)]),
 				math.IsNaN)
 			// Use a quantile below the median, because a fault may be active for most of the time.
 			usual := stats.UpperQuantile(near, 0.35)

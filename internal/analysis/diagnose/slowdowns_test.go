@@ -7,16 +7,16 @@ import (
 	"brownout/internal/run"
 )
 
-func clientSpans(o *Observed) (out []span) {
-	much, some := o.slowPeriods()
-	for _, g := range groupIntoCandidates(nil, much, some) {
+func slowSpansFromLatency(o *Observed) (out []span) {
+	severe, moderate := o.slowPeriods()
+	for _, g := range groupIntoCandidates(nil, severe, moderate) {
 		out = append(out, g.span)
 	}
 	return out
 }
 
 // The slowdown lasts from 10 s to 16 s, and no node metric changes.
-func TestSlowPeriodsFromClientLatency(t *testing.T) {
+func TestSlowPeriodsAreFoundFromClientLatencyAlone(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		world syntheticRun
@@ -30,13 +30,13 @@ func TestSlowPeriodsFromClientLatency(t *testing.T) {
 		{"a few very late", syntheticRun{}, 25, true},
 		{"one in a thousand", syntheticRun{}, 1000, false},
 	} {
-		o := tt.world.observed()
+		o := tt.world.observations()
 		for i := range o.ops {
 			if op := &o.ops[i]; tt.late > 0 && i%tt.late == 0 && op.due >= faultStart && op.due < faultEnd {
-				op.bits += 60e6 << flagBits
+				op.bits += 60e6 << latencyShift
 			}
 		}
-		got := clientSpans(o)
+		got := slowSpansFromLatency(o)
 		if !tt.found {
 			if len(got) > 0 {
 				t.Errorf("%s: %v, want none", tt.name, got)
@@ -50,16 +50,16 @@ func TestSlowPeriodsFromClientLatency(t *testing.T) {
 	}
 }
 
-// TestFailedWritesNeverBecomeBaseline checks that a store that refuses all writes from 10 s on counts as slow for all
+// TestPeriodOfFailedWritesIsNeverUsedAsBaseline checks that a store that refuses all writes from 10 s on counts as slow for all
 // that time, even though that is most of the run.
-func TestFailedWritesNeverBecomeBaseline(t *testing.T) {
-	o := syntheticRun{}.observed()
+func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
+	o := syntheticRun{}.observations()
 	for i := range o.ops {
-		if op := &o.ops[i]; op.is(isWrite) && op.due >= faultStart {
-			op.bits &^= isOK
+		if op := &o.ops[i]; op.hasFlag(flagWrite) && op.due >= faultStart {
+			op.bits &^= flagOK
 		}
 	}
-	much := clientSpans(o)
+	much := slowSpansFromLatency(o)
 	if len(much) != 1 || math.Abs(float64(much[0].from-faultStart)) > 1e9 ||
 		math.Abs(float64(much[0].to-runEnd)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
@@ -70,9 +70,9 @@ func TestFailedWritesNeverBecomeBaseline(t *testing.T) {
 }
 
 func TestIdleRunHasNoSlowPeriods(t *testing.T) {
-	for _, ops := range [][]op{nil, {{1e9, 1e9 << flagBits}}} {
+	for _, ops := range [][]packedOp{nil, {{1e9, 1e9 << latencyShift}}} {
 		o := &Observed{ops: ops, nodes: map[string]nodeMetrics{}, end: runEnd}
-		if got := clientSpans(o); len(got) > 0 {
+		if got := slowSpansFromLatency(o); len(got) > 0 {
 			t.Errorf("%d operations: %v", len(ops), got)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// stacksOf yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
-func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
+// readStackSamples yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
+func (o *Observed) readStackSamples(fsys fs.FS) iter.Seq[run.StackSample] {
 	return func(yield func(run.StackSample) bool) {
 		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")
 		for s, err := range run.Stacks(fsys) {
@@ -22,7 +22,7 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 			}
 		}
 		if lacks != nil {
-			o.addMissing("stacks", lacks)
+			o.recordMissingData("stacks", lacks)
 		}
 	}
 }
@@ -32,7 +32,7 @@ const maxCachedStacks = 4096
 
 // A stackKey identifies a stack by its frames and by whether it was sampled on a CPU.
 type stackKey struct {
-	on     bool
+	onCPU  bool
 	frames string
 }
 
@@ -57,7 +57,7 @@ func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation)
 		for _, st := range stacks {
 			p, ok := known[stackKey{on, st.Frames}]
 			if !ok {
-				p = locationOf(st.Frames, on)
+				p = classifyStack(st.Frames, on)
 				known[stackKey{on, st.Frames}] = p
 			}
 			if _, wanted := kinds[p.kind]; wanted {

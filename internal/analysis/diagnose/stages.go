@@ -43,8 +43,8 @@ var stageStates = []struct {
 	{"downstream", run.OnDependent},
 }
 
-// stateOf returns the state that a trace stage counts toward, or "" if there is none.
-func stateOf(stage string) run.State {
+// stateOfStage returns the state that a trace stage counts toward, or "" if there is none.
+func stateOfStage(stage string) run.State {
 	for _, row := range stageStates {
 		if strings.Contains(stage, row.stage) && stage != "apply queue" {
 			return row.state
@@ -78,30 +78,30 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		spans = append(spans, trace.Span{Start: f.now.from, End: f.now.to})
 		if f.before != nil {
 			accounts = append(accounts, f.before)
-			spans = append(spans, trace.Span{Start: f.base.from, End: f.base.to})
+			spans = append(spans, trace.Span{Start: f.baselineSpan.from, End: f.baselineSpan.to})
 		}
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
 	if errors.Is(err, trace.ErrNoNotes) {
 		err = errors.New("the nodes recorded none")
-		if !slices.ContainsFunc(slow, func(f *finding) bool { return !f.byRequests() }) {
+		if !slices.ContainsFunc(slow, func(f *finding) bool { return !f.usesTracedRequests() }) {
 			return
 		}
 	}
 	if err != nil {
-		o.addMissing("request traces", err)
+		o.recordMissingData("request traces", err)
 		return
 	}
 	for i, a := range accounts {
-		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= minTraceSamples {
+		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.requestClass]]; path.N >= minTraceSamples {
 			a.stages = &stageAccount{path, all[i].Quorum}
 		}
 	}
 }
 
-// stageRise returns how much longer the stages of a state took than in base: the total, and the name and increase of
+// stageIncrease returns how much longer the stages of a state took than in base: the total, and the name and increase of
 // the stage that rose most. ok is false without trace records.
-func (a *timeAccount) stageRise(
+func (a *timeAccount) stageIncrease(
 	state run.State, base *timeAccount,
 ) (sum float64, stage string, maxRise float64, ok bool) {
 	if a.stages == nil || (base != nil && base.stages == nil) {
@@ -118,7 +118,7 @@ func (a *timeAccount) stageRise(
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(rise)) {
-		if ns := rise[name]; stateOf(name) == state {
+		if ns := rise[name]; stateOfStage(name) == state {
 			sum += ns
 			if ns > maxRise {
 				stage = name
@@ -131,16 +131,16 @@ func (a *timeAccount) stageRise(
 
 // withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
 // delayed for another reason, so the stage's time is capped according to the wait that the node's metrics show.
-func (a *timeAccount) withStages(all []wait, base *timeAccount) []wait {
+func (a *timeAccount) withStages(all []stateWait, base *timeAccount) []stateWait {
 	for i, w := range all {
-		ns, _, _, ok := a.stageRise(w.state, base)
+		ns, _, _, ok := a.stageIncrease(w.state, base)
 		// Cap the time at twice the measured wait: once for the request itself, and once for the batch ahead of it.
-		ns = min(max(ns, 0), 2*w.direct/w.idleShare())
+		ns = min(max(ns, 0), 2*w.rawWait/w.idleShare())
 		switch {
-		case !ok || !a.fitsInLatency(w.direct) || w.loadsHost:
+		case !ok || !a.fitsInLatency(w.rawWait) || w.loadsHost:
 		case slices.Contains(fullyTracedStates, w.state):
 			all[i].ns = ns
-			all[i].measured = true
+			all[i].fromTraceRecords = true
 		default:
 			all[i].ns = max(w.ns, ns)
 		}
@@ -150,15 +150,15 @@ func (a *timeAccount) withStages(all []wait, base *timeAccount) []wait {
 
 // stageEvidence names the stage in which requests spent the wait w, or reports that most quorums formed without w's
 // node.
-func (a *timeAccount) stageEvidence(w wait, base *timeAccount) []string {
-	_, stage, ns, ok := a.stageRise(w.state, base)
+func (a *timeAccount) stageEvidence(w stateWait, base *timeAccount) []string {
+	_, stage, ns, ok := a.stageIncrease(w.state, base)
 	switch {
 	case !ok:
 		return nil
-	case ns >= minShare*w.ns && a.fitsInLatency(w.direct) && base == nil:
+	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait) && base == nil:
 		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
 			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
-	case ns >= minShare*w.ns && a.fitsInLatency(w.direct):
+	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
 			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
 	case base == nil:
@@ -170,5 +170,5 @@ func (a *timeAccount) stageEvidence(w wait, base *timeAccount) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",
-		w.node, percent(was.Share), percent(is.Share))}
+		w.node, formatPercent(was.Share), formatPercent(is.Share))}
 }

@@ -7,10 +7,10 @@ import (
 	"brownout/internal/run"
 )
 
-// timedRoundTrips returns the requests that were timed on the clients' link while a load tool ran. They replace the
+// readTimedRoundTrips returns the requests that were timed on the clients' link while a load tool ran. They replace the
 // tool's interval summaries, which hide most changes in latency. It returns nil if there are too few, or if the
 // summaries contain errors, which the link does not show. The caller must close the table.
-func timedRoundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table {
+func readTimedRoundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table {
 	failed := 0
 	for op := range summaries.All() {
 		if op.Kind != history.IntervalMean {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRoundTripsShowASlowdownThatSummariesHide(t *testing.T) {
+func TestTimedRequestsRevealSlowdownThatLoadToolAveragesHide(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	log := rec.Log()

@@ -14,18 +14,18 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	if err := o.readEvents(fsys); err != nil {
 		return nil, err
 	}
-	step := max(o.loadEnded/int64(max(n, 1)), scanWindow)
+	step := max(o.loadEndTime/int64(max(n, 1)), scanWindow)
 	o.resolution = step / 10
 	if err := o.readTelemetry(fsys); err != nil {
 		return nil, err
 	}
 	known := map[stackKey]codeLocation{}
-	for s := range o.stacksOf(fsys) {
+	for s := range o.readStackSamples(fsys) {
 		o.addStacks(s, known)
 		clear(o.locations)
 	}
 	var out []run.Account
-	for s := (span{0, step}); s.to <= o.loadEnded; s = (span{s.to, s.to + step}) {
+	for s := (span{0, step}); s.to <= o.loadEndTime; s = (span{s.to, s.to + step}) {
 		out = append(out, o.readAccount(s, 0, o.leaderIn(s)).export())
 	}
 	return out, nil

@@ -31,12 +31,12 @@ var visibleEvents = []run.EventType{
 
 // View returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
 // testbed's own metrics are dropped when samples are read.
-func View(fsys fs.FS) fs.FS { return view{fsys} }
+func View(fsys fs.FS) fs.FS { return operatorFS{fsys} }
 
-type view struct{ fsys fs.FS }
+type operatorFS struct{ fsys fs.FS }
 
 // Open opens a visible file, or a directory that contains one.
-func (v view) Open(name string) (fs.File, error) {
+func (v operatorFS) Open(name string) (fs.File, error) {
 	switch {
 	case name == run.EventsFile:
 		return v.openEvents()
@@ -49,7 +49,7 @@ func (v view) Open(name string) (fs.File, error) {
 	}
 	if d, ok := f.(fs.ReadDirFile); ok {
 		if st, err := f.Stat(); err == nil && st.IsDir() {
-			return &viewDir{d, name}, nil
+			return &filteredDir{d, name}, nil
 		}
 	}
 	return f, nil
@@ -71,20 +71,20 @@ func isVisible(name string) bool {
 	})
 }
 
-// A viewDir is a directory that lists only its visible entries.
-type viewDir struct {
+// A filteredDir is a directory that lists only its visible entries.
+type filteredDir struct {
 	fs.ReadDirFile
 	name string
 }
 
-func (d *viewDir) ReadDir(n int) ([]fs.DirEntry, error) {
+func (d *filteredDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	all, err := d.ReadDirFile.ReadDir(n)
 	return slices.DeleteFunc(all, func(e fs.DirEntry) bool { return !isVisible(path.Join(d.name, e.Name())) }), err
 }
 
 // openEvents opens events.jsonl, filtered to the visible event types. Lines that cannot be parsed are kept, so that the
 // caller reports them.
-func (v view) openEvents() (fs.File, error) {
+func (v operatorFS) openEvents() (fs.File, error) {
 	f, err := v.fsys.Open(run.EventsFile)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 )
 
 // The test lists every file that is visible through [View], and tries to read every file of the run.
-func TestViewExposesOnlyWhatAnOperatorCouldSee(t *testing.T) {
+func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{
 		run.ManifestFile, run.ScenarioFile, run.PlanFile, run.HistoryFile, run.SpoolFile, run.TelemetryFile,

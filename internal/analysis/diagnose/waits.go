@@ -9,36 +9,36 @@ import (
 )
 
 // A stateWait is the time that a request spends in one state, such as waiting for the disk, because of one node.
-type wait struct {
-	state          run.State
-	node, peer     string
-	shared         bool    // whether all nodes have a similar wait
-	host           bool    // whether the wait is shared and the resource belongs to the host, not to each node
-	imposed        bool    // whether the wait is of a kind that host noise never causes
-	loadsHost      bool    // whether the cause also loads the host's CPUs
-	seenIndirectly bool    // whether a metric that can rise as a side effect of another state showed the wait
-	seenDirectly   bool    // whether a metric that cannot rise as a side effect showed the wait
-	measured       bool    // whether ns comes from trace records
-	baseline       float64 // the wait in the baseline, in ns
-	direct         float64 // the wait as measured at the node, in ns
+type stateWait struct {
+	state            run.State
+	node, peer       string
+	onAllNodes       bool    // whether all nodes have a similar wait
+	causedByHost     bool    // whether the wait is shared and the resource belongs to the host, not to each node
+	cannotBeNoise    bool    // whether the wait is of a kind that host noise never causes
+	loadsHost        bool    // whether the cause also loads the host's CPUs
+	seenIndirectly   bool    // whether a metric that can rise as a side effect of another state showed the wait
+	seenDirectly     bool    // whether a metric that cannot rise as a side effect showed the wait
+	fromTraceRecords bool    // whether ns comes from trace records
+	baseline         float64 // the wait in the baseline, in ns
+	rawWait          float64 // the wait as measured at the node, in ns
 	// ns is the part of rawWait that delays requests. [timeAccount.divideLatency] adds an estimate of the queueing that
 	// the utilization implies.
 	ns float64
 	// reportedNS is the part of the latency that the report attributes to this wait. It is set by
 	// [timeAccount.divideLatency]. The ns field only ranks the waits.
-	part float64
-	load float64 // utilization of the resource, 0..1
+	reportedNS  float64
+	utilization float64 // utilization of the resource, 0..1
 }
 
 // mayBeSideEffect reports whether w was shown only by metrics that also rise when another state delays the node.
-func (w wait) mayBeSideEffect() bool { return w.seenIndirectly && !w.seenDirectly }
+func (w stateWait) mayBeSideEffect() bool { return w.seenIndirectly && !w.seenDirectly }
 
 // isReclaim reports whether w is a significant stall on memory reclaim.
-func (w wait) isReclaim() bool { return w.state == run.OnMemory && w.load > minStallShare }
+func (w stateWait) isReclaim() bool { return w.state == run.OnMemory && w.utilization > minStallShare }
 
 // idleShare returns the fraction of the time in which the resource is free. It is at least 0.02, so it can be a
 // divisor.
-func (w wait) idleShare() float64 { return max(1-w.load, 0.02) }
+func (w stateWait) idleShare() float64 { return max(1-w.utilization, 0.02) }
 
 // nestedStates lists the states of a node from outermost to innermost. A timer in an inner state keeps running during
 // an outer one: a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
@@ -52,14 +52,14 @@ const nestedOverlap = 0.5
 
 // addedWaits returns how much longer a request waits in each state than it did in base, largest first and without
 // queueing. If base is nil, it returns the full waits.
-func (a *timeAccount) waitsOver(base *timeAccount) (out []wait) {
-	byState := map[run.State][]wait{}
-	for _, name := range a.names {
+func (a *timeAccount) addedWaits(base *timeAccount) (out []stateWait) {
+	byState := map[run.State][]stateWait{}
+	for _, name := range a.nodeNames {
 		own := a.nodeWaits(name, base)
 		outer := 0.0
 		for _, state := range nestedStates {
 			w := own[state]
-			outer, w.direct = max(outer, w.direct), max(0, w.direct-nestedOverlap*outer*float64(btoi(base != nil)))
+			outer, w.rawWait = max(outer, w.rawWait), max(0, w.rawWait-nestedOverlap*outer*float64(btoi(base != nil)))
 			own[state] = w
 		}
 		for state, w := range own {
@@ -70,54 +70,54 @@ func (a *timeAccount) waitsOver(base *timeAccount) (out []wait) {
 		}
 	}
 	for _, state := range slices.Sorted(maps.Keys(byState)) {
-		if w := a.mergeAtOrigin(byState[state], base); w.direct > 0 {
+		if w := a.mergeAtOrigin(byState[state], base); w.rawWait > 0 {
 			out = append(out, w)
 		}
 	}
-	out = a.withStages(foldSideEffects(a.foldHostEffects(out, base)), base)
-	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	out = a.withStages(mergeSideEffects(a.mergeHostEffects(out, base)), base)
+	slices.SortStableFunc(out, func(a, b stateWait) int { return cmp.Compare(b.ns, a.ns) })
 	return out
 }
 
 // nodeWaits returns, for each state, how much longer one node's waits are than in base, summed over the state's meters.
-func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]wait {
-	out := map[run.State]wait{}
+func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]stateWait {
+	out := map[run.State]stateWait{}
 	for i, r := range a.nodes[name].readings {
-		m, before := &meters[i], base.reading(name, i)
-		if m.relative && base == nil {
+		m, before := &stateMeters[i], base.reading(name, i)
+		if m.needsBaseline && base == nil {
 			before = a.reference.reading(name, i)
 		}
-		if !r.known || (m.relative && !before.known) {
+		if !r.known || (m.needsBaseline && !before.known) {
 			continue
 		}
-		if m.state == run.OnLocks && m.partial && base != nil && before.busy > 1 && !base.fitsInLatency(before.wait) {
+		if m.state == run.OnLocks && m.mayMissState && base != nil && before.threadTime > 1 && !base.fitsInLatency(before.wait) {
 			continue // the threads waited longer than the requests took, so they are idle and not contending
 		}
 		w := out[m.state]
-		if rise := m.rise(r, before); rise > 0 {
-			w.direct += rise
-			w.load = max(w.load, r.load)
-			w.seenDirectly = w.seenDirectly || (!m.sideEffect && rise > minAddedWait/2)
-			w.seenIndirectly = w.seenIndirectly || m.sideEffect
-			w.loadsHost = w.loadsHost || (m.loadsHost && r.load >= saturatedUtilization)
+		if rise := m.waitIncrease(r, before); rise > 0 {
+			w.rawWait += rise
+			w.utilization = max(w.utilization, r.utilization)
+			w.seenDirectly = w.seenDirectly || (!m.mayBeSideEffect && rise > minAddedWait/2)
+			w.seenIndirectly = w.seenIndirectly || m.mayBeSideEffect
+			w.loadsHost = w.loadsHost || (m.loadsHost && r.utilization >= saturatedUtilization)
 		}
 		w.baseline += before.wait
 		out[m.state] = w
 	}
 	for state, w := range out {
-		confined := state == run.Runnable && name == a.confinedNode(base)
-		if !slices.Contains(imposedStates, state) && !confined && w.direct < noiseDrift*w.baseline {
+		confined := state == run.Runnable && name == a.cpuLimitedNode(base)
+		if !slices.Contains(noiseFreeStates, state) && !confined && w.rawWait < noiseDrift*w.baseline {
 			delete(out, state)
 		}
 	}
-	if base != nil && a.foreignCPU-base.foreignCPU < minCompetingCPUs && a.confinedNode(base) == "" {
+	if base != nil && a.otherProcessCPUs-base.otherProcessCPUs < minCompetingCPUs && a.cpuLimitedNode(base) == "" {
 		delete(out, run.Runnable) // no other process began competing, so the store's own work lengthened the run queue
 	}
 	return out
 }
 
 // noiseFreeStates are the states that host noise never causes.
-var imposedStates = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
+var noiseFreeStates = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
 
 // noiseDrift is the relative amount by which a wait varies without a fault, for states other than noiseFreeStates.
 const noiseDrift = 0.5
@@ -129,21 +129,21 @@ const minCompetingCPUs = 0.2
 // the decision is based on latency: commits can have waited for a replica only if they took about as long as the
 // replica's wait. Otherwise the next replica completed the quorum instead, which costs no more than the baseline's
 // latency.
-func (a *timeAccount) criticalPathWait(w wait, base *timeAccount) float64 {
+func (a *timeAccount) criticalPathWait(w stateWait, base *timeAccount) float64 {
 	requestShare := a.nodes[w.node].requestShare
-	ns := requestShare * w.direct
+	ns := requestShare * w.rawWait
 	if requestShare < 1 && ns > a.latency && a.latency > 0 {
 		ns = 0 // the wait exceeds the latency, so the node's client traffic was not these requests
 	}
 	switch {
-	case a.reported && a.class == 0 && a.nodes[w.node].standby && slices.Contains(hostStates, w.state):
+	case a.isForDisplay && a.requestClass == 0 && a.nodes[w.node].isStandby && slices.Contains(hostStates, w.state):
 		return 0 // a read does not wait for another replica's CPU or disk
-	case a.reported && w.state == run.OnLink && a.latency > 0 && !a.fitsInLatency(w.direct/10):
+	case a.isForDisplay && w.state == run.OnLink && a.latency > 0 && !a.fitsInLatency(w.rawWait/10):
 		return 0 // the wait is far longer than the requests took, as on a link to an asynchronous replica
-	case a.fitsInLatency(w.direct):
-		return max(ns, min(w.direct, a.latency)*replicaWeight)
+	case a.fitsInLatency(w.rawWait):
+		return max(ns, min(w.rawWait, a.latency)*replicaWeight)
 	case base != nil:
-		return max(ns, min(w.direct, base.latency))
+		return max(ns, min(w.rawWait, base.latency))
 	}
 	return ns
 }
@@ -158,13 +158,13 @@ const similarWaitShare = 0.4
 // mergeAtOrigin merges the waits of one state on all nodes into one wait, at the node where it originates. Nodes share
 // CPUs and a disk, and replicas repeat the leader's work, so the origin is the leader unless another node waits far
 // longer.
-func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
-	largest := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.direct, y.direct) })
-	needed := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.ns, y.ns) })
+func (a *timeAccount) mergeAtOrigin(all []stateWait, base *timeAccount) stateWait {
+	largest := slices.MaxFunc(all, func(x, y stateWait) int { return cmp.Compare(x.rawWait, y.rawWait) })
+	needed := slices.MaxFunc(all, func(x, y stateWait) int { return cmp.Compare(x.ns, y.ns) })
 	origin := largest
 	similar := 0
 	for _, w := range all {
-		if w.direct >= similarWaitShare*largest.direct {
+		if w.rawWait >= similarWaitShare*largest.rawWait {
 			similar++
 			if x, y := a.nodes[w.node].requestShare, a.nodes[origin.node].requestShare; x > y ||
 				(x == y && w.node == a.leader) {
@@ -175,22 +175,22 @@ func (a *timeAccount) mergeAtOrigin(all []wait, base *timeAccount) wait {
 	if base == nil && origin.ns < needed.ns {
 		origin = needed // a slow node that no request waits for must not hide the nodes that requests do wait for
 	}
-	origin.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, origin.state)
-	origin.host = origin.shared
-	if origin.state == run.InDisk && a.hostFsync > 0 { // blame the host only if its own fsync probe is slow too
-		rise := a.hostFsync
+	origin.onAllNodes = similar > 1 && similar == len(all) && slices.Contains(hostStates, origin.state)
+	origin.causedByHost = origin.onAllNodes
+	if origin.state == run.InDisk && a.hostFsyncLatency > 0 { // blame the host only if its own fsync probe is slow too
+		rise := a.hostFsyncLatency
 		if base != nil {
-			rise -= base.hostFsync
+			rise -= base.hostFsyncLatency
 		}
-		origin.host = origin.shared && rise > origin.direct/4
+		origin.causedByHost = origin.onAllNodes && rise > origin.rawWait/4
 	}
-	if confined := a.confinedNode(base); origin.state == run.Runnable && confined != "" {
+	if confined := a.cpuLimitedNode(base); origin.state == run.Runnable && confined != "" {
 		origin.node = confined
-		origin.shared = false
-		origin.host = false
-		origin.imposed = true
+		origin.onAllNodes = false
+		origin.causedByHost = false
+		origin.cannotBeNoise = true
 	}
-	origin.imposed = origin.imposed || (slices.Contains(imposedStates, origin.state) && !origin.mayBeSideEffect()) ||
+	origin.cannotBeNoise = origin.cannotBeNoise || (slices.Contains(noiseFreeStates, origin.state) && !origin.mayBeSideEffect()) ||
 		origin.isReclaim()
 	if origin.state == run.OnLink && a.leader != "" && origin.node != a.leader &&
 		a.nodes[origin.node].requestShare == 0 {
@@ -204,17 +204,17 @@ var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 
 // cpuLimitedNode returns the node that may use fewer CPUs than another node, or than it could in base. It returns "" if
 // there is none.
-func (a *timeAccount) confinedNode(base *timeAccount) (node string) {
+func (a *timeAccount) cpuLimitedNode(base *timeAccount) (node string) {
 	maxCPUs := 0.0
 	minCPUs := 0.0
-	for _, name := range a.names {
-		cpus := a.nodes[name].cpus
+	for _, name := range a.nodeNames {
+		cpus := a.nodes[name].allowedCPUs
 		if base != nil && base.nodes[name] != nil {
-			maxCPUs = max(maxCPUs, base.nodes[name].cpus)
-			cpus += maxCPUs - base.nodes[name].cpus
+			maxCPUs = max(maxCPUs, base.nodes[name].allowedCPUs)
+			cpus += maxCPUs - base.nodes[name].allowedCPUs
 		}
 		maxCPUs = max(maxCPUs, cpus)
-		if a.nodes[name].cpus > 0 && (node == "" || cpus < minCPUs) {
+		if a.nodes[name].allowedCPUs > 0 && (node == "" || cpus < minCPUs) {
 			node = name
 			minCPUs = cpus
 		}
@@ -231,9 +231,9 @@ const minStallShare = 0.003
 // mergeHostEffects looks for a cause that loads the whole host, and merges into it the disk and run-queue waits that it
 // explains. Memory reclaim saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods
 // cost CPU time.
-func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
-	i := slices.IndexFunc(all, func(w wait) bool {
-		return w.isReclaim() || w.loadsHost || (w.state == run.Runnable && w.imposed && base != nil)
+func (a *timeAccount) mergeHostEffects(all []stateWait, base *timeAccount) []stateWait {
+	i := slices.IndexFunc(all, func(w stateWait) bool {
+		return w.isReclaim() || w.loadsHost || (w.state == run.Runnable && w.cannotBeNoise && base != nil)
 	})
 	if i < 0 {
 		return all
@@ -241,20 +241,20 @@ func (a *timeAccount) foldHostEffects(all []wait, base *timeAccount) []wait {
 	cause := &all[i]
 	for k, w := range all {
 		// Check whether the host's own fsync probe slowed down too.
-		probed := base != nil && base.hostFsync > 0 && a.hostFsync-base.hostFsync > w.direct/4
-		disk := w.state == run.InDisk && (w.shared || ((w.node == cause.node || probed) && cause.isReclaim()))
-		if disk || (w.state == run.Runnable && cause.loadsHost && !w.imposed) {
+		probed := base != nil && base.hostFsyncLatency > 0 && a.hostFsyncLatency-base.hostFsyncLatency > w.rawWait/4
+		disk := w.state == run.InDisk && (w.onAllNodes || ((w.node == cause.node || probed) && cause.isReclaim()))
+		if disk || (w.state == run.Runnable && cause.loadsHost && !w.cannotBeNoise) {
 			cause.ns += w.ns
-			cause.load = max(cause.load, w.load)
-			all[k].direct = 0
+			cause.utilization = max(cause.utilization, w.utilization)
+			all[k].rawWait = 0
 		}
 	}
-	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
+	return slices.DeleteFunc(all, func(w stateWait) bool { return w.rawWait == 0 })
 }
 
 // mergeSideEffects adds each wait that may be a side effect to the largest other wait, if that other wait is at least a
 // quarter as long. For example, threads queue for a lock whose holder waits, and a stalled node reads its replies late.
-func foldSideEffects(all []wait) (out []wait) {
+func mergeSideEffects(all []stateWait) (out []stateWait) {
 	cause := -1
 	for i, w := range all {
 		if !w.mayBeSideEffect() && w.state != run.OnCPU && (cause < 0 || w.ns > all[cause].ns) {
@@ -264,10 +264,10 @@ func foldSideEffects(all []wait) (out []wait) {
 	for i, w := range all {
 		if cause >= 0 && w.mayBeSideEffect() && all[cause].ns >= w.ns/4 {
 			all[cause].ns += w.ns
-			all[i].direct = 0
+			all[i].rawWait = 0
 		}
 	}
-	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
+	return slices.DeleteFunc(all, func(w stateWait) bool { return w.rawWait == 0 })
 }
 
 // divideLatency divides total ns of latency among the waits. It returns the waits with their parts set, and the time
@@ -276,34 +276,34 @@ func foldSideEffects(all []wait) (out []wait) {
 // Requests also queue for a free client, and that time is measured. It is added to a wait if the service time rose, if
 // the wait is on a link, or if the wait's resource is busy. Otherwise it is attributed to the load. The queue inside a
 // node is not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
-func (a *timeAccount) allocate(waits []wait, total float64, base *timeAccount) (out []wait, unexplained float64) {
+func (a *timeAccount) divideLatency(waits []stateWait, total float64, base *timeAccount) (out []stateWait, unexplained float64) {
 	base = cmp.Or(base, a.reference)
 	out = slices.Clone(waits)
 	queues := make([]float64, len(out))
 	var direct, measured, totalQueue float64
 	for i, w := range out {
 		clients := 1.0
-		if a.service > 0 && ((base != nil && a.service > 1.3*base.service) || w.state == run.OnLink || w.load > 0.6) {
-			clients = a.latency / a.service
+		if a.serviceTime > 0 && ((base != nil && a.serviceTime > 1.3*base.serviceTime) || w.state == run.OnLink || w.utilization > 0.6) {
+			clients = a.latency / a.serviceTime
 		}
-		out[i].part = w.ns * clients
-		if !w.measured && a.fitsInLatency(w.direct) && w.ns > 0 {
-			out[i].part = max(w.ns, w.direct) * clients // the reported part is not discounted by replicaWeight
+		out[i].reportedNS = w.ns * clients
+		if !w.fromTraceRecords && a.fitsInLatency(w.rawWait) && w.ns > 0 {
+			out[i].reportedNS = max(w.ns, w.rawWait) * clients // the reported part is not discounted by replicaWeight
 		}
 		queues[i] = w.ns * (clients/w.idleShare() - 1)
 		direct += w.ns
-		measured += out[i].part
+		measured += out[i].reportedNS
 		totalQueue += queues[i]
 	}
 	for i := range out {
-		out[i].part *= min(1, safeDiv(total, measured))
+		out[i].reportedNS *= min(1, safeDiv(total, measured))
 		if direct > total {
 			out[i].ns *= total / direct
 		} else {
 			out[i].ns += queues[i] * min(1, safeDiv(total-direct, totalQueue))
 		}
 	}
-	out = slices.DeleteFunc(out, func(w wait) bool { return w.ns <= 0 })
-	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	out = slices.DeleteFunc(out, func(w stateWait) bool { return w.ns <= 0 })
+	slices.SortStableFunc(out, func(a, b stateWait) int { return cmp.Compare(b.ns, a.ns) })
 	return out, max(total-measured, 0)
 }
