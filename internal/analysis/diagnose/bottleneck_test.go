@@ -30,7 +30,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 			run.CulpritDisk, "n1",
 		},
 		{"a slow fsync once a second", syntheticRun{faultRates: rareSlowFsync, faultGauges: distantPeers, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
-		{"nothing that is measured", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
+		{"no metric explains the latency", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
 	} {
 		d := tt.world.observations().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
 		b := d.Bottleneck

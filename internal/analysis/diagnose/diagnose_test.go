@@ -197,23 +197,23 @@ func TestDiagnoseIdentifiesCauseAndNodeForEachFaultKind(t *testing.T) {
 	}{
 		{"nothing", syntheticRun{}, "none"},
 		{"a quota", syntheticRun{faultRates: map[string]float64{"n1 cgroup.throttled_ns": 6e8, "n1 cgroup.throttled": 10, "n1 sched.wait_ns": 2e9}, writeDelay: 15e6, readDelay: 12e6}, "named throttling@n1 leader"},
-		{"other processes", syntheticRun{faultRates: map[string]float64{"n1 sched.wait_ns": 3e9, "host host.busy_ns": 2e9}, writeDelay: 15e6, readDelay: 5e6}, "named cpu@n1 leader"},
+		{"other processes take the CPUs", syntheticRun{faultRates: map[string]float64{"n1 sched.wait_ns": 3e9, "host host.busy_ns": 2e9}, writeDelay: 15e6, readDelay: 5e6}, "named cpu@n1 leader"},
 		{"a slow disk", syntheticRun{faultRates: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}, writeDelay: 20e6}, "named disk@n1 leader"},
 		{"a follower's slow disk", syntheticRun{faultRates: map[string]float64{"n3 device.fsync_ns": 9e8, "n3 device.fsync_count": 45}}, "hidden disk@n3 follower"},
 		{"a slow link", syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 8e6, "n1 link.to_n3_ns": 8e6}, writeDelay: 14e6, readDelay: 12e6}, "named network@n1 leader"},
-		{"one link that commits wait for", syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7}, writeDelay: 21e6}, "named network@n2 follower"},
-		{"one link that they do not", syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7}}, "hidden network@n2 follower"},
+		{"slow link to a follower that commits wait for", syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7}, writeDelay: 21e6}, "named network@n2 follower"},
+		{"slow link to a follower that commits do not wait for", syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7}}, "hidden network@n2 follower"},
 		{"a queue behind a saturated disk", syntheticRun{faultRates: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 80}, writeDelay: 600e6, readDelay: 600e6}, "named disk@n1 leader"},
 		{"an fsync that hangs", syntheticRun{faultRates: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 0}, writeDelay: 900e6}, "named disk@n1 leader"},
-		{"a flood", syntheticRun{faultRates: map[string]float64{"n1 tcp.interface_sent_bytes": 4e8, "n2 tcp.interface_received_bytes": 2e8}, writeDelay: 20e6}, "named network@n1 leader"},
-		{"a lock", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 100}, writeDelay: 11e6}, "named locks@n1 leader"},
+		{"other traffic floods the link", syntheticRun{faultRates: map[string]float64{"n1 tcp.interface_sent_bytes": 4e8, "n2 tcp.interface_received_bytes": 2e8}, writeDelay: 20e6}, "named network@n1 leader"},
+		{"a lock is held for long", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 100}, writeDelay: 11e6}, "named locks@n1 leader"},
 		{"a codec", syntheticRun{faultRates: map[string]float64{"n1 runtime.codec_encode_ns": 4e8, "n1 sched.wait_ns": 3e8}, writeDelay: 9e6}, "named serialization@n1 leader"},
-		{"pauses of the collector", syntheticRun{faultRates: map[string]float64{"n1 runtime.gc_pause_ns": 2e8, "n1 runtime.gc_pause_count": 2}, writeDelay: 9e6, readDelay: 9e6}, "named gc@n1 leader"},
+		{"garbage collection pauses", syntheticRun{faultRates: map[string]float64{"n1 runtime.gc_pause_ns": 2e8, "n1 runtime.gc_pause_count": 2}, writeDelay: 9e6, readDelay: 9e6}, "named gc@n1 leader"},
 		{"a frozen node", syntheticRun{faultGauges: map[string]float64{"n1 sched.stopped": 1}, writeDelay: 90e6, readDelay: 90e6}, "named pause@n1 leader"},
-		{"no memory", syntheticRun{faultRates: map[string]float64{"n1 cgroup.memory_some_ns": 3e8, "n1 sched.wait_ns": 3e8}, writeDelay: 6e6, readDelay: 4e6}, "named memory@n1 leader"},
-		{"two at once", syntheticRun{faultRates: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 80, "n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 80}, writeDelay: 20e6}, "several disk@n1 leader locks@n1 leader"},
-		{"a lock while the host is slower", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 1.2e8, "n1 runtime.lock_apply_hold_count": 250, "n1 cgroup.cpu_ns": 7e8, "n2 cgroup.cpu_ns": 7e8, "n3 cgroup.cpu_ns": 7e8}, writeDelay: 12e5}, "named locks@n1 leader"},
-		{"nothing that is known", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, "unclear"},
+		{"memory pressure", syntheticRun{faultRates: map[string]float64{"n1 cgroup.memory_some_ns": 3e8, "n1 sched.wait_ns": 3e8}, writeDelay: 6e6, readDelay: 4e6}, "named memory@n1 leader"},
+		{"slow disk and lock contention together", syntheticRun{faultRates: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 80, "n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 80}, writeDelay: 20e6}, "several disk@n1 leader locks@n1 leader"},
+		{"lock contention while all nodes use more CPU", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 1.2e8, "n1 runtime.lock_apply_hold_count": 250, "n1 cgroup.cpu_ns": 7e8, "n2 cgroup.cpu_ns": 7e8, "n3 cgroup.cpu_ns": 7e8}, writeDelay: 12e5}, "named locks@n1 leader"},
+		{"slowdown that no metric explains", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, "unclear"},
 	} {
 		d := tt.world.observations().Diagnose(Options{})
 		for _, s := range d.Suspects {
@@ -250,11 +250,11 @@ func TestFaultOnAllNodesIsBlamedOnHostOnlyIfHostIsSlow(t *testing.T) {
 		host       float64 // latency of the host's fsync probe during the fault, in ns
 		want, text string
 	}{
-		{"all links", syntheticRun{faultGauges: links, writeDelay: 16e6}, 3e5, "named network@n1 leader", ""},
-		{"all disks, mildly", syntheticRun{faultRates: mild, writeDelay: 4e6, readDelay: 2e6}, 15e5, "named disk@n1 leader", "shared by all"},
-		{"all disks", syntheticRun{faultRates: disks, writeDelay: 20e6}, 3e5, "named disk@n1 leader", "(leader): fsync"},
+		{"all links are slow", syntheticRun{faultGauges: links, writeDelay: 16e6}, 3e5, "named network@n1 leader", ""},
+		{"all disks and the host's disk are slightly slow", syntheticRun{faultRates: mild, writeDelay: 4e6, readDelay: 2e6}, 15e5, "named disk@n1 leader", "shared by all"},
+		{"all disks are slow but the host's disk is not", syntheticRun{faultRates: disks, writeDelay: 20e6}, 3e5, "named disk@n1 leader", "(leader): fsync"},
 		{
-			"the host's disk",
+			"all disks and the host's disk are slow",
 			syntheticRun{faultRates: disks, writeDelay: 20e6},
 			14e6, "named disk@n1 leader", "shared by all nodes",
 		},

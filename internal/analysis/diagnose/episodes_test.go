@@ -43,10 +43,10 @@ func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
 		group slowdownCandidate
 		want  bool
 	}{
-		{"no episode", slowdownCandidate{span: span{faultStart, faultEnd}, severe: true}, true},
-		{"a short episode", slowdownCandidate{span: span{0, minStatsWindow}, episodes: one}, true},
+		{"no raised wait", slowdownCandidate{span: span{faultStart, faultEnd}, severe: true}, true},
+		{"briefly raised wait", slowdownCandidate{span: span{0, minStatsWindow}, episodes: one}, true},
 		{"a short outage", slowdownCandidate{span: span{0, minStatsWindow}, episodes: one, severe: true}, false},
-		{"a long episode", slowdownCandidate{span: span{faultStart, faultEnd}, episodes: one}, false},
+		{"wait raised for a long time", slowdownCandidate{span: span{faultStart, faultEnd}, episodes: one}, false},
 	} {
 		if got := tt.group.hasWeakEvidence(); got != tt.want {
 			t.Errorf("%s: faint is %v", tt.name, got)

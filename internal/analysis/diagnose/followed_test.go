@@ -128,15 +128,15 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 		want, shows   string
 	}{
 		{name: "a row lock", during: one("blocked/request blocked/client"), want: "locks n1", shows: "commit sooner"},
-		{name: "a lock behind an fsync", during: one("blocked/request disk/sync"), want: "disk n1"},
-		{name: "a global lock", during: one("blocked/request cpu in=futex by=python3"), want: "cpu n1", shows: "turns"},
-		{name: "a safepoint", during: one("blocked/thread cpu in=futex by=ZDriver"), want: "gc n1"},
-		{name: "a child", during: one("cpu/child by=awk"), want: "cpu n1", shows: "awk"},
-		{name: "Nagle", during: one("unsent/nagle"), want: "network n1 client", shows: "TCP_NODELAY"},
+		{name: "the lock holder waits for fsync", during: one("blocked/request disk/sync"), want: "disk n1"},
+		{name: "Python's global interpreter lock", during: one("blocked/request cpu in=futex by=python3"), want: "cpu n1", shows: "turns"},
+		{name: "a JVM safepoint", during: one("blocked/thread cpu in=futex by=ZDriver"), want: "gc n1"},
+		{name: "CPU time in a child process", during: one("cpu/child by=awk"), want: "cpu n1", shows: "awk"},
+		{name: "reply held by Nagle's algorithm", during: one("unsent/nagle"), want: "network n1 client", shows: "TCP_NODELAY"},
 		{name: "a connection limit", during: one("unread/accept"), want: "overload n1"},
 		{name: "DNS", during: one("peer peer=udp:10.0.0.2:53"), want: "downstream n1 udp:10.0.0.2:53", shows: "DNS"},
 		{
-			name: "a sleep beside long polls", want: "blocked n1",
+			name: "a sleep while long polls are also running", want: "blocked n1",
 			usual: []requestFlow{clientFlow(), poll}, during: append(one("blocked/timer in=sleep"), poll),
 		},
 		{
@@ -144,17 +144,17 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 			during: append(one("peer peer=n2"), nodeFlow("n1", "n2", 0, parsePart(30, "blocked/timer"))),
 		},
 		{
-			name: "an inner link", want: "network n2 n3",
+			name: "slow link between two backend nodes", want: "network n2 n3",
 			during: append(one("peer peer=n2"),
 				nodeFlow("n1", "n2", 0, parsePart(30, "peer peer=n3")), nodeFlow("n2", "n3", 30e6,
 					parsePart(0.1, "cpu"))),
 		},
 		{
-			name: "a small pool before a healthy peer", usual: calling, want: "locks n1", shows: "pool",
+			name: "small connection pool to a healthy peer", usual: calling, want: "locks n1", shows: "pool",
 			during: []requestFlow{clientFlow(parsePart(0.3, "peer peer=n2"), parsePart(30, "blocked/request peer peer=n2")), calling[1]},
 		},
 		{
-			name: "a pool before a slow peer", usual: calling, want: "disk n2",
+			name: "connection pool to a peer with a slow disk", usual: calling, want: "disk n2",
 			during: []requestFlow{
 				clientFlow(parsePart(5, "peer peer=n2"), parsePart(25, "blocked/request peer peer=n2")),
 				nodeFlow("n1", "n2", 0, parsePart(5, "disk")),
@@ -234,10 +234,10 @@ func TestProcessDiagnosisBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 		part run.RequestPart
 		want string
 	}{
-		{"a quick upstream", parsePart(2, "peer peer=10.0.0.2:80"), ""},
+		{"a fast upstream", parsePart(2, "peer peer=10.0.0.2:80"), ""},
 		{"a blocking pop", parsePart(50, "queued blocked/message"), ""},
 		{"a poll that times out", parsePart(500, "blocked/timer in=futex"), ""},
-		{"a poll that a publisher ends", parsePart(2000, "blocked/request blocked/client in=futex"), ""},
+		{"a long poll ended by a publisher", parsePart(2000, "blocked/request blocked/client in=futex"), ""},
 		{"a slow upstream", parsePart(80, "peer peer=10.0.0.2:80"), "downstream n1 10.0.0.2:80"},
 		{"a row lock", parsePart(140, "blocked/request blocked/client in=epoll"), "locks n1"},
 		{"an open transaction", parsePart(2000, "blocked/request blocked/client in=epoll"), "locks n1"},

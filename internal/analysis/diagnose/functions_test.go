@@ -64,7 +64,7 @@ func TestEvidenceNamesSlowFunctionFromStackSamples(t *testing.T) {
 		want, evidence string
 	}{
 		{"a codec", syntheticRun{faultRates: works, writeDelay: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
-		{"other work", syntheticRun{faultRates: works, writeDelay: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
+		{"CPU time in an ordinary function", syntheticRun{faultRates: works, writeDelay: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
 		{
 			"a mutex",
 			syntheticRun{writeDelay: 9e6, readDelay: 9e6},
@@ -72,7 +72,7 @@ func TestEvidenceNamesSlowFunctionFromStackSamples(t *testing.T) {
 			"threads blocked in put 0 → ",
 		},
 		{
-			"a mutex above a slow disk",
+			"mutex contention caused by a slow disk",
 			syntheticRun{faultRates: disk, writeDelay: 20e6, readDelay: 9e6},
 			false, lock, 6, "named disk@n1 leader",
 			"fsync latency",

@@ -51,7 +51,7 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 	}{
 		{"healthy", Process{}, nil, run.CulpritUnknown, "fsync takes 1ms"},
 		{
-			"a quota, with its run-queue wait",
+			"CPU quota that also causes run-queue wait",
 			Process{Quota: 5},
 			metricRates{
 				"cgroup.throttled_ns": 800e6, "kernel.throttled_ns": 2e9, "sched.wait_ns": 2e9,
@@ -61,7 +61,7 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 		},
 		{"only its cgroup is throttled", Process{}, metricRates{"cgroup.throttled_ns": 800e6}, run.CulpritUnknown, ""},
 		{
-			"a neighbour",
+			"another process takes the CPU",
 			Process{Neighbours: map[string]time.Duration{"ffmpeg": 4 * time.Second}},
 			metricRates{"kernel.runnable_ns": 1e9},
 			run.CulpritCPU, "ffmpeg (80 % of the wait)",
@@ -82,11 +82,11 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 			metricRates{"kernel.fsync_count": 1, "kernel.fsync_ns": 20e6, "kernel.disk_blocked_ns": 20e6},
 			run.CulpritUnknown, "",
 		},
-		{"an fsync that hung before", Process{}, metricRates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
+		{"an fsync that hung before tracing began", Process{}, metricRates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
 		{"locks", Process{}, metricRates{"kernel.lock_ns": 3e9, "kernel.lock_count": 300}, run.CulpritLocks, "10ms"},
-		{"reclaim", Process{}, metricRates{"kernel.reclaim_ns": 300e6}, run.CulpritMemory, "30 %"},
+		{"memory reclaim", Process{}, metricRates{"kernel.reclaim_ns": 300e6}, run.CulpritMemory, "30 %"},
 		{
-			"a thrashing cgroup, with its slow fsyncs",
+			"a thrashing cgroup that also slows fsync",
 			Process{},
 			metricRates{
 				"cgroup.memory_some_ns": 30e6, "kernel.fault_ns": 2e6, "kernel.fsync_count": 20,
@@ -99,12 +99,12 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 		{"loss", Process{Paths: []Path{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
 		{"a slow client", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "to 20ms"},
 		{
-			"a distant monitor",
+			"slow link that carries little traffic",
 			Process{Paths: []Path{link(1e5, 1e5, 5000, 0), link(80e6, 80e6, 20, 0)}},
 			nil, run.CulpritUnknown, "",
 		},
 		{"a partition", Process{Paths: []Path{{Conns: 40, Stuck: 20}}}, nil, run.CulpritNetwork, "time out"},
-		{"a client went away", Process{Paths: []Path{{Conns: 400, Stuck: 20}}}, nil, run.CulpritUnknown, ""},
+		{"one client disconnected", Process{Paths: []Path{{Conns: 400, Stuck: 20}}}, nil, run.CulpritUnknown, ""},
 		{"stopped", Process{}, metricRates{"sched.stopped": 1}, run.CulpritPause, "100 %"},
 		{"exited", Process{Exited: 3e9}, nil, run.CulpritDown, "after 3s"},
 	} {

@@ -24,11 +24,11 @@ func TestSlowPeriodsAreFoundFromClientLatencyAlone(t *testing.T) {
 		found bool
 	}{
 		{"nothing", syntheticRun{}, 0, false},
-		{"much longer", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, 0, true},
-		{"typical writes by half", syntheticRun{writeDelay: 1e6}, 0, true},
-		{"typical writes by a tenth", syntheticRun{writeDelay: 2e5}, 0, false},
-		{"a few very late", syntheticRun{}, 25, true},
-		{"one in a thousand", syntheticRun{}, 1000, false},
+		{"all requests much slower", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, 0, true},
+		{"writes about 50 percent slower", syntheticRun{writeDelay: 1e6}, 0, true},
+		{"writes about 10 percent slower", syntheticRun{writeDelay: 2e5}, 0, false},
+		{"one request in 25 is very slow", syntheticRun{}, 25, true},
+		{"one request in 1000 is very slow", syntheticRun{}, 1000, false},
 	} {
 		o := tt.world.observations()
 		for i := range o.ops {
