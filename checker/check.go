@@ -110,8 +110,9 @@ type Counts struct {
 	Reads   int // the number of completed get and cas operations, each of which constrains the order
 	Writes  int // the number of acknowledged writes
 	Unknown int // the number of operations without a known outcome
-	Failed  int
-	Pruned  int // the number of writes with an unknown outcome that were dropped, since no read observed them
+	// Failed is the number of operations that certainly did not take effect.
+	Failed int
+	Pruned int // the number of writes with an unknown outcome that were dropped, since no read observed them
 	// Bounded is the number of writes with an unknown outcome that a read observed. The read's return bounds the time
 	// at which such a write took effect.
 	Bounded int
@@ -263,11 +264,13 @@ type validator struct {
 	sparseLastOps map[int]clientLastOp            // like lastOps, for client numbers from minSparseClient on
 	opCount       int                             // a lower bound on the number of operations in the history
 
+	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.
 	backToBack backToBackClients
 }
 
 const (
-	wordsPerPage    = 1 << 10 // the number of 64-bit words in one page of the bitmap of operation IDs
+	wordsPerPage = 1 << 10 // the number of 64-bit words in one page of the bitmap of operation IDs
+	// minSparseClient is the first client number that is kept in a map instead of a slice.
 	minSparseClient = 1 << 20
 )
 

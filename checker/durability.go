@@ -77,7 +77,9 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 
 // A durabilityCheck accumulates the durability results of keys, which can be added in any order.
 type durabilityCheck struct {
-	res                         DurabilityResult
+	res DurabilityResult
+	// unreadKeys have acknowledged writes but no final read. untraceableKeys have a final value that does not identify
+	// its writes.
 	unreadKeys, untraceableKeys keyList
 	crashes                     []Crash
 	staleReads                  bool

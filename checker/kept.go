@@ -35,7 +35,9 @@ type writeCounter struct {
 	key                    string
 	acked, preloaded       int
 	auditReads, finalReads int
-	kept, survived         int
+	// numReadBack counts the acknowledged writes that a durability read returned. numSurvivedCrash counts the writes of
+	// any outcome that were sent before a crash and returned by such a read after it.
+	kept, survived int
 
 	live    []liveWrite // the recent writes, including every acknowledged write that is not certainly overwritten
 	pruneAt int         // overwritten writes are removed when live grows beyond this length

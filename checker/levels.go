@@ -34,6 +34,7 @@ type Level struct {
 
 // A Guarantee counts how often a session guarantee was exercised and violated.
 type Guarantee struct {
+	// Checked is the number of reads that the guarantee applied to, and Broken is the number that violated it.
 	Checked, Broken int
 	First           int64 // the ID of the first operation that violated the guarantee
 }

@@ -27,7 +27,8 @@ import (
 
 // A slidingWindow holds those operations of a long key that may still affect its verdict.
 type window struct {
-	size       int // the minimum number of operations that are added between two checks of the window
+	size int // the minimum number of operations that are added between two checks of the window
+	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.
 	backToBack backToBackClients
 
 	ops []history.Op
@@ -36,8 +37,9 @@ type window struct {
 	chainMinReturn map[int64]int64
 	// the call time of the write before which versions were last removed; they all existed by then
 	lastAnchor int64
-	horizon    int64
-	writes     writeCounter
+	// horizon is a lower bound on the call times of the operations that are not loaded yet.
+	horizon int64
+	writes  writeCounter
 }
 
 // slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
