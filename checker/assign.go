@@ -39,14 +39,14 @@ import (
 // These constants limit the work of a [readWriteMatcher]. They bound the sequences of writes that can explain one
 // observed list, the candidates of all reads together, and the literals in the SAT solver's clauses (about 100 MB).
 const (
-	maxDerivations    = 64
-	maxAlternatives   = 1_000_000
-	maxClauseLiterals = 16 << 20
+	maxWriteSequencesPerRead = 64
+	maxTotalCandidateWrites  = 1_000_000
+	maxClauseLiterals        = 16 << 20
 )
 
 // A readWriteMatcher checks a part of a key's history in which values repeat, by matching each read to the write that
 // it observed. Each read becomes a solver query, whose alternatives are the read's candidate writes.
-type assignment struct {
+type readWriteMatcher struct {
 	segment segment
 	// ops holds the segment's operations, except for each rejected cas that returned no value. If the segment has an
 	// initial value, the last entry is a synthetic put of that value.
@@ -54,25 +54,25 @@ type assignment struct {
 	// uniqueValues holds, for each of ops, the unique value that replaces the value it wrote.
 	uniqueValues []*string
 
-	queryOps []int32      // for each solver query, the index in ops of the read that it is about
-	solver   choiceSolver // chooses one candidate write (an alternative) for each read (a query)
+	opByQuery []int32      // for each solver query, the index in ops of the read that it is about
+	solver    choiceSolver // chooses one candidate write (an alternative) for each read (a query)
 	// candidateWrites[q][i] lists the writes that produce the value of query q under its alternative i, in the order in
 	// which they are applied.
-	candidates       [][][]int32
+	candidateWrites  [][][]int32
 	firstAlternative []int32 // for each solver query, the solver's number for its first alternative
-	queryOf          []int32 // for each of ops, the index of its solver query, or -1 if it has none
+	queryByOp        []int32 // for each of ops, the index of its solver query, or -1 if it has none
 }
 
 // newReadWriteMatcher lists the candidate writes of each read in a part of a key's history. applicable is false if this
 // method cannot decide whether that part is linearizable.
-func newAssignment(p segment) (a *assignment, applicable bool) {
-	a = &assignment{segment: p}
+func newReadWriteMatcher(p segment) (a *readWriteMatcher, applicable bool) {
+	a = &readWriteMatcher{segment: p}
 	return a, a.buildQueries()
 }
 
 // decide tries ways of matching reads to writes until it has a verdict or stop returns true. After a stop, it can be
 // called again to continue. applicable is false, and the verdict is Unknown, if this method cannot decide the history.
-func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
+func (a *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool) {
 	for {
 		ok, stopped := a.solver.solve(stop)
 		switch {
@@ -85,10 +85,10 @@ func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 		}
 		k := a.withUniqueValues()
 		e := &blockEngine{ops: k.ops, collectAll: true}
-		r := e.decide(k, a.hasBlindCAS())
+		r := e.decide(k, a.hasCASWithoutResult())
 		switch r.verdict {
 		case OK:
-			if a.hasBlindCAS() && !a.canPlaceBlindCAS(k.ops, r.order) {
+			if a.hasCASWithoutResult() && !a.canLinearizeRejectedCAS(k.ops, r.linearization) {
 				return Unknown, false
 			}
 			return OK, true
@@ -96,11 +96,11 @@ func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 			return Unknown, false
 		}
 		var forbidden [][]int32
-		for _, core := range e.cores {
+		for _, contradiction := range e.contradictions {
 			forbidden = append(forbidden,
-				a.chosenAlternatives(core, func(i int32) bool { return e.lacksPredecessor(i, core) }))
+				a.chosenAlternatives(contradiction, func(i int32) bool { return e.lacksPredecessor(i, contradiction) }))
 		}
-		for _, c := range e.elementClashes {
+		for _, c := range e.misplacedElementOps {
 			forbidden = append(forbidden, a.chosenAlternatives(c, nil))
 		}
 		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
@@ -110,13 +110,13 @@ func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 	}
 }
 
-func (a *assignment) hasBlindCAS() bool {
+func (a *readWriteMatcher) hasCASWithoutResult() bool {
 	return slices.ContainsFunc(a.segment.ops, func(o op) bool { return o.Blind })
 }
 
 // buildQueries adds a query to the solver for each read, with the read's candidate writes as its alternatives.
 // applicable is false if there are too many alternatives, or if an append has an empty value.
-func (a *assignment) buildQueries() (applicable bool) {
+func (a *readWriteMatcher) buildQueries() (applicable bool) {
 	p := a.segment
 	appends := false
 	for i := range p.ops {
@@ -128,21 +128,21 @@ func (a *assignment) buildQueries() (applicable bool) {
 			}
 		}
 	}
-	if p.init != nil {
-		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.init, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
+	if p.initialState != nil {
+		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.initialState, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
 	}
 	a.uniqueValues = make([]*string, len(a.ops))
-	a.queryOf = make([]int32, len(a.ops))
+	a.queryByOp = make([]int32, len(a.ops))
 	for i := range a.ops {
 		name := fmt.Sprintf("%07d", i)
 		a.uniqueValues[i] = &name
-		a.queryOf[i] = -1
+		a.queryByOp[i] = -1
 	}
-	index := newWriteIndex(a.ops, p.init == nil, appends)
+	index := newWriteIndex(a.ops, p.initialState == nil, appends)
 	total := 0
 	for i := range a.ops {
 		o := &a.ops[i]
-		found, needsQuery := o.Result, o.observes()
+		found, needsQuery := o.Result, o.observesState()
 		if o.Kind == history.CAS && !o.completed() {
 			found = o.Expect
 			needsQuery = true
@@ -150,42 +150,42 @@ func (a *assignment) buildQueries() (applicable bool) {
 		if !needsQuery {
 			continue
 		}
-		ways, complete := index.derivations(int32(i), found)
-		total += len(ways)
-		if !complete || total > maxAlternatives {
+		sequences, complete := index.candidateSequences(int32(i), found)
+		total += len(sequences)
+		if !complete || total > maxTotalCandidateWrites {
 			return false
 		}
-		if len(ways) == 0 && o.completed() {
+		if len(sequences) == 0 && o.completed() {
 			a.solver.forbid(nil) // forbidding nothing adds an empty clause: no write can have produced the value
 			return true
 		}
-		if len(ways) == 0 {
+		if len(sequences) == 0 {
 			continue // this cas has an unknown outcome, and cannot have taken effect
 		}
-		a.queryOf[i] = int32(len(a.queryOps))
-		a.queryOps = append(a.queryOps, int32(i))
-		a.candidates = append(a.candidates, ways)
-		a.firstAlternative = append(a.firstAlternative, a.solver.addQuery(len(ways)))
+		a.queryByOp[i] = int32(len(a.opByQuery))
+		a.opByQuery = append(a.opByQuery, int32(i))
+		a.candidateWrites = append(a.candidateWrites, sequences)
+		a.firstAlternative = append(a.firstAlternative, a.solver.addQuery(len(sequences)))
 	}
 	return true
 }
 
 // withUniqueValues returns the history in which every write has a unique value, and every read has the value of the
 // writes that are currently chosen for it.
-func (a *assignment) withUniqueValues() *keyHistory {
+func (a *readWriteMatcher) withUniqueValues() *keyHistory {
 	k := &keyHistory{ops: make([]op, len(a.ops))}
 	copies := make([]history.Op, len(a.ops))
 	unwritten := "?"
 	for i := range a.ops {
 		o := &copies[i]
 		*o = *a.ops[i].Op
-		matches := equal(o.Expect, o.Result)
+		matches := equalValues(o.Expect, o.Result)
 		if o.Value != nil || o.Kind == history.Delete {
 			o.Value = a.uniqueValues[i]
 		}
 		observedValue := &unwritten
-		if q := a.queryOf[i]; q >= 0 {
-			observedValue = a.joinValues(a.candidates[q][a.solver.chosenIndex(int(q))])
+		if q := a.queryByOp[i]; q >= 0 {
+			observedValue = a.joinValues(a.candidateWrites[q][a.solver.chosenIndex(int(q))])
 		}
 		switch {
 		case o.Kind != history.Get && o.Kind != history.CAS:
@@ -201,7 +201,7 @@ func (a *assignment) withUniqueValues() *keyHistory {
 			o.Expect = observedValue
 		}
 		k.ops[i] = op{o, a.ops[i].ret}
-		if k.ops[i].writes() {
+		if k.ops[i].mayWrite() {
 			k.numWrites++
 		}
 		k.hasAppends = k.hasAppends || o.Kind == history.Append
@@ -210,7 +210,7 @@ func (a *assignment) withUniqueValues() *keyHistory {
 }
 
 // joinValues concatenates the unique values of the given writes. It returns nil (absent) if there are none.
-func (a *assignment) joinValues(writes []int32) *string {
+func (a *readWriteMatcher) joinValues(writes []int32) *string {
 	switch len(writes) {
 	case 0:
 		return nil
@@ -227,11 +227,11 @@ func (a *assignment) joinValues(writes []int32) *string {
 
 // chosenAlternatives returns the solver's current choices for a set of operations that contradict each other. It skips
 // reads that have only one candidate write, and operations for which ignore returns true.
-func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) bool) []int32 {
+func (a *readWriteMatcher) chosenAlternatives(contradiction map[int32]bool, ignore func(int32) bool) []int32 {
 	var out []int32
-	for i := range core {
-		q := a.queryOf[i]
-		if q < 0 || len(a.candidates[q]) == 1 || (ignore != nil && ignore(i)) {
+	for i := range contradiction {
+		q := a.queryByOp[i]
+		if q < 0 || len(a.candidateWrites[q]) == 1 || (ignore != nil && ignore(i)) {
 			continue
 		}
 		out = append(out, a.firstAlternative[q]+int32(a.solver.chosenIndex(int(q))))
@@ -245,32 +245,32 @@ type writeIndex struct {
 	ops               []op
 	startsAbsent      bool               // set if the key was absent at the start
 	hasAppends        bool               // set if some operations append; then no write is ruled out as overwritten
-	bases             map[string][]int32 // the writes that replace the whole value, by value
+	overwritesByValue map[string][]int32 // the writes that replace the whole value, by value
 	deletes           []int32            // the deletes that leave the key absent
-	elems             map[string][]int32 // the appends, by appended element
-	elemLens          []int              // the distinct lengths of the appended elements
-	overwrittenBefore []int64            // the result of [computeMinWriteReturns]; nil if hasAppends is set
+	appendsByElement  map[string][]int32 // the appends, by appended element
+	elementLengths    []int              // the distinct lengths of the appended elements
+	minWriteReturn    []int64            // the result of [computeMinWriteReturns]; nil if hasAppends is set
 }
 
 func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
 	f := &writeIndex{
-		ops: ops, startsAbsent: absent, hasAppends: appends, bases: map[string][]int32{},
-		elems: map[string][]int32{},
+		ops: ops, startsAbsent: absent, hasAppends: appends, overwritesByValue: map[string][]int32{},
+		appendsByElement: map[string][]int32{},
 	}
 	for i := range ops {
 		switch o := &ops[i]; {
-		case !o.writes():
-		case o.isBareDelete():
+		case !o.mayWrite():
+		case o.isDeleteToAbsent():
 			f.deletes = append(f.deletes, int32(i))
 		case o.Kind == history.Append:
-			f.elems[*o.Value] = append(f.elems[*o.Value], int32(i))
-			f.elemLens = addDistinctLen(f.elemLens, len(*o.Value))
+			f.appendsByElement[*o.Value] = append(f.appendsByElement[*o.Value], int32(i))
+			f.elementLengths = addDistinctLen(f.elementLengths, len(*o.Value))
 		default:
-			f.bases[*o.Value] = append(f.bases[*o.Value], int32(i))
+			f.overwritesByValue[*o.Value] = append(f.overwritesByValue[*o.Value], int32(i))
 		}
 	}
 	if !appends {
-		f.overwrittenBefore = overwriteBounds(ops)
+		f.minWriteReturn = computeMinWriteReturns(ops)
 	}
 	return f
 }
@@ -278,7 +278,7 @@ func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
 // computeMinWriteReturns returns a time for each read: the read cannot have observed a write that returned before that
 // time. The time is the latest call among the operations that returned before the read was called, and that left or
 // found a different state than the read found.
-func overwriteBounds(ops []op) []int64 {
+func computeMinWriteReturns(ops []op) []int64 {
 	var done, byCallTime []int32
 	for i := range ops {
 		if ops[i].completed() {
@@ -291,13 +291,13 @@ func overwriteBounds(ops []op) []int64 {
 	since := make([]int64, len(ops))
 	var seen latestOps
 	for _, i := range byCallTime {
-		z := &ops[i]
-		for ; len(done) > 0 && ops[done[0]].ret < z.Call; done = done[1:] {
+		reader := &ops[i]
+		for ; len(done) > 0 && ops[done[0]].ret < reader.Call; done = done[1:] {
 			seen.add(&ops[done[0]])
 		}
 		since[i] = math.MinInt64
-		if z.observes() {
-			if o := seen.latestExcept(z.Result); o != nil {
+		if reader.observesState() {
+			if o := seen.latestExcept(reader.Result); o != nil {
 				since[i] = o.Call
 			}
 		}
@@ -307,44 +307,44 @@ func overwriteBounds(ops []op) []int64 {
 
 // candidateSequences returns every sequence of writes that can have produced the value that operation i found, the most
 // likely first. complete is false if there are too many.
-func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, complete bool) {
-	z := &f.ops[i]
+func (f *writeIndex) candidateSequences(i int32, found *string) (sequences [][]int32, complete bool) {
+	reader := &f.ops[i]
 	isCandidate := func(w int32) bool {
 		o := &f.ops[w]
-		return w != i && o.Call <= z.ret && (f.hasAppends || o.ret >= f.overwrittenBefore[i])
+		return w != i && o.Call <= reader.ret && (f.hasAppends || o.ret >= f.minWriteReturn[i])
 	}
 	if found == nil {
-		if f.startsAbsent && (f.hasAppends || f.overwrittenBefore[i] == math.MinInt64) {
-			ways = append(ways, nil)
+		if f.startsAbsent && (f.hasAppends || f.minWriteReturn[i] == math.MinInt64) {
+			sequences = append(sequences, nil)
 		}
 		for _, w := range f.deletes {
 			if isCandidate(w) {
-				ways = append(ways, []int32{w})
+				sequences = append(sequences, []int32{w})
 			}
 		}
-		f.sortByLikelihood(z, ways)
-		return ways, true
+		f.sortByLikelihood(reader, sequences)
+		return sequences, true
 	}
 	if !f.hasAppends {
-		for _, w := range f.bases[*found] {
+		for _, w := range f.overwritesByValue[*found] {
 			if isCandidate(w) {
-				ways = append(ways, []int32{w})
+				sequences = append(sequences, []int32{w})
 			}
 		}
-		f.sortByLikelihood(z, ways)
-		return ways, true
+		f.sortByLikelihood(reader, sequences)
+		return sequences, true
 	}
 	var grow func(writes []int32, rest string) bool
 	grow = func(writes []int32, rest string) bool {
 		if rest == "" && len(writes) > 0 {
-			ways = append(ways, slices.Clone(writes))
-			return len(ways) <= maxDerivations
+			sequences = append(sequences, slices.Clone(writes))
+			return len(sequences) <= maxWriteSequencesPerRead
 		}
-		for _, n := range f.elemLens {
+		for _, n := range f.elementLengths {
 			if n > len(rest) {
 				continue
 			}
-			for _, w := range f.elems[rest[:n]] {
+			for _, w := range f.appendsByElement[rest[:n]] {
 				if isCandidate(w) && !slices.Contains(writes, w) && !grow(append(writes, w), rest[n:]) {
 					return false
 				}
@@ -353,45 +353,45 @@ func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, comple
 		return true
 	}
 	for n := range len(*found) + 1 {
-		for _, w := range f.bases[(*found)[:n]] {
+		for _, w := range f.overwritesByValue[(*found)[:n]] {
 			if isCandidate(w) && !grow([]int32{w}, (*found)[n:]) {
-				return ways, false
+				return sequences, false
 			}
 		}
 	}
 	if *found != "" {
 		if f.startsAbsent && !grow(nil, *found) {
-			return ways, false
+			return sequences, false
 		}
 		for _, w := range f.deletes {
 			if isCandidate(w) && !grow([]int32{w}, *found) {
-				return ways, false
+				return sequences, false
 			}
 		}
 	}
-	f.sortByLikelihood(z, ways)
-	return ways, true
+	f.sortByLikelihood(reader, sequences)
+	return sequences, true
 }
 
 // sortByLikelihood sorts the candidate write sequences of a read by how long their value must have lasted for the read
 // to observe it. The shortest time comes first, because it constrains the other operations least.
-func (f *writeIndex) sortByLikelihood(z *op, ways [][]int32) {
+func (f *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
 	minLifetime := func(writes []int32) float64 {
 		if len(writes) == 0 {
-			return float64(z.Call) - math.MinInt64
+			return float64(reader.Call) - math.MinInt64
 		}
 		o := &f.ops[writes[len(writes)-1]]
-		return float64(max(o.Call, z.Call)) - float64(min(o.ret, z.ret))
+		return float64(max(o.Call, reader.Call)) - float64(min(o.ret, reader.ret))
 	}
-	if len(ways) > 1 {
-		slices.SortStableFunc(ways, func(a, b []int32) int { return cmp.Compare(minLifetime(a), minLifetime(b)) })
+	if len(sequences) > 1 {
+		slices.SortStableFunc(sequences, func(a, b []int32) int { return cmp.Compare(minLifetime(a), minLifetime(b)) })
 	}
 }
 
 // canLinearizeRejectedCAS reports whether every rejected cas that returned no value overlaps a moment at which the
 // state differed from its expected value. The other operations take effect in the given order, each at the latest call
 // time up to that point.
-func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
+func (a *readWriteMatcher) canLinearizeRejectedCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
@@ -405,17 +405,17 @@ func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
 			n++
 		}
 	}
-	times := []moment{{math.MinInt64, p.init}}
+	times := []moment{{math.MinInt64, p.initialState}}
 	now := int64(math.MinInt64)
 	for _, i := range order {
 		o := &ops[i]
 		now = max(now, o.Call)
-		if !o.writes() || o.Call == math.MinInt64 {
+		if !o.mayWrite() || o.Call == math.MinInt64 {
 			continue
 		}
 		state := values[i]
 		if o.Kind == history.Append {
-			state = concat(times[len(times)-1].state, *state)
+			state = appendToValue(times[len(times)-1].state, *state)
 		}
 		times = append(times, moment{now, state})
 	}
@@ -427,7 +427,7 @@ func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
 		at, _ := slices.BinarySearchFunc(times, o.Call, func(m moment, t int64) int { return cmp.Compare(m.from, t) })
 		differs := false
 		for j := max(at-1, 0); j < len(times) && times[j].from <= o.Return && !differs; j++ {
-			differs = !equal(times[j].state, o.Expect)
+			differs = !equalValues(times[j].state, o.Expect)
 		}
 		if !differs {
 			return false

@@ -19,8 +19,8 @@ import (
 )
 
 // millionOpsConfig configures the history that the performance goals refer to: a million operations on one key.
-func millionOpsConfig(clients int, unknown float64) genConfig {
-	return genConfig{ops: 1_000_000, clients: clients, keys: 1, maxDuration: 1000, maxPause: 1000, unknown: unknown}
+func millionOpsConfig(clients int, unknown float64) generatorConfig {
+	return generatorConfig{ops: 1_000_000, clients: clients, keys: 1, maxDuration: 1000, maxPause: 1000, unknownRate: unknown}
 }
 
 // BenchmarkCheck checks histories that are already in memory. All histories are linearizable, except for one with a
@@ -29,36 +29,36 @@ func BenchmarkCheck(b *testing.B) {
 	huge := millionOpsConfig(50, 0.05)
 	huge.ops *= 10
 	for _, bb := range []struct {
-		name string
-		c    genConfig
-		bug  bug
+		name   string
+		config generatorConfig
+		bug    injectedBug
 	}{
-		{"100k operations, 1000 keys, 64 clients, 2% unknown", genConfig{ops: 100_000, clients: 64, keys: 1000, maxDuration: 1000, maxPause: 1000, unknown: 0.02, appends: true}, noBug},
+		{"100k operations, 1000 keys, 64 clients, 2% unknown", generatorConfig{ops: 100_000, clients: 64, keys: 1000, maxDuration: 1000, maxPause: 1000, unknownRate: 0.02, withAppends: true}, noBug},
 		{"1M operations, 1 key, 50 clients, 5% unknown", millionOpsConfig(50, 0.05), noBug},
 		{"1M operations, 1 key, 50 clients, all known", millionOpsConfig(50, 0), noBug},
 		{"1M operations, 1 key, 50 clients, 10% unknown", millionOpsConfig(50, 0.1), noBug},
 		{"1M operations, 1 key, 5 clients, 5% unknown", millionOpsConfig(5, 0.05), noBug},
 		{"1M operations, 1 key, 500 clients, 5% unknown", millionOpsConfig(500, 0.05), noBug},
 		{"1M operations, 1 key, 50 clients, 5% unknown, a stale read", millionOpsConfig(50, 0.05), staleRead},
-		{"1M operations, 1000 keys, 50 clients, 5% unknown", genConfig{ops: 1_000_000, clients: 50, keys: 1000, maxDuration: 1000, maxPause: 1000, unknown: 0.05}, noBug},
-		{"100k operations, 1 key, 3 at once, 2% unknown", genConfig{ops: 100_000, clients: 6, keys: 1, maxDuration: 1000, maxPause: 1000, unknown: 0.02}, noBug},
+		{"1M operations, 1000 keys, 50 clients, 5% unknown", generatorConfig{ops: 1_000_000, clients: 50, keys: 1000, maxDuration: 1000, maxPause: 1000, unknownRate: 0.05}, noBug},
+		{"100k operations, 1 key, 3 at once, 2% unknown", generatorConfig{ops: 100_000, clients: 6, keys: 1, maxDuration: 1000, maxPause: 1000, unknownRate: 0.02}, noBug},
 		{"10M operations, 1 key, 50 clients, 5% unknown", huge, noBug},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			ops := generateRecorded(b, bb.c, bb.bug)
+			ops := generateBenchmarkHistory(b, bb.config, bb.bug)
 			want := map[bool]Verdict{true: OK, false: Illegal}[bb.bug == noBug]
 			base := heapInUse()
-			peak := watchHeap(b)
+			peak := trackPeakHeap(b)
 			var cpu time.Duration
 			named := 0
 			for b.Loop() {
 				runtime.GC() // do not count the collection of the previous iteration's garbage
-				before := cpuTime()
+				before := processCPUTime()
 				res, err := Check(context.Background(), ops, Options{Workers: 1})
 				if err != nil || res.Verdict != want {
 					b.Fatal(res.Verdict, res.Why, res.Conflicts, err)
 				}
-				cpu += cpuTime() - before
+				cpu += processCPUTime() - before
 				if want == Illegal {
 					named = len(res.Conflicts[0].Ops)
 				}
@@ -72,14 +72,14 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// generateRecorded generates a history in which the bug, if any, causes a violation. The operations are sorted by
+// generateBenchmarkHistory generates a history in which the bug, if any, causes a violation. The operations are sorted by
 // return time, as recorders write them.
-func generateRecorded(b *testing.B, c genConfig, bg bug) []history.Op {
-	if free := memAvailable(); free < int64(c.ops)*800 {
+func generateBenchmarkHistory(b *testing.B, c generatorConfig, bg injectedBug) []history.Op {
+	if free := availableMemoryBytes(); free < int64(c.ops)*800 {
 		b.Skipf("%d operations take some %d MB, and %d are free", c.ops, c.ops*800>>20, free>>20)
 	}
 	for seed := range uint64(20) {
-		ops, ok := generate(rand.New(rand.NewPCG(seed, 2)), c, bg)
+		ops, ok := generateHistory(rand.New(rand.NewPCG(seed, 2)), c, bg)
 		if !ok {
 			continue
 		}
@@ -95,8 +95,8 @@ func generateRecorded(b *testing.B, c genConfig, bg bug) []history.Op {
 	return nil
 }
 
-// watchHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in bytes.
-func watchHeap(b *testing.B) (peak func() int64) {
+// trackPeakHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in bytes.
+func trackPeakHeap(b *testing.B) (peak func() int64) {
 	stop, done := make(chan struct{}), make(chan int64)
 	go func() {
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -116,15 +116,15 @@ func watchHeap(b *testing.B) (peak func() int64) {
 	}()
 	var once sync.Once
 	var found int64
-	ask := func() int64 {
+	stopAndGetPeak := func() int64 {
 		once.Do(func() { close(stop); found = <-done })
 		return found
 	}
-	b.Cleanup(func() { ask() })
-	return ask
+	b.Cleanup(func() { stopAndGetPeak() })
+	return stopAndGetPeak
 }
 
-func memAvailable() int64 {
+func availableMemoryBytes() int64 {
 	var i syscall.Sysinfo_t
 	if syscall.Sysinfo(&i) != nil {
 		return 0
@@ -134,7 +134,7 @@ func memAvailable() int64 {
 
 // BenchmarkCheckFiles parses and checks a history of a million operations, in both file formats.
 func BenchmarkCheckFiles(b *testing.B) {
-	ops := generateRecorded(b, millionOpsConfig(50, 0.05), noBug)
+	ops := generateBenchmarkHistory(b, millionOpsConfig(50, 0.05), noBug)
 	var lines, spool bytes.Buffer
 	w, rec := history.NewWriter(&lines), history.NewRecorder(&spool)
 	log := rec.Log()
@@ -151,7 +151,7 @@ func BenchmarkCheckFiles(b *testing.B) {
 	}
 	for name, text := range map[string][]byte{"history.jsonl": lines.Bytes(), "history.bin": spool.Bytes()} {
 		b.Run(name, func(b *testing.B) {
-			before := cpuTime()
+			before := processCPUTime()
 			for b.Loop() {
 				ops, _, err := history.ReadAny(bufio.NewReaderSize(bytes.NewReader(text), 1<<18), int64(len(text)))
 				if err != nil {
@@ -161,7 +161,7 @@ func BenchmarkCheckFiles(b *testing.B) {
 					b.Fatal(res.Verdict, err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-before).Milliseconds())/float64(b.N), "cpu-ms")
+			b.ReportMetric(float64((processCPUTime()-before).Milliseconds())/float64(b.N), "cpu-ms")
 			b.ReportMetric(float64(len(text))/float64(len(ops)), "B/operation")
 			b.ReportMetric(0, "ns/op")
 		})

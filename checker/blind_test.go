@@ -9,17 +9,17 @@ import (
 
 // In histories from other tools, a rejected cas may report only that it did not find the expected value. Check must
 // give the same verdict for such histories as porcupine's search on the unreduced history.
-func TestBlindCASAgreesWithTheSearch(t *testing.T) {
+func TestCheckAgreesWithPorcupineWhenRejectedCASReturnsNoValue(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	rng := rand.New(rand.NewPCG(5, 7))
 	verdicts := map[Verdict]int{}
 	for range 20_000 {
-		ops := blindHistory(rng)
-		res := check(t, ops, Options{})
+		ops := randomHistoryWithRejectedCAS(rng)
+		res := mustCheck(t, ops, Options{})
 		k := splitByKey(ops)[0]
-		want, _ := search(segment{ops: k.ops}, newBudget(t.Context(), Options{}.withDefaults()))
+		want, _ := searchLinearization(segment{ops: k.ops}, newCheckBudget(t.Context(), Options{}.withDefaults()))
 		if res.Verdict != want {
 			t.Fatalf("Check = %s %v, the search says %s: %+v", res.Verdict, res.Conflicts, want, ops)
 		}
@@ -32,7 +32,7 @@ func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 
 // randomHistoryWithRejectedCAS generates a few operations on one key with random results, so that many histories are
 // not linearizable. Its rejected cas operations do not return the value that they found.
-func blindHistory(rng *rand.Rand) []history.Op {
+func randomHistoryWithRejectedCAS(rng *rand.Rand) []history.Op {
 	unique := rng.IntN(2) == 0
 	value := func(i int) *string {
 		if unique {
@@ -40,7 +40,7 @@ func blindHistory(rng *rand.Rand) []history.Op {
 		}
 		return ptr(string(rune('a' + rng.IntN(3))))
 	}
-	any := func() *string {
+	anyValue := func() *string {
 		if n := rng.IntN(6); n > 0 {
 			return ptr(string(rune('a' + n - 1)))
 		}
@@ -55,12 +55,12 @@ func blindHistory(rng *rand.Rand) []history.Op {
 		case 0, 1:
 			o.Kind, o.Value = history.Put, value(i)
 		case 2:
-			o.Kind, o.Result = history.Get, any()
+			o.Kind, o.Result = history.Get, anyValue()
 		case 3:
-			o.Kind, o.Expect, o.Value = history.CAS, any(), value(i)
+			o.Kind, o.Expect, o.Value = history.CAS, anyValue(), value(i)
 			o.Swapped, o.Result = true, o.Expect
 		case 4:
-			o.Kind, o.Expect, o.Value, o.Blind = history.CAS, any(), value(i), true
+			o.Kind, o.Expect, o.Value, o.Blind = history.CAS, anyValue(), value(i), true
 		}
 		if rng.IntN(5) == 0 && o.Kind != history.Get {
 			o.Outcome, o.Blind, o.Swapped, o.Result = history.Unknown, false, false, nil

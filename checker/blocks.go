@@ -40,19 +40,19 @@ import (
 // A blockResult is the block engine's result for one key.
 type blockResult struct {
 	verdict Verdict // Unknown if the block engine cannot decide the key
-	why     string  // the reason for an Unknown or Illegal verdict
+	reason  string  // the reason for an Unknown or Illegal verdict
 	// counterexample holds a few operations that are not linearizable by themselves, if the verdict is Illegal. See
 	// [blockEngine.buildCounterexample].
-	core []op
+	counterexample []op
 	// fullCounterexample is counterexample plus the earlier writes that its values are built on, up to a size limit.
-	fullCore []op
+	fullCounterexample []op
 	// relevantOps holds the operations of the first contradictions and the earlier writes that their values are built
 	// on. It is nil if there are too many, or if the verdict is not Illegal.
-	relevantOps []op
-	omitted     int     // the number of contradictions that relevantOps leaves out
-	dropped     int     // the number of writes with an unknown outcome that were left out
-	bounded     int     // the number of writes with an unknown outcome that took effect
-	order       []int32 // the operation indexes in a valid order, if the verdict is OK and the caller asked for it
+	relevantOps           []op
+	omittedContradictions int     // the number of contradictions that relevantOps leaves out
+	droppedUnknownWrites  int     // the number of writes with an unknown outcome that were left out
+	appliedUnknownWrites  int     // the number of writes with an unknown outcome that took effect
+	linearization         []int32 // the operation indexes in a valid order, if the verdict is OK and the caller asked for it
 }
 
 // A versionNode is one version (state) of a key in the block engine. Version 0 is the initial absent value.
@@ -61,8 +61,8 @@ type versionNode struct {
 	// pred and succ are the previous and the next version in the chain. pred is valid only if hasPred is set. succ is 0
 	// if there is no successor, since version 0 never follows another version.
 	pred, succ  int32
-	linked      bool // set once pred is known; the writer is then a cas or an append
-	effective   bool // set if the version certainly existed
+	hasPred     bool // set once pred is known; the writer is then a cas or an append
+	existed     bool // set if the version certainly existed
 	visited     bool
 	firstReader int32 // the index of the reader with the earliest return, or -1 if there is no reader
 	lastReader  int32 // the index of the reader with the latest call, or -1 if there is no reader
@@ -72,42 +72,42 @@ type versionNode struct {
 // histories with millions of operations.
 type packedOp struct {
 	call, ret       int64
-	wrote           int32 // the version that the operation wrote; valid if mayWrite is set
-	found           int32 // the version that the operation found; valid if observesState is set
-	writes          bool
-	observes        bool
+	writtenVersion  int32 // the version that the operation wrote; valid if mayWrite is set
+	foundVersion    int32 // the version that the operation found; valid if observesState is set
+	mayWrite        bool
+	observesState   bool
 	swapped         bool
 	inconsistentCAS bool // set for a cas that swapped on a mismatch, or did not swap on a match
-	appends         bool
-	unknown         bool // set if the outcome is unknown
+	isAppend        bool
+	outcomeUnknown  bool // set if the outcome is unknown
 }
 
 // version returns the version that the operation wrote or, if it does not write, the version that it read.
 func (f *packedOp) version() int32 {
-	if f.writes {
-		return f.wrote
+	if f.mayWrite {
+		return f.writtenVersion
 	}
-	return f.found
+	return f.foundVersion
 }
 
 // A blockEngine holds the state of the block algorithm for one key. Operations are identified by their index in ops,
 // and versions by their index in versions.
 type blockEngine struct {
-	ops            []op
-	packed         []packedOp
-	table          *versionTable // maps each written value or appended element to its version
-	versions       []versionNode
-	values         *valueIndex      // parses observed values; nil unless the key has appends
-	elemFirstBytes [256]bool        // marks the first byte of each appended element
-	versionByValue map[string]int32 // caches the version of each observed value, if the key has appends
-	worklist       []int32          // the versions that existed, and whose predecessors are still to be examined
-	collisionOps   []int32          // the operations that prove the ordering contradictions (collisions) found so far
-	collisions     int
-	collidedBlocks map[int32]bool // the blocks that are already part of a reported pair, keyed by their minReturnOp
-	parsingOp      int32          // the operation whose value is being parsed
+	ops               []op
+	packedOps         []packedOp
+	table             *versionTable // maps each written value or appended element to its version
+	versions          []versionNode
+	values            *valueIndex      // parses observed values; nil unless the key has appends
+	elementFirstBytes [256]bool        // marks the first byte of each appended element
+	versionByValue    map[string]int32 // caches the version of each observed value, if the key has appends
+	worklist          []int32          // the versions that existed, and whose predecessors are still to be examined
+	collisionOps      []int32          // the operations that prove the ordering contradictions (collisions) found so far
+	numCollisions     int
+	collidedBlocks    map[int32]bool // the blocks that are already part of a reported pair, keyed by their minReturnOp
+	parsingOp         int32          // the operation whose value is being parsed
 	// predRevealedBy holds, for each version, the operation whose result showed the version's predecessor. It is nil
 	// unless the key has appends.
-	linkedBy []int32
+	predRevealedBy []int32
 	// anySuccessor holds, for each version, some version that is derived from it. opsProvingVersion builds it on
 	// demand.
 	anySuccessor []int32
@@ -115,45 +115,45 @@ type blockEngine struct {
 
 	// If collectAll is set, the engine collects contradictions in the fields below instead of building a counterexample
 	// for the first one.
-	collectAll bool
-	cores      []map[int32]bool // for each contradiction, the set of operations involved
+	collectAll     bool
+	contradictions []map[int32]bool // for each contradiction, the set of operations involved
 	// misplacedElementOps holds a set of operations for each appended element that was found in two positions. Unlike
 	// in contradictions, the value that each operation found is always relevant.
-	elementClashes []map[int32]bool
+	misplacedElementOps []map[int32]bool
 	// otherPositionReader maps a value that contains a misplaced element to the operation that found the element in
 	// another position.
-	clashingOp map[string]int32
+	otherPositionReader map[string]int32
 }
 
 // registerVersions assigns a version to every write and looks up the version of every value that was read. It returns a
 // reason if the engine cannot decide the key, and "" otherwise.
-func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why string) {
-	if blind {
+func (e *blockEngine) registerVersions(writes int, appends, hasCASWithoutResult bool) (why string) {
+	if hasCASWithoutResult {
 		return "a refused swap did not say what it found"
 	}
 	n := writes + 1
-	e.packed = make([]packedOp, len(e.ops))
+	e.packedOps = make([]packedOp, len(e.ops))
 	e.table = newVersionTable(n)
 	e.versions = make([]versionNode, 1, n)
-	e.versions[0] = versionNode{writer: -1, effective: true, firstReader: -1, lastReader: -1}
+	e.versions[0] = versionNode{writer: -1, existed: true, firstReader: -1, lastReader: -1}
 	var deferred []deferredLookup
-	for from := 0; from < len(e.ops); from += lookupBatch {
-		batch := e.ops[from:min(from+lookupBatch, len(e.ops))]
-		var wrote, found [lookupBatch]uint64
-		var texts [2 * lookupBatch]*string
+	for from := 0; from < len(e.ops); from += lookupBatchSize {
+		batch := e.ops[from:min(from+lookupBatchSize, len(e.ops))]
+		var wrote, found [lookupBatchSize]uint64
+		var texts [2 * lookupBatchSize]*string
 		for i := range batch {
 			texts[2*i], texts[2*i+1] = batch[i].Value, batch[i].Result
 		}
 		e.table.prefetchValues(texts[:2*len(batch)])
 		for i := range batch {
 			o := &batch[i]
-			f := &e.packed[from+i]
+			f := &e.packedOps[from+i]
 			*f = packedOp{
-				call: o.Call, ret: o.ret, writes: o.writes(), observes: o.observes(), swapped: o.Swapped,
-				appends: o.Kind == history.Append, unknown: !o.completed(),
+				call: o.Call, ret: o.ret, mayWrite: o.mayWrite(), observesState: o.observesState(), swapped: o.Swapped,
+				isAppend: o.Kind == history.Append, outcomeUnknown: !o.completed(),
 			}
 			switch {
-			case !f.writes:
+			case !f.mayWrite:
 			case o.Value == nil:
 				return "a delete left no tombstone"
 			case *o.Value == "":
@@ -161,33 +161,33 @@ func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why str
 			default:
 				wrote[i] = e.table.hash(o.Value)
 			}
-			if f.observes && o.Result != nil && !appends {
+			if f.observesState && o.Result != nil && !appends {
 				found[i] = e.table.hash(o.Result)
 			}
-			f.inconsistentCAS = o.Kind == history.CAS && f.observes && equal(o.Expect, o.Result) != o.Swapped
+			f.inconsistentCAS = o.Kind == history.CAS && f.observesState && equalValues(o.Expect, o.Result) != o.Swapped
 		}
 		e.table.prefetchSlots(wrote[:len(batch)])
 		e.table.prefetchSlots(found[:len(batch)])
 		for i := range batch {
 			o := &batch[i]
-			f := &e.packed[from+i]
-			if f.writes {
-				f.wrote = e.table.add(o.Value, wrote[i])
-				if f.wrote == 0 {
+			f := &e.packedOps[from+i]
+			if f.mayWrite {
+				f.writtenVersion = e.table.add(o.Value, wrote[i])
+				if f.writtenVersion == 0 {
 					return "a value is written twice"
 				}
 				// An acknowledged put or delete certainly created its version, even if no read observed that version.
 				resets := o.Kind == history.Put || o.Kind == history.Delete
 				e.versions = append(e.versions, versionNode{
-					writer: int32(from + i), effective: resets && o.completed(),
+					writer: int32(from + i), existed: resets && o.completed(),
 					firstReader: -1, lastReader: -1,
 				})
 			}
-			if f.observes && o.Result != nil {
+			if f.observesState && o.Result != nil {
 				if !appends {
-					f.found, _ = e.table.find(o.Result, found[i])
+					f.foundVersion, _ = e.table.find(o.Result, found[i])
 				}
-				if f.found == 0 {
+				if f.foundVersion == 0 {
 					deferred = append(deferred, deferredLookup{int32(from + i), found[i]})
 				}
 			}
@@ -195,27 +195,27 @@ func (e *blockEngine) registerVersions(writes int, appends, blind bool) (why str
 	}
 	if appends {
 		e.values = newEngineValueIndex(e)
-		e.linkedBy = make([]int32, len(e.versions))
-		e.clashingOp = map[string]int32{}
+		e.predRevealedBy = make([]int32, len(e.versions))
+		e.otherPositionReader = map[string]int32{}
 		e.versionByValue = map[string]int32{}
 	}
-	for batch := range slices.Chunk(deferred, lookupBatch) {
-		var hashes [lookupBatch]uint64
+	for batch := range slices.Chunk(deferred, lookupBatchSize) {
+		var hashes [lookupBatchSize]uint64
 		for i, l := range batch {
 			hashes[i] = l.hash
 		}
 		e.table.prefetchSlots(hashes[:len(batch)])
 		for _, l := range batch {
-			f := &e.packed[l.op]
+			f := &e.packedOps[l.op]
 			o := &e.ops[l.op]
 			switch {
 			case appends:
 				e.parsingOp = l.op
-				f.found = e.versionOf(o.Result)
+				f.foundVersion = e.versionOf(o.Result)
 			default:
-				f.found, _ = e.table.find(o.Result, l.hash)
-				if f.found == 0 {
-					f.found = unwrittenValue
+				f.foundVersion, _ = e.table.find(o.Result, l.hash)
+				if f.foundVersion == 0 {
+					f.foundVersion = unwrittenValue
 				}
 			}
 		}
@@ -243,7 +243,7 @@ func (e *blockEngine) versionOf(v *string) int32 {
 	if v == nil {
 		return 0
 	}
-	if e.values == nil || !e.mayHoldElement(*v) {
+	if e.values == nil || !e.mayContainAppendedElement(*v) {
 		if id := e.table.version(v); id != 0 {
 			return id
 		}
@@ -257,9 +257,9 @@ func (e *blockEngine) versionOf(v *string) int32 {
 	return id
 }
 
-func (e *blockEngine) mayHoldElement(v string) bool {
+func (e *blockEngine) mayContainAppendedElement(v string) bool {
 	for i := range len(v) {
-		if e.elemFirstBytes[v[i]] {
+		if e.elementFirstBytes[v[i]] {
 			return true
 		}
 	}
@@ -284,13 +284,13 @@ func (e *blockEngine) parseVersion(v string) int32 {
 			continue
 		}
 		x := &e.versions[id]
-		if !x.linked {
-			x.linked = true
+		if !x.hasPred {
+			x.hasPred = true
 			x.pred = at
-			e.linkedBy[id] = e.parsingOp
+			e.predRevealedBy[id] = e.parsingOp
 		} else if x.pred != at {
 			if e.collectAll {
-				e.clashingOp[v] = e.linkedBy[id]
+				e.otherPositionReader[v] = e.predRevealedBy[id]
 			}
 			return misplacedElement
 		}
@@ -306,8 +306,8 @@ func decideByBlocks(k *keyHistory, order bool) blockResult {
 }
 
 func (e *blockEngine) decide(k *keyHistory, order bool) blockResult {
-	if why := e.registerVersions(k.numWrites, k.hasAppends, k.hasBlindCAS); why != "" {
-		return blockResult{verdict: Unknown, why: why}
+	if why := e.registerVersions(k.numWrites, k.hasAppends, k.hasCASWithoutResult); why != "" {
+		return blockResult{verdict: Unknown, reason: why}
 	}
 	e.applyObservations()
 	if e.failure != nil {
@@ -318,7 +318,7 @@ func (e *blockEngine) decide(k *keyHistory, order bool) blockResult {
 		return *e.failure
 	}
 	blocks := e.buildBlocks()
-	if e.failure != nil && e.collisions == 0 {
+	if e.failure != nil && e.numCollisions == 0 {
 		return *e.failure
 	}
 	e.findCollisions(blocks)
@@ -327,16 +327,16 @@ func (e *blockEngine) decide(k *keyHistory, order bool) blockResult {
 	}
 	r := blockResult{verdict: OK}
 	for i := range e.versions {
-		if v := &e.versions[i]; v.writer >= 0 && e.packed[v.writer].unknown {
-			if v.effective {
-				r.bounded++
+		if v := &e.versions[i]; v.writer >= 0 && e.packedOps[v.writer].outcomeUnknown {
+			if v.existed {
+				r.appliedUnknownWrites++
 			} else {
-				r.dropped++
+				r.droppedUnknownWrites++
 			}
 		}
 	}
 	if order {
-		r.order = e.linearization(blocks)
+		r.linearization = e.buildLinearization(blocks)
 	}
 	return r
 }
@@ -345,14 +345,14 @@ func (e *blockEngine) decide(k *keyHistory, order bool) blockResult {
 // contradiction is kept, unless collectAll is set.
 func (e *blockEngine) recordContradiction(why string, indexes ...int32) {
 	if e.collectAll {
-		e.cores = append(e.cores, e.closure(indexes, 0))
-		e.failure = &blockResult{verdict: Illegal, why: why}
+		e.contradictions = append(e.contradictions, e.withSupportingOps(indexes, 0))
+		e.failure = &blockResult{verdict: Illegal, reason: why}
 		return
 	}
 	if e.failure == nil {
 		e.failure = &blockResult{
-			verdict: Illegal, why: why, core: e.buildCore(indexes, 0),
-			fullCore: e.buildCore(indexes, maxCounterexampleOps),
+			verdict: Illegal, reason: why, counterexample: e.buildCounterexample(indexes, 0),
+			fullCounterexample: e.buildCounterexample(indexes, maxCounterexampleOps),
 		}
 		e.failure.relevantOps = e.withAncestors(indexes)
 	}
@@ -360,18 +360,18 @@ func (e *blockEngine) recordContradiction(why string, indexes ...int32) {
 
 // giveUp sets the verdict to Unknown. It overrides any contradiction found so far.
 func (e *blockEngine) giveUp(why string) {
-	e.failure = &blockResult{verdict: Unknown, why: why}
+	e.failure = &blockResult{verdict: Unknown, reason: why}
 }
 
 // applyObservations processes the values that completed operations found. It marks their versions as having existed,
 // links each successful cas to its predecessor, and records each version's first and last reader.
 func (e *blockEngine) applyObservations() {
-	for i := range e.packed {
-		f := &e.packed[i]
-		if !f.observes {
+	for i := range e.packedOps {
+		f := &e.packedOps[i]
+		if !f.observesState {
 			continue
 		}
-		v := f.found
+		v := f.foundVersion
 		switch {
 		case v == ambiguousValue:
 			e.giveUp("a value can be taken apart in two ways")
@@ -379,45 +379,45 @@ func (e *blockEngine) applyObservations() {
 		case v < 0 && e.failure == nil:
 			// Keep scanning after this violation: an ambiguous value later on turns the verdict into Unknown.
 			if e.collectAll {
-				e.failure = &blockResult{verdict: Illegal, why: "found an element in two places"}
-				e.elementClashes = append(e.elementClashes,
-					map[int32]bool{int32(i): true, e.clashingOp[*e.ops[i].Result]: true})
+				e.failure = &blockResult{verdict: Illegal, reason: "found an element in two places"}
+				e.misplacedElementOps = append(e.misplacedElementOps,
+					map[int32]bool{int32(i): true, e.otherPositionReader[*e.ops[i].Result]: true})
 				continue
 			}
-			core := e.unwrittenValueCore(int32(i))
+			core := e.unwrittenValueCounterexample(int32(i))
 			e.failure = &blockResult{
-				verdict: Illegal, why: "found a value that no operation wrote", core: core,
-				fullCore: core, relevantOps: core,
+				verdict: Illegal, reason: "found a value that no operation wrote", counterexample: core,
+				fullCounterexample: core, relevantOps: core,
 			}
 			continue
 		case v < 0 || e.failure != nil:
 			continue
 		}
-		e.markEffective(v)
+		e.markExisted(v)
 		if f.inconsistentCAS {
 			e.recordContradiction("a swap contradicts itself", int32(i))
 			continue
 		}
 		if f.swapped {
-			e.versions[f.wrote].linked = true
-			e.versions[f.wrote].pred = v
-			e.markEffective(f.wrote)
+			e.versions[f.writtenVersion].hasPred = true
+			e.versions[f.writtenVersion].pred = v
+			e.markExisted(f.writtenVersion)
 			continue
 		}
 		x := &e.versions[v]
-		if x.firstReader < 0 || f.ret < e.packed[x.firstReader].ret {
+		if x.firstReader < 0 || f.ret < e.packedOps[x.firstReader].ret {
 			x.firstReader = int32(i)
 		}
-		if x.lastReader < 0 || f.call > e.packed[x.lastReader].call {
+		if x.lastReader < 0 || f.call > e.packedOps[x.lastReader].call {
 			x.lastReader = int32(i)
 		}
 	}
 }
 
 // markExisted records that version v existed, and queues it so that linkVersions examines its predecessor.
-func (e *blockEngine) markEffective(v int32) {
-	if x := &e.versions[v]; !x.effective {
-		x.effective = true
+func (e *blockEngine) markExisted(v int32) {
+	if x := &e.versions[v]; !x.existed {
+		x.existed = true
 		e.worklist = append(e.worklist, v)
 	}
 }
@@ -431,7 +431,7 @@ func (e *blockEngine) linkVersions() {
 		e.worklist = e.worklist[:len(e.worklist)-1]
 		x := &e.versions[v]
 		o := &e.ops[x.writer]
-		if o.Kind == history.CAS && !x.linked {
+		if o.Kind == history.CAS && !x.hasPred {
 			e.parsingOp = x.writer
 			p := e.versionOf(o.Expect)
 			switch {
@@ -439,30 +439,30 @@ func (e *blockEngine) linkVersions() {
 				e.giveUp("a value can be taken apart in two ways")
 				return
 			case p == misplacedElement && e.collectAll:
-				e.elementClashes = append(e.elementClashes,
-					e.closure(append(e.witnesses(v), e.clashingOp[*o.Expect]), 0))
-				e.failure = &blockResult{verdict: Illegal, why: "expected an element in two places"}
+				e.misplacedElementOps = append(e.misplacedElementOps,
+					e.withSupportingOps(append(e.opsProvingVersion(v), e.otherPositionReader[*o.Expect]), 0))
+				e.failure = &blockResult{verdict: Illegal, reason: "expected an element in two places"}
 				return
 			case p < 0: // the cas expected an impossible value, yet its new value was observed
-				e.recordContradiction("found what a swap cannot have written", e.witnesses(v)...)
+				e.recordContradiction("found what a swap cannot have written", e.opsProvingVersion(v)...)
 				return
 			}
-			x.linked = true
+			x.hasPred = true
 			x.pred = p
 		}
-		if x.linked {
-			e.markEffective(x.pred)
+		if x.hasPred {
+			e.markExisted(x.pred)
 		}
 	}
 	e.anySuccessor = nil // invalidate the cache, since more versions are linked by this point
 	for v := 1; v < len(e.versions); v++ {
 		x := &e.versions[v]
-		if !x.effective || !x.linked {
+		if !x.existed || !x.hasPred {
 			continue
 		}
 		p := &e.versions[x.pred]
 		if p.succ != 0 {
-			indexes := append(e.witnesses(p.succ), e.witnesses(int32(v))...)
+			indexes := append(e.opsProvingVersion(p.succ), e.opsProvingVersion(int32(v))...)
 			if p.writer >= 0 {
 				indexes = append(indexes, p.writer)
 			}
@@ -478,7 +478,7 @@ func (e *blockEngine) linkVersions() {
 
 // opsProvingVersion returns the operations that prove that version v existed: its writer, plus a reader of v or the
 // writer of a version derived from v. [blockEngine.withSupportingOps] adds the proof that the latter write took effect.
-func (e *blockEngine) witnesses(v int32) []int32 {
+func (e *blockEngine) opsProvingVersion(v int32) []int32 {
 	x := &e.versions[v]
 	out := []int32{}
 	if x.writer >= 0 {
@@ -493,7 +493,7 @@ func (e *blockEngine) witnesses(v int32) []int32 {
 	if e.anySuccessor == nil {
 		e.anySuccessor = make([]int32, len(e.versions))
 		for u := range e.versions {
-			if y := &e.versions[u]; y.effective && y.linked {
+			if y := &e.versions[u]; y.existed && y.hasPred {
 				e.anySuccessor[y.pred] = int32(u)
 			}
 		}
@@ -521,7 +521,7 @@ type blockSpan struct {
 func (e *blockEngine) buildBlocks() []blockSpan {
 	n := 0
 	for root := range e.versions {
-		if x := &e.versions[root]; !x.linked || !x.effective {
+		if x := &e.versions[root]; !x.hasPred || !x.existed {
 			n++
 		}
 	}
@@ -530,14 +530,14 @@ chains:
 	for root := range e.versions {
 		x := &e.versions[root]
 		switch {
-		case !x.effective:
+		case !x.existed:
 			// An acknowledged append that was never observed took effect at the end of some chain of versions, just
 			// before a put. It gets a blockSpan of its own.
-			if f := &e.packed[x.writer]; f.appends && !f.unknown {
+			if f := &e.packedOps[x.writer]; f.isAppend && !f.outcomeUnknown {
 				out = append(out, blockSpan{-1, f.ret, f.call, x.writer, x.writer})
 			}
 			continue
-		case x.linked:
+		case x.hasPred:
 			continue
 		}
 		b := blockSpan{root: int32(root), minReturn: math.MaxInt64, maxCall: minTime, minReturnOp: -1, maxCallOp: -1}
@@ -548,7 +548,7 @@ chains:
 			x := &e.versions[v]
 			x.visited = true
 			if x.writer >= 0 {
-				f := &e.packed[x.writer]
+				f := &e.packedOps[x.writer]
 				if f.ret < b.maxCall {
 					e.recordChainViolation(v, x.writer, b.maxCallOp)
 					continue chains
@@ -556,12 +556,12 @@ chains:
 				b.extend(f, f, x.writer, x.writer)
 			}
 			if x.firstReader >= 0 {
-				first := &e.packed[x.firstReader]
+				first := &e.packedOps[x.firstReader]
 				if first.ret < b.maxCall {
 					e.recordChainViolation(v, x.firstReader, b.maxCallOp)
 					continue chains
 				}
-				b.extend(first, &e.packed[x.lastReader], x.firstReader, x.lastReader)
+				b.extend(first, &e.packedOps[x.lastReader], x.firstReader, x.lastReader)
 			}
 			if x.succ == 0 {
 				break
@@ -573,8 +573,8 @@ chains:
 		}
 	}
 	for v := range e.versions {
-		if x := &e.versions[v]; x.effective && !x.visited {
-			e.recordContradiction("writes are made of each other", e.cycleWitnesses(int32(v))...)
+		if x := &e.versions[v]; x.existed && !x.visited {
+			e.recordContradiction("writes are made of each other", e.opsProvingCycle(int32(v))...)
 			return nil
 		}
 	}
@@ -588,8 +588,8 @@ func (e *blockEngine) recordChainViolation(v, i, earlier int32) {
 	for u := v; u != 0; u = e.versions[u].succ { // mark the rest of the chain, so that it is not reported as a cycle
 		e.versions[u].visited = true
 	}
-	e.collisions++
-	if e.collisions <= maxCollisions {
+	e.numCollisions++
+	if e.numCollisions <= maxCollisions {
 		indexes := append(e.writersFromOp(earlier, v), i, earlier)
 		e.collisionOps = append(e.collisionOps, indexes...)
 		e.recordContradiction("one returned before what it was made of, or found, was called", indexes...)
@@ -610,7 +610,7 @@ func (b *blockSpan) extend(first, last *packedOp, firstOp, lastOp int32) {
 
 // writersFromOp returns the writers of the versions from the version of operation from up to version v.
 func (e *blockEngine) writersFromOp(from, v int32) []int32 {
-	return e.writersBetween(e.packed[from].version(), v)
+	return e.writersBetween(e.packedOps[from].version(), v)
 }
 
 // writersBetween returns the writers of version v and of its predecessors, back to version start or to the beginning of
@@ -620,7 +620,7 @@ func (e *blockEngine) writersBetween(start, v int32) (out []int32) {
 		if w := e.versions[v].writer; w >= 0 {
 			out = append(out, w)
 		}
-		if v == start || !e.versions[v].linked {
+		if v == start || !e.versions[v].hasPred {
 			return out
 		}
 		v = e.versions[v].pred
@@ -629,11 +629,11 @@ func (e *blockEngine) writersBetween(start, v int32) (out []int32) {
 
 // opsProvingCycle returns the operations that prove that version v and its predecessors existed. These versions form a
 // cycle.
-func (e *blockEngine) cycleWitnesses(v int32) (out []int32) {
+func (e *blockEngine) opsProvingCycle(v int32) (out []int32) {
 	for seen := map[int32]bool{}; !seen[v]; v = e.versions[v].pred {
 		seen[v] = true
-		out = append(out, e.witnesses(v)...)
-		if !e.versions[v].linked {
+		out = append(out, e.opsProvingVersion(v)...)
+		if !e.versions[v].hasPred {
 			break
 		}
 	}
@@ -653,7 +653,7 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 		return cmp.Or(cmp.Compare(a.minReturn, b.minReturn), cmp.Compare(a.maxCall, b.maxCall))
 	})
 	e.collidedBlocks = map[int32]bool{}
-	defer e.finishCollisions()
+	defer e.attachCollisionOps()
 	longest := 0 // the index of the forward block with the latest call so far
 	for i := 1; i < len(forward); i++ {
 		a, b := forward[longest], forward[i]
@@ -691,13 +691,13 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 // maxCollisions limits how many ordering contradictions of a key are examined to find the clearest one to report.
 const maxCollisions = 32
 
-// linearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and maxCall.
+// buildLinearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and maxCall.
 // Within a block, the versions follow the chain. Each version's write comes first, followed by its reads in call order.
-func (e *blockEngine) linearization(blocks []blockSpan) []int32 {
+func (e *blockEngine) buildLinearization(blocks []blockSpan) []int32 {
 	readers := make([][]int32, len(e.versions))
-	for i := range e.packed {
-		if f := &e.packed[i]; f.observes && !f.writes {
-			readers[f.found] = append(readers[f.found], int32(i))
+	for i := range e.packedOps {
+		if f := &e.packedOps[i]; f.observesState && !f.mayWrite {
+			readers[f.foundVersion] = append(readers[f.foundVersion], int32(i))
 		}
 	}
 	slices.SortStableFunc(blocks, func(a, b blockSpan) int {
@@ -720,7 +720,7 @@ func (e *blockEngine) linearization(blocks []blockSpan) []int32 {
 				out = append(out, x.writer)
 			}
 			rs := readers[v]
-			slices.SortStableFunc(rs, func(a, b int32) int { return cmp.Compare(e.packed[a].call, e.packed[b].call) })
+			slices.SortStableFunc(rs, func(a, b int32) int { return cmp.Compare(e.packedOps[a].call, e.packedOps[b].call) })
 			out = append(out, rs...)
 			if x.succ == 0 {
 				break

@@ -8,13 +8,13 @@ import (
 )
 
 // attachCollisionOps adds the operations of the recorded ordering contradictions (collisions) to the engine's result.
-func (e *blockEngine) finishCollisions() {
-	if e.collisions == 0 {
+func (e *blockEngine) attachCollisionOps() {
+	if e.numCollisions == 0 {
 		return
 	}
 	if relevant := e.withAncestors(e.collisionOps); relevant != nil {
 		e.failure.relevantOps = relevant
-		e.failure.omitted = max(e.collisions-maxCollisions, 0)
+		e.failure.omittedContradictions = max(e.numCollisions-maxCollisions, 0)
 	}
 }
 
@@ -28,8 +28,8 @@ func (e *blockEngine) recordCollision(a, b blockSpan) {
 	if known {
 		return
 	}
-	e.collisions++
-	if e.collisions > maxCollisions {
+	e.numCollisions++
+	if e.numCollisions > maxCollisions {
 		return
 	}
 	var indexes []int32
@@ -45,10 +45,10 @@ func (e *blockEngine) recordCollision(a, b blockSpan) {
 		first, last := e.orderByVersion(x.root, ends)
 		indexes = append(indexes, ends...)
 		if x.root == 0 { // version 0 exists before any operation, so include the chain from its start
-			indexes = append(indexes, e.writersBetween(0, e.packed[last].version())...)
+			indexes = append(indexes, e.writersBetween(0, e.packedOps[last].version())...)
 			continue
 		}
-		indexes = append(indexes, e.writersFromOp(first, e.packed[last].version())...)
+		indexes = append(indexes, e.writersFromOp(first, e.packedOps[last].version())...)
 	}
 	e.collisionOps = append(e.collisionOps, indexes...)
 	e.recordContradiction("two versions would each have to precede the other", indexes...)
@@ -60,7 +60,7 @@ func (e *blockEngine) orderByVersion(root int32, indexes []int32) (first, last i
 	if len(indexes) == 1 {
 		return indexes[0], indexes[0]
 	}
-	a, b := e.packed[indexes[0]].version(), e.packed[indexes[1]].version()
+	a, b := e.packedOps[indexes[0]].version(), e.packedOps[indexes[1]].version()
 	for v := root; ; v = e.versions[v].succ {
 		switch {
 		case v == a:
@@ -75,7 +75,7 @@ func (e *blockEngine) orderByVersion(root int32, indexes []int32) (first, last i
 
 // unwrittenValueCounterexample returns operation i, which found a value that no operation wrote, and the writes that
 // could be parts of that value.
-func (e *blockEngine) unwrittenValueCore(i int32) []op {
+func (e *blockEngine) unwrittenValueCounterexample(i int32) []op {
 	if e.values == nil {
 		return e.opsAt([]int32{i})
 	}
@@ -93,7 +93,7 @@ func (e *blockEngine) writersOfFoundValue(i int32) (indexes []int32, other int32
 	indexes = []int32{i}
 	other = -1
 	found := e.ops[i].Result
-	if !e.ops[i].observes() {
+	if !e.ops[i].observesState() {
 		found = e.ops[i].Expect
 	}
 	p := e.values.parse(found)
@@ -105,8 +105,8 @@ func (e *blockEngine) writersOfFoundValue(i int32) (indexes []int32, other int32
 		}
 		x := &e.versions[id]
 		indexes = append(indexes, x.writer)
-		if other < 0 && (n > 0 || !p.hasBase) && x.linked && x.pred != at && e.linkedBy[id] != i {
-			other = e.linkedBy[id]
+		if other < 0 && (n > 0 || !p.hasBase) && x.hasPred && x.pred != at && e.predRevealedBy[id] != i {
+			other = e.predRevealedBy[id]
 		}
 		at = id
 	}
@@ -129,27 +129,27 @@ const (
 
 // lacksPredecessor reports whether operation i is a cas or an append that was applied to a version whose writer is not
 // in contradiction. The contradiction then does not depend on which version i was applied to.
-func (e *blockEngine) lacksPredecessor(i int32, core map[int32]bool) bool {
-	if !e.packed[i].writes {
+func (e *blockEngine) lacksPredecessor(i int32, contradiction map[int32]bool) bool {
+	if !e.packedOps[i].mayWrite {
 		return false
 	}
-	x := &e.versions[e.packed[i].wrote]
-	return x.linked && x.pred != 0 && !core[e.versions[x.pred].writer]
+	x := &e.versions[e.packedOps[i].writtenVersion]
+	return x.hasPred && x.pred != 0 && !contradiction[e.versions[x.pred].writer]
 }
 
 // buildCounterexample extends the given operations to a history that is not linearizable by itself. It adds the writers
 // of predecessor versions until it has maxOps operations. A cas or an append whose predecessor is left out is replaced
 // by a put of the resulting value, which is a weaker constraint.
-func (e *blockEngine) buildCore(indexes []int32, maxOps int) []op {
-	in := e.closure(indexes, maxOps)
+func (e *blockEngine) buildCounterexample(indexes []int32, maxOps int) []op {
+	in := e.withSupportingOps(indexes, maxOps)
 	var out []op
 	for i := range in {
 		o := e.ops[i]
-		if o.writes() {
-			if x := &e.versions[e.packed[i].wrote]; x.linked && x.pred != 0 && !in[e.versions[x.pred].writer] {
+		if o.mayWrite() {
+			if x := &e.versions[e.packedOps[i].writtenVersion]; x.hasPred && x.pred != 0 && !in[e.versions[x.pred].writer] {
 				put := *o.Op
 				put.Kind = history.Put
-				put.Value = e.fullValue(e.packed[i].wrote)
+				put.Value = e.fullValue(e.packedOps[i].writtenVersion)
 				put.Expect = nil
 				put.Result = nil
 				put.Swapped = false
@@ -164,7 +164,7 @@ func (e *blockEngine) buildCore(indexes []int32, maxOps int) []op {
 // withAncestors returns the given operations and all writes that their versions derive from. It returns nil if the
 // result reaches maxRelevantOps.
 func (e *blockEngine) withAncestors(indexes []int32) (out []op) {
-	in := e.closure(indexes, maxRelevantOps)
+	in := e.withSupportingOps(indexes, maxRelevantOps)
 	if len(in) >= maxRelevantOps {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (e *blockEngine) withAncestors(indexes []int32) (out []op) {
 // withSupportingOps returns the given operations, the writers of the versions that they read, and the operations that
 // prove that appends and writes with an unknown outcome took effect. While the set is smaller than maxOps, it also adds
 // the writers of predecessor versions.
-func (e *blockEngine) closure(indexes []int32, maxOps int) map[int32]bool {
+func (e *blockEngine) withSupportingOps(indexes []int32, maxOps int) map[int32]bool {
 	in := map[int32]bool{}
 	for len(indexes) > 0 {
 		i := indexes[0]
@@ -186,19 +186,19 @@ func (e *blockEngine) closure(indexes []int32, maxOps int) map[int32]bool {
 			continue
 		}
 		in[i] = true
-		v := e.packed[i].version()
+		v := e.packedOps[i].version()
 		if v < 0 {
 			continue
 		}
 		if w := e.versions[v].writer; w >= 0 {
 			indexes = append(indexes, w) // without its write, the read would seem to have found an unwritten value
 		}
-		if x := &e.versions[v]; x.linked && x.pred != 0 && len(in) < maxOps {
+		if x := &e.versions[v]; x.hasPred && x.pred != 0 && len(in) < maxOps {
 			indexes = append(indexes, e.versions[x.pred].writer)
 		}
-		if o := &e.ops[i]; o.writes() && (!o.completed() || (o.Kind == history.Append && e.versions[v].linked)) {
+		if o := &e.ops[i]; o.mayWrite() && (!o.completed() || (o.Kind == history.Append && e.versions[v].hasPred)) {
 			// These operations prove that the write took effect, and which version it followed.
-			indexes = append(indexes, e.witnesses(v)...)
+			indexes = append(indexes, e.opsProvingVersion(v)...)
 		}
 	}
 	return in

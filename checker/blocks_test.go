@@ -60,37 +60,37 @@ func verifyLinearization(ops []op, order []int32) string {
 
 // TestUniqueValueVerdictsAgreeWithPorcupine compares decideByBlocks with plain porcupine. It also replays every
 // linearization that decideByBlocks returns, and confirms every counterexample with a search.
-func TestBlocksAgreeWithPorcupine(t *testing.T) {
-	seed := newSeed(t)
-	all := append(slices.Clone(historyFamilies),
+func TestUniqueValueVerdictsAgreeWithPorcupine(t *testing.T) {
+	seed := testSeed(t)
+	all := append(slices.Clone(randomHistoryConfigs),
 		struct {
-			name string
-			c    genConfig
-		}{"many swaps", genConfig{ops: 10, clients: 5, keys: 1, maxDuration: 4, maxPause: 1, unknown: 0.3}},
+			name   string
+			config generatorConfig
+		}{"many swaps", generatorConfig{ops: 10, clients: 5, keys: 1, maxDuration: 4, maxPause: 1, unknownRate: 0.3}},
 		struct {
-			name string
-			c    genConfig
-		}{"crowded, with appends", genConfig{ops: 9, clients: 6, keys: 1, maxDuration: 10, maxPause: 1, unknown: 0.25, appends: true, deletes: true}},
+			name   string
+			config generatorConfig
+		}{"crowded, with appends", generatorConfig{ops: 9, clients: 6, keys: 1, maxDuration: 10, maxPause: 1, unknownRate: 0.25, withAppends: true, withDeletes: true}},
 	)
 	judged := 0
 	for f, fam := range all {
 		t.Run(fam.name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(1000+f)))
-			n, illegal, undecided, small := rounds(t, 3000), 0, 0, 0
-			if fam.c.ops > 100 {
+			n, illegal, undecided, small := scaledRounds(t, 3000), 0, 0, 0
+			if fam.config.ops > 100 {
 				n /= 10
 			}
 			for range n {
 				b := noBug
 				if rng.IntN(5) < 3 {
-					b = bugs[rng.IntN(len(bugs))]
+					b = allBugs[rng.IntN(len(allBugs))]
 				}
-				ops, ok := generate(rng, fam.c, b)
+				ops, ok := generateHistory(rng, fam.config, b)
 				if !ok {
 					continue
 				}
 				if rng.IntN(3) == 0 {
-					scramble(rng, ops)
+					corruptHistory(rng, ops)
 				}
 				for _, k := range splitByKey(ops) {
 					r := decideByBlocks(&k, true)
@@ -101,23 +101,23 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 					judged++
 					want := referenceCheckByTime(opsOfKey(ops, k.key))
 					if (r.verdict == OK) != want {
-						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.why, want,
-							dump(opsOfKey(ops, k.key)))
+						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.reason, want,
+							formatHistory(opsOfKey(ops, k.key)))
 					}
 					if r.verdict == OK {
-						if wrong := verifyLinearization(k.ops, r.order); wrong != "" {
-							t.Fatalf("the order %v is no linearization: %s\n%s", r.order, wrong,
-								dump(opsOfKey(ops, k.key)))
+						if wrong := verifyLinearization(k.ops, r.linearization); wrong != "" {
+							t.Fatalf("the order %v is no linearization: %s\n%s", r.linearization, wrong,
+								formatHistory(opsOfKey(ops, k.key)))
 						}
 						continue
 					}
 					illegal++
-					if v, why := search(segment{ops: r.core},
-						newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
-						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.why, v, why, r.core,
-							dump(opsOfKey(ops, k.key)))
+					if v, why := searchLinearization(segment{ops: r.counterexample},
+						newCheckBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
+						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.reason, v, why, r.counterexample,
+							formatHistory(opsOfKey(ops, k.key)))
 					}
-					if len(r.core) <= 5 {
+					if len(r.counterexample) <= 5 {
 						small++
 					}
 				}
@@ -126,7 +126,7 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 				n, undecided, illegal, small)
 		})
 	}
-	if judged < min(rounds(t, 10_000), 10_000) && !testing.Short() {
+	if judged < min(scaledRounds(t, 10_000), 10_000) && !testing.Short() {
 		t.Errorf("only %d keys were judged by blocks", judged)
 	}
 }
@@ -142,7 +142,7 @@ func opsOfKey(ops []history.Op, key string) (out []history.Op) {
 
 // corruptHistory changes a history in ways that no bug of the simulated register does. It gives a read another
 // operation's value, or moves a call or return time.
-func scramble(rng *rand.Rand, ops []history.Op) {
+func corruptHistory(rng *rand.Rand, ops []history.Op) {
 	i, j := rng.IntN(len(ops)), rng.IntN(len(ops))
 	switch a, b := &ops[i], &ops[j]; rng.IntN(4) {
 	case 0:
@@ -162,7 +162,7 @@ func scramble(rng *rand.Rand, ops []history.Op) {
 	}
 }
 
-func TestBlockEngineReturnsUnknownForUnsupportedKeys(t *testing.T) {
+func TestUniqueValueCheckReturnsUnknownForAmbiguousHistories(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -197,13 +197,13 @@ func TestBlockEngineReturnsUnknownForUnsupportedKeys(t *testing.T) {
 		}, "two ways"},
 	} {
 		if r := decideByBlocks(&splitByKey(tt.ops)[0], false); r.verdict != Unknown ||
-			!strings.Contains(r.why, tt.why) {
-			t.Errorf("%s: %s %q, want it refused with %q", tt.name, r.verdict, r.why, tt.why)
+			!strings.Contains(r.reason, tt.why) {
+			t.Errorf("%s: %s %q, want it refused with %q", tt.name, r.verdict, r.reason, tt.why)
 		}
 	}
 }
 
-func TestBlockEngineCountsDroppedAndBoundedWrites(t *testing.T) {
+func TestUniqueValueCheckCountsObservedAndUnobservedIndeterminateWrites(t *testing.T) {
 	put := func(id int64, v string, outcome history.Outcome, at int64) history.Op {
 		return history.Op{ID: id, Client: int(id), Key: "k", Kind: history.Put, Value: &v, Outcome: outcome, Call: at, Return: at + 1}
 	}
@@ -215,13 +215,13 @@ func TestBlockEngineCountsDroppedAndBoundedWrites(t *testing.T) {
 		put(1, "a", history.Unknown, 0), put(2, "b", history.OK, 10), put(3, "c", history.Unknown, 20),
 		put(4, "d", history.Unknown, 30), get(5, "d", 40),
 	}
-	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != OK || r.dropped != 2 || r.bounded != 1 {
-		t.Errorf("%s, %d dropped, %d bounded; want ok, 2, 1", r.verdict, r.dropped, r.bounded)
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != OK || r.droppedUnknownWrites != 2 || r.appliedUnknownWrites != 1 {
+		t.Errorf("%s, %d dropped, %d bounded; want ok, 2, 1", r.verdict, r.droppedUnknownWrites, r.appliedUnknownWrites)
 	}
 }
 
 // Each stale read counts as one contradiction, no matter how many writes it missed.
-func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
+func TestUniqueValueCheckCountsContradictionsBeyondTheReportLimit(t *testing.T) {
 	const n = maxCollisions + 8
 	var ops []history.Op
 	at := int64(0)
@@ -237,10 +237,10 @@ func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 		add(history.Get, fmt.Sprint("a", i))
 	}
-	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != n-maxCollisions ||
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omittedContradictions != n-maxCollisions ||
 		len(r.relevantOps) != 3*maxCollisions {
 		t.Errorf("%d reads of old values: %s, %d operations told of, and %d contradictions more", n, r.verdict,
-			len(r.relevantOps), r.omitted)
+			len(r.relevantOps), r.omittedContradictions)
 	}
 	ops = nil
 	add(history.Put, "a")
@@ -248,16 +248,16 @@ func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 	}
 	add(history.Get, "a")
-	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != 0 ||
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omittedContradictions != 0 ||
 		len(r.relevantOps) != 3 {
 		t.Errorf("one read of an old value: %s, %d operations told of, and %d contradictions more", r.verdict,
-			len(r.relevantOps), r.omitted)
+			len(r.relevantOps), r.omittedContradictions)
 	}
 }
 
 // A counterexample leaves out the writes that an append was applied to. The append then becomes a put of the whole
 // value, so that the omission adds no other contradiction.
-func TestCoreReplacesAppendWithPutOfWholeValue(t *testing.T) {
+func TestCounterexampleReplacesAppendWithPutOfWholeValue(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("v1"), Outcome: history.OK, Call: 1, Return: 2},
 		{ID: 2, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a2"), Outcome: history.OK, Call: 3, Return: 4},
@@ -265,17 +265,17 @@ func TestCoreReplacesAppendWithPutOfWholeValue(t *testing.T) {
 		{ID: 4, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a3"), Outcome: history.OK, Call: 7, Return: 8},
 	}
 	r := decideByBlocks(&splitByKey(ops)[0], false)
-	if r.verdict != Illegal || len(r.core) != 2 || r.core[0].ID != 3 || r.core[1].Kind != history.Put ||
-		*r.core[1].Value != "v1+a2+a3" {
-		t.Errorf("%s, core %s", r.verdict, dump(ops))
+	if r.verdict != Illegal || len(r.counterexample) != 2 || r.counterexample[0].ID != 3 || r.counterexample[1].Kind != history.Put ||
+		*r.counterexample[1].Value != "v1+a2+a3" {
+		t.Errorf("%s, core %s", r.verdict, formatHistory(ops))
 	}
-	if len(r.fullCore) != 4 || r.fullCore[3].Kind != history.Append {
-		t.Errorf("%d operations of the whole, want all 4, as they were", len(r.fullCore))
+	if len(r.fullCounterexample) != 4 || r.fullCounterexample[3].Kind != history.Append {
+		t.Errorf("%d operations of the whole, want all 4, as they were", len(r.fullCounterexample))
 	}
 }
 
 // On a key with appends, a read of the empty string must not be parsed as a read of the absent key.
-func TestBlockEngineDistinguishesEmptyValueFromAbsentKey(t *testing.T) {
+func TestUniqueValueCheckDistinguishesEmptyValueFromAbsentKey(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a1"), Outcome: history.OK, Call: 5, Return: 9},
 		{ID: 2, Client: 2, Key: "k", Kind: history.Get, Result: ptr(""), Outcome: history.OK, Call: 1, Return: 2},

@@ -78,7 +78,7 @@ type Values interface {
 
 func (o Options) withDefaults() Options {
 	o.Budget = cmp.Or(max(o.Budget, 0), 2*time.Minute)
-	o.Memory = max(o.Memory, 0) // 0 is resolved on first use, see [searchAllowance]
+	o.Memory = max(o.Memory, 0) // 0 is resolved on first use, see [searchMemoryAllowance]
 	o.Workers = cmp.Or(max(o.Workers, 0), runtime.GOMAXPROCS(0))
 	o.Keys = cmp.Or(max(o.Keys, 0), 20)
 	o.Explain = cmp.Or(max(o.Explain, 0), 5*time.Second)
@@ -157,7 +157,7 @@ func (e *InvalidError) Error() string {
 
 // timeNever is later than every timestamp. It is the return time of an operation whose outcome is unknown, because such
 // an operation may take effect at any time after its call.
-const never = math.MaxInt64
+const timeNever = math.MaxInt64
 
 // An op is a recorded operation, together with the return time that the checking algorithms use for it.
 type op struct {
@@ -168,12 +168,12 @@ type op struct {
 func (o *op) completed() bool { return o.Outcome == history.OK }
 
 // observesState reports whether o is a get or a cas that completed and returned the value that it found.
-func (o *op) observes() bool {
+func (o *op) observesState() bool {
 	return o.completed() && (o.Kind == history.Get || (o.Kind == history.CAS && !o.Blind))
 }
 
 // mayWrite reports whether o may change the state.
-func (o *op) writes() bool {
+func (o *op) mayWrite() bool {
 	switch o.Kind {
 	case history.Get:
 		return false
@@ -184,12 +184,12 @@ func (o *op) writes() bool {
 }
 
 // isDeleteToAbsent reports whether o is a delete that leaves the key absent instead of writing a tombstone value.
-func (o *op) isBareDelete() bool { return o.Kind == history.Delete && o.Value == nil }
+func (o *op) isDeleteToAbsent() bool { return o.Kind == history.Delete && o.Value == nil }
 
 // Validate checks the rules that the checking algorithms rely on: operation IDs are unique, a client has one operation
 // in flight at a time, and only a client's last operation may have an unknown outcome.
 func Validate(ops []history.Op) error {
-	r := newValidator(ops)
+	r := newFastValidator(ops)
 	for i := range ops {
 		if !r.acceptAt(i) {
 			return findInvalidOp(ops)
@@ -255,56 +255,56 @@ func unknownSortKey(o *history.Op) int {
 // A fastValidator is the single-pass fast path of [Validate]. It accepts a valid history if each client's operations
 // are in order, as recorders write them, and the IDs are close together. If it rejects a history, the history may still
 // be valid, and [findInvalidOp] decides.
-type validator struct {
+type fastValidator struct {
 	ops           []history.Op
-	seenIDs       map[int64]*[wordsPerPage]uint64 // a bitmap of the operation IDs seen, by page number
-	pageNumber    int64                           // the page number of currentPage
-	currentPage   *[wordsPerPage]uint64           // the page of the previous ID, which usually holds the next ID too
-	lastOps       []clientLastOp                  // each client's previous operation, indexed by client number
-	sparseLastOps map[int]clientLastOp            // like lastOps, for client numbers from minSparseClient on
-	opCount       int                             // a lower bound on the number of operations in the history
+	seenIDs       map[int64]*[bitmapWordsPerPage]uint64 // a bitmap of the operation IDs seen, by page number
+	pageNumber    int64                                 // the page number of currentPage
+	currentPage   *[bitmapWordsPerPage]uint64           // the page of the previous ID, which usually holds the next ID too
+	lastOps       []clientLastOp                        // each client's previous operation, indexed by client number
+	sparseLastOps map[int]clientLastOp                  // like lastOps, for client numbers from minSparseClient on
+	opCount       int                                   // a lower bound on the number of operations in the history
 
 	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.
 	backToBack backToBackClients
 }
 
 const (
-	wordsPerPage = 1 << 10 // the number of 64-bit words in one page of the bitmap of operation IDs
+	bitmapWordsPerPage = 1 << 10 // the number of 64-bit words in one page of the bitmap of operation IDs
 	// minSparseClient is the first client number that is kept in a map instead of a slice.
 	minSparseClient = 1 << 20
 )
 
 // A clientLastOp is what a fastValidator keeps of a client's previous operation.
 type clientLastOp struct {
-	ret     int64
-	exists  bool // set if the client has a previous operation
-	unknown bool // set if that operation's outcome is unknown
+	ret            int64
+	exists         bool // set if the client has a previous operation
+	outcomeUnknown bool // set if that operation's outcome is unknown
 }
 
-func newValidator(ops []history.Op) *validator {
-	return &validator{
-		ops: ops, opCount: len(ops), seenIDs: map[int64]*[wordsPerPage]uint64{},
+func newFastValidator(ops []history.Op) *fastValidator {
+	return &fastValidator{
+		ops: ops, opCount: len(ops), seenIDs: map[int64]*[bitmapWordsPerPage]uint64{},
 		sparseLastOps: map[int]clientLastOp{},
 	}
 }
 
-func (r *validator) acceptAt(i int) bool { return r.accept(&r.ops[i]) }
+func (r *fastValidator) acceptAt(i int) bool { return r.accept(&r.ops[i]) }
 
 // accept processes the next operation. It returns false if the operation may break a rule.
-func (r *validator) accept(o *history.Op) bool {
+func (r *fastValidator) accept(o *history.Op) bool {
 	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || isOtherWorkload(o) {
 		return false
 	}
-	at := o.ID / (64 * wordsPerPage)
-	word := o.ID / 64 % wordsPerPage
+	at := o.ID / (64 * bitmapWordsPerPage)
+	word := o.ID / 64 % bitmapWordsPerPage
 	bit := uint64(1) << (o.ID % 64)
 	if r.currentPage == nil || at != r.pageNumber {
 		r.currentPage = r.seenIDs[at]
 		if r.currentPage == nil {
-			if 4*wordsPerPage*len(r.seenIDs) > 64*wordsPerPage+r.opCount {
+			if 4*bitmapWordsPerPage*len(r.seenIDs) > 64*bitmapWordsPerPage+r.opCount {
 				return false // the IDs are too sparse: the bitmap would be large for this many operations
 			}
-			r.currentPage = new([wordsPerPage]uint64)
+			r.currentPage = new([bitmapWordsPerPage]uint64)
 			r.seenIDs[at] = r.currentPage
 		}
 		r.pageNumber = at
@@ -325,7 +325,7 @@ func (r *validator) accept(o *history.Op) bool {
 		r.lastOps[o.Client] = now
 	}
 	if last.exists {
-		if last.unknown || o.Call < last.ret {
+		if last.outcomeUnknown || o.Call < last.ret {
 			return false
 		}
 		if o.Call == last.ret {
@@ -340,19 +340,19 @@ func isOtherWorkload(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyVal
 
 // A keyHistory is the history of one key.
 type keyHistory struct {
-	key    string
-	ops    []op // the operations that may have taken effect: the completed ones, and writes with an unknown outcome
-	failed []*history.Op
+	key       string
+	ops       []op // the operations that may have taken effect: the completed ones, and writes with an unknown outcome
+	failedOps []*history.Op
 
-	numWrites   int  // the number of ops that may write
-	hasAppends  bool // set if ops contains an append
-	hasBlindCAS bool // set if ops contains a rejected cas that did not return the value it found
+	numWrites           int  // the number of ops that may write
+	hasAppends          bool // set if ops contains an append
+	hasCASWithoutResult bool // set if ops contains a rejected cas that did not return the value it found
 }
 
 // splitByKey divides a history by key. The keys are sorted by name. Each key's operations keep their order in the
 // history.
 func splitByKey(ops []history.Op) []keyHistory {
-	s := newSplitter(ops)
+	s := newKeySplitter(ops)
 	for i := range ops {
 		s.add(i)
 	}
@@ -361,71 +361,71 @@ func splitByKey(ops []history.Op) []keyHistory {
 
 // A keySplitter divides a history by key. It collects all that it needs in a single pass, because reading millions of
 // operations again would dominate the running time.
-type splitter struct {
-	ops      []history.Op
-	keyIndex map[string]int32
-	keys     []keyHistory
-	all      []op    // the operations of all keys that may have taken effect
-	keyOf    []int32 // for each entry of allOps, the index of its key
-	sizes    []int   // for each key index, the number of entries in allOps
-	lastKey  int32   // the key index of the previous operation
+type keySplitter struct {
+	ops          []history.Op
+	keyIndex     map[string]int32
+	keys         []keyHistory
+	allOps       []op    // the operations of all keys that may have taken effect
+	keyIndexByOp []int32 // for each entry of allOps, the index of its key
+	opCountByKey []int   // for each key index, the number of entries in allOps
+	lastKeyIndex int32   // the key index of the previous operation
 }
 
-func newSplitter(ops []history.Op) *splitter {
-	return &splitter{
-		ops: ops, keyIndex: map[string]int32{}, all: make([]op, 0, len(ops)),
-		keyOf: make([]int32, 0, len(ops)), lastKey: -1,
+func newKeySplitter(ops []history.Op) *keySplitter {
+	return &keySplitter{
+		ops: ops, keyIndex: map[string]int32{}, allOps: make([]op, 0, len(ops)),
+		keyIndexByOp: make([]int32, 0, len(ops)), lastKeyIndex: -1,
 	}
 }
 
 // add assigns operation i to its key.
-func (s *splitter) add(i int) {
+func (s *keySplitter) add(i int) {
 	o := &s.ops[i]
-	if s.lastKey < 0 || s.keys[s.lastKey].key != o.Key {
+	if s.lastKeyIndex < 0 || s.keys[s.lastKeyIndex].key != o.Key {
 		var ok bool
-		if s.lastKey, ok = s.keyIndex[o.Key]; !ok {
-			s.lastKey = int32(len(s.keys))
-			s.keyIndex[o.Key] = s.lastKey
+		if s.lastKeyIndex, ok = s.keyIndex[o.Key]; !ok {
+			s.lastKeyIndex = int32(len(s.keys))
+			s.keyIndex[o.Key] = s.lastKeyIndex
 			s.keys = append(s.keys, keyHistory{key: o.Key})
-			s.sizes = append(s.sizes, 0)
+			s.opCountByKey = append(s.opCountByKey, 0)
 		}
 	}
-	k := &s.keys[s.lastKey]
+	k := &s.keys[s.lastKeyIndex]
 	p := op{o, o.Return}
 	switch {
 	case o.Outcome == history.Fail:
-		k.failed = append(k.failed, o)
+		k.failedOps = append(k.failedOps, o)
 		return
 	case o.Outcome == history.OK:
 	case o.Kind == history.Get:
 		return
 	default:
-		p.ret = never
+		p.ret = timeNever
 	}
-	s.all = append(s.all, p)
-	s.keyOf = append(s.keyOf, s.lastKey)
-	s.sizes[s.lastKey]++
-	if p.writes() {
+	s.allOps = append(s.allOps, p)
+	s.keyIndexByOp = append(s.keyIndexByOp, s.lastKeyIndex)
+	s.opCountByKey[s.lastKeyIndex]++
+	if p.mayWrite() {
 		k.numWrites++
 	}
 	k.hasAppends = k.hasAppends || o.Kind == history.Append
-	k.hasBlindCAS = k.hasBlindCAS || o.Blind
+	k.hasCASWithoutResult = k.hasCASWithoutResult || o.Blind
 }
 
 // finish returns the history of each key, sorted by key.
-func (s *splitter) finish() []keyHistory {
+func (s *keySplitter) finish() []keyHistory {
 	keys := s.keys
 	if len(keys) == 1 {
-		keys[0].ops = s.all
+		keys[0].ops = s.allOps
 		return keys
 	}
-	backing := make([]op, len(s.all))
-	for i, n := range s.sizes {
+	backing := make([]op, len(s.allOps))
+	for i, n := range s.opCountByKey {
 		keys[i].ops = backing[:0:n]
 		backing = backing[n:]
 	}
-	for i, k := range s.keyOf {
-		keys[k].ops = append(keys[k].ops, s.all[i])
+	for i, k := range s.keyIndexByOp {
+		keys[k].ops = append(keys[k].ops, s.allOps[i])
 	}
 	slices.SortFunc(keys, func(a, b keyHistory) int { return strings.Compare(a.key, b.key) })
 	return keys
@@ -449,7 +449,7 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 		return Result{}, err
 	}
 	all := resultBuilder{res: res, maxConflicts: opt.Keys}
-	for i, a := range checkKeys(keys, backToBack, newBudget(ctx, opt), opt.Workers) {
+	for i, a := range checkKeys(keys, backToBack, newCheckBudget(ctx, opt), opt.Workers) {
 		all.add(keys[i].key, &a)
 	}
 	if err := ctx.Err(); err != nil {
@@ -460,23 +460,23 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 
 // A resultBuilder combines the results of single keys, which can be added in any order.
 type resultBuilder struct {
-	res          Result
-	maxConflicts int // the maximum number of conflicts to keep
-	undecided    int
-	key, why     string // the undecided key that sorts first, and the reason why it is undecided
+	res                           Result
+	maxConflicts                  int // the maximum number of conflicts to keep
+	numUndecided                  int
+	undecidedKey, undecidedReason string // the undecided key that sorts first, and the reason why it is undecided
 }
 
 func (v *resultBuilder) add(key string, a *keyResult) {
 	res := &v.res
 	res.Keys++
-	res.CPU += a.busy
-	if !a.byBlocks {
+	res.CPU += a.busyTime
+	if !a.withoutSearch {
 		res.Engine = "porcupine"
 	}
-	res.Counts.Pruned += a.pruned
-	res.Counts.Bounded += a.bounded
-	res.Counts.Pieces += a.segments
-	res.Counts.Longest = max(res.Counts.Longest, a.longestSegment)
+	res.Counts.Pruned += a.prunedWrites
+	res.Counts.Bounded += a.boundedWrites
+	res.Counts.Pieces += a.numSegments
+	res.Counts.Longest = max(res.Counts.Longest, a.longestSegmentOps)
 	switch a.verdict {
 	case Illegal:
 		res.Illegal++
@@ -488,19 +488,19 @@ func (v *resultBuilder) add(key string, a *keyResult) {
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
 		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.maxConflicts)]
 	case Unknown:
-		v.undecided++
-		if v.undecided == 1 || key < v.key {
-			v.key = key
-			v.why = a.why
+		v.numUndecided++
+		if v.numUndecided == 1 || key < v.undecidedKey {
+			v.undecidedKey = key
+			v.undecidedReason = a.undecidedReason
 		}
 	}
 }
 
 func (v *resultBuilder) result() Result {
 	res := v.res
-	if v.undecided > 0 {
+	if v.numUndecided > 0 {
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", v.undecided, res.Keys, v.key, v.why)
+		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", v.numUndecided, res.Keys, v.undecidedKey, v.undecidedReason)
 	}
 	if res.Illegal > 0 {
 		res.Verdict = Illegal
@@ -511,8 +511,8 @@ func (v *resultBuilder) result() Result {
 // validateAndSplit validates a history, counts its operations and divides it by key. A history may take gigabytes, so
 // all of this is done in one pass, plus a second pass that distributes the operations.
 func (res *Result) validateAndSplit(ops []history.Op) (keys []keyHistory, backToBack backToBackClients, err error) {
-	r := newValidator(ops)
-	s := newSplitter(ops)
+	r := newFastValidator(ops)
+	s := newKeySplitter(ops)
 	accepted := true
 	for i := range ops {
 		accepted = accepted && r.acceptAt(i)
@@ -525,7 +525,7 @@ func (res *Result) validateAndSplit(ops []history.Op) (keys []keyHistory, backTo
 		}
 	}
 	// If the validator stopped early, any client may have called an operation at the instant of its previous return.
-	r.backToBack.all = !accepted
+	r.backToBack.allClients = !accepted
 	return s.finish(), r.backToBack, nil
 }
 
@@ -543,10 +543,10 @@ func (res *Result) countOp(h *history.Op) {
 	case o.Outcome == history.Unknown:
 		res.Counts.Unknown++
 	default:
-		if o.observes() {
+		if o.observesState() {
 			res.Counts.Reads++
 		}
-		if o.writes() {
+		if o.mayWrite() {
 			res.Counts.Writes++
 		}
 	}
@@ -554,21 +554,21 @@ func (res *Result) countOp(h *history.Op) {
 
 // A keyResult is the result for one key.
 type keyResult struct {
-	verdict        Verdict
-	why            string
-	conflict       Conflict
-	byBlocks       bool // set if the key was decided without porcupine's search
-	uniqueValues   bool // set if the key is linearizable and each observed value identifies its writes
-	busy           time.Duration
-	pruned         int
-	bounded        int
-	segments       int
-	longestSegment int
+	verdict           Verdict
+	undecidedReason   string
+	conflict          Conflict
+	withoutSearch     bool // set if the key was decided without porcupine's search
+	uniqueValues      bool // set if the key is linearizable and each observed value identifies its writes
+	busyTime          time.Duration
+	prunedWrites      int
+	boundedWrites     int
+	numSegments       int
+	longestSegmentOps int
 }
 
 // checkKeys checks all keys in parallel. It starts with the smallest keys, so that as few as possible stay undecided if
 // the budget runs out.
-func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *budget, workers int) []keyResult {
+func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *checkBudget, workers int) []keyResult {
 	order := make([]int, len(keys))
 	for i := range order {
 		order[i] = i
@@ -583,7 +583,7 @@ func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *budget, w
 				i := order[n-1]
 				start := time.Now()
 				results[i] = checkKey(&keys[i], limit, backToBack)
-				results[i].busy = time.Since(start)
+				results[i].busyTime = time.Since(start)
 			}
 		})
 	}
@@ -598,57 +598,57 @@ const maxFullExplainOps = 50_000
 // checkKeyByTimes checks one key, using only call and return times to order its operations. If the written values are
 // unique, decideByBlocks gives the verdict. Otherwise the fast rules of a [conflictFinder] run first, and then the
 // search. A violation that no rule explains is shrunk to a small counterexample.
-func checkKeyByTimes(k *keyHistory, limit *budget) keyResult {
+func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 	r := decideByBlocks(k, false)
 	if r.verdict == OK {
 		return keyResult{
-			verdict: OK, byBlocks: true, uniqueValues: true, pruned: r.dropped, bounded: r.bounded, segments: 1,
-			longestSegment: len(k.ops),
+			verdict: OK, withoutSearch: true, uniqueValues: true, prunedWrites: r.droppedUnknownWrites, boundedWrites: r.appliedUnknownWrites, numSegments: 1,
+			longestSegmentOps: len(k.ops),
 		}
 	}
 	sortOps(k.ops) // the steps below need the operations in call order
 	if r.relevantOps != nil && len(k.ops) > maxFullExplainOps {
 		kept, values, _, _ := pruneUnknownWrites(r.relevantOps)
 		if c, ok := limit.explainByRules(k, kept, values, r.verdict == Illegal); ok {
-			c.More += r.omitted
-			c.Core = coreOf(c.Ops, kept, k.failed, values, limit)
-			return keyResult{verdict: Illegal, conflict: c, byBlocks: true, segments: 1, longestSegment: len(k.ops)}
+			c.More += r.omittedContradictions
+			c.Core = buildConflictCore(c.Ops, kept, k.failedOps, values, limit)
+			return keyResult{verdict: Illegal, conflict: c, withoutSearch: true, numSegments: 1, longestSegmentOps: len(k.ops)}
 		}
 	}
 	kept, values, pruned, bounded := pruneUnknownWrites(k.ops)
-	a := keyResult{verdict: OK, pruned: pruned, bounded: bounded, byBlocks: true}
+	a := keyResult{verdict: OK, prunedWrites: pruned, boundedWrites: bounded, withoutSearch: true}
 	if c, ok := limit.explainByRules(k, kept, values, r.verdict == Illegal); ok {
-		c.Core = coreOf(c.Ops, kept, k.failed, values, limit)
+		c.Core = buildConflictCore(c.Ops, kept, k.failedOps, values, limit)
 		a.verdict = Illegal
 		a.conflict = c
 		return a
 	}
 	if r.verdict == Illegal {
 		a.verdict = Illegal
-		a.segments = 1
-		a.longestSegment = len(k.ops)
+		a.numSegments = 1
+		a.longestSegmentOps = len(k.ops)
 		var done bool
-		a.conflict, done = shrink(k, segment{ops: r.fullCore}, limit)
+		a.conflict, done = shrinkCounterexample(k, segment{ops: r.fullCounterexample}, limit)
 		if !done { // shrinking ran out of time, so report the counterexample from decideByBlocks as it is
-			a.conflict = limit.conflictFromCore(k, r)
+			a.conflict = limit.unshrunkConflict(k, r)
 		}
-		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, values, limit)
+		a.conflict.Core = buildConflictCore(a.conflict.Ops, kept, k.failedOps, values, limit)
 		return a
 	}
-	for _, p := range cutIntoSegments(kept, minSegmentOps) {
-		a.segments++
-		a.longestSegment = max(a.longestSegment, len(p.ops))
+	for _, p := range splitIntoSegments(kept, minSegmentOps) {
+		a.numSegments++
+		a.longestSegmentOps = max(a.longestSegmentOps, len(p.ops))
 		v, why, searched := decideSegment(p, limit, limit.deadline)
-		a.byBlocks = a.byBlocks && !searched
+		a.withoutSearch = a.withoutSearch && !searched
 		switch v {
 		case Illegal:
 			a.verdict = Illegal
-			a.conflict, _ = shrink(k, p, limit)
-			a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, values, limit)
+			a.conflict, _ = shrinkCounterexample(k, p, limit)
+			a.conflict.Core = buildConflictCore(a.conflict.Ops, kept, k.failedOps, values, limit)
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.why = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), maxConcurrency(p.ops))
+			a.undecidedReason = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), maxConcurrency(p.ops))
 			if limit.exhausted() {
 				return a
 			}

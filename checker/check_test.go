@@ -17,7 +17,7 @@ import (
 
 // scaledRounds returns the number of random histories to try: a fraction of n by default, or n times BROWNOUT_ROUNDS if
 // that variable is set, as in `make fuzz`.
-func rounds(t *testing.T, n int) int {
+func scaledRounds(t *testing.T, n int) int {
 	if testing.Short() {
 		return n / 10
 	}
@@ -31,8 +31,8 @@ func rounds(t *testing.T, n int) int {
 	return n / 3
 }
 
-// newSeed returns a fixed seed, or BROWNOUT_TEST_SEED, which `make fuzz` varies.
-func newSeed(t *testing.T) uint64 {
+// testSeed returns a fixed seed, or BROWNOUT_TEST_SEED, which `make fuzz` varies.
+func testSeed(t *testing.T) uint64 {
 	seed := uint64(1)
 	if s := os.Getenv("BROWNOUT_TEST_SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
@@ -45,7 +45,7 @@ func newSeed(t *testing.T) uint64 {
 	return seed
 }
 
-func dump(ops []history.Op) string {
+func formatHistory(ops []history.Op) string {
 	var b strings.Builder
 	for i := range ops {
 		b.Write(history.AppendJSON(nil, &ops[i]))
@@ -54,11 +54,11 @@ func dump(ops []history.Op) string {
 	return b.String()
 }
 
-func check(t *testing.T, ops []history.Op, opt Options) Result {
+func mustCheck(t *testing.T, ops []history.Op, opt Options) Result {
 	t.Helper()
 	res, err := Check(context.Background(), ops, opt)
 	if err != nil {
-		t.Fatalf("Check: %v\n%s", err, dump(ops))
+		t.Fatalf("Check: %v\n%s", err, formatHistory(ops))
 	}
 	return res
 }
@@ -70,17 +70,17 @@ func verifyConflicts(t *testing.T, ops []history.Op, res Result) {
 	t.Helper()
 	for _, c := range res.Conflicts {
 		if c.Label == "" || c.Text == "" || len(c.Ops) == 0 {
-			t.Errorf("conflict without label, text or operations: %+v\n%s", c, dump(ops))
+			t.Errorf("conflict without label, text or operations: %+v\n%s", c, formatHistory(ops))
 		}
 		if c.Label == "not linearizable" || strings.Contains(c.Text, "the value only possible value was") {
 			verifyShrunkConflict(t, ops, c)
 		}
 		if referenceCheck(c.Core) {
-			t.Errorf("the core of %q is none: %s\nof\n%s", c.Text, dump(c.Core), dump(ops))
+			t.Errorf("the core of %q is none: %s\nof\n%s", c.Text, formatHistory(c.Core), formatHistory(ops))
 		}
 		for _, id := range c.Ops {
 			if id < 1 || int(id) > len(ops) || ops[id-1].Key != c.Key {
-				t.Errorf("conflict names operation %d, which is none of %s\n%s", id, c.Key, dump(ops))
+				t.Errorf("conflict names operation %d, which is none of %s\n%s", id, c.Key, formatHistory(ops))
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 		kept = append(kept, o)
 	}
 	if referenceCheck(kept) {
-		t.Errorf("the shrunk counterexample %v is linearizable:\n%s", c.Ops, dump(ops))
+		t.Errorf("the shrunk counterexample %v is linearizable:\n%s", c.Ops, formatHistory(ops))
 	}
 	for _, o := range kept {
 		for _, w := range ops {
@@ -113,56 +113,56 @@ func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 			if o.Result != nil && unique && w.Key == o.Key && w.Call < c.At &&
 				w.Outcome != history.Fail && strings.Contains(*o.Result, *w.Value) && !slices.Contains(c.Ops, w.ID) {
 				t.Errorf("operation %d of the counterexample %v found what %d wrote, which is not in it:\n%s", o.ID,
-					c.Ops, w.ID, dump(ops))
+					c.Ops, w.ID, formatHistory(ops))
 			}
 		}
 	}
 }
 
-var historyFamilies = []struct {
-	name string
-	c    genConfig
+var randomHistoryConfigs = []struct {
+	name   string
+	config generatorConfig
 }{
-	{"registers", genConfig{ops: 12, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.15, fail: 0.1}},
-	{"registers with tombstones and appends", genConfig{ops: 11, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, finalReads: true}},
-	{"bare deletes", genConfig{ops: 11, clients: 3, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.15, appends: true, deletes: true, bareDeletes: true, finalReads: true}},
-	{"two keys, mostly unknown", genConfig{ops: 14, clients: 4, keys: 2, maxDuration: 6, maxPause: 4, unknown: 0.5, appends: true, finalReads: true}},
-	{"values that repeat and cannot be told apart", genConfig{ops: 10, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, finalReads: true}},
-	{"registers whose values repeat", genConfig{ops: 11, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.1, fail: 0.1, deletes: true, bareDeletes: true, alphabet: []string{"a", "b", "c", ""}, finalReads: true}},
-	{"values that repeat, with empty ones", genConfig{ops: 9, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.2, appends: true, alphabet: []string{"", "a", "b"}, finalReads: true}},
-	{"unique values made of each other", genConfig{ops: 9, clients: 3, keys: 1, maxDuration: 8, maxPause: 2, unknown: 0.3, appends: true, deletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
-	{"long ones with quiet moments", genConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknown: 0.01, appends: true, deletes: true}},
+	{"registers", generatorConfig{ops: 12, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.15, failRate: 0.1}},
+	{"registers with tombstones and appends", generatorConfig{ops: 11, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.2, failRate: 0.1, withAppends: true, withDeletes: true, finalReads: true}},
+	{"bare deletes", generatorConfig{ops: 11, clients: 3, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.15, withAppends: true, withDeletes: true, deletesToAbsent: true, finalReads: true}},
+	{"two keys, mostly unknown", generatorConfig{ops: 14, clients: 4, keys: 2, maxDuration: 6, maxPause: 4, unknownRate: 0.5, withAppends: true, finalReads: true}},
+	{"values that repeat and cannot be told apart", generatorConfig{ops: 10, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.2, failRate: 0.1, withAppends: true, withDeletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, finalReads: true}},
+	{"registers whose values repeat", generatorConfig{ops: 11, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.1, failRate: 0.1, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b", "c", ""}, finalReads: true}},
+	{"values that repeat, with empty ones", generatorConfig{ops: 9, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.2, withAppends: true, alphabet: []string{"", "a", "b"}, finalReads: true}},
+	{"unique values made of each other", generatorConfig{ops: 9, clients: 3, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.3, withAppends: true, withDeletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
+	{"long ones with quiet moments", generatorConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknownRate: 0.01, withAppends: true, withDeletes: true}},
 }
 
 // TestCheckAgreesWithPlainPorcupine is the checker's main correctness test. The checker's shortcuts (pruning writes
 // with an unknown outcome, splitting a key's history, and rules that find conflicts without a search) must never change
 // the verdict.
-func TestAgreesWithPlainPorcupine(t *testing.T) {
-	seed := newSeed(t)
-	for f, fam := range historyFamilies {
+func TestCheckAgreesWithPlainPorcupine(t *testing.T) {
+	seed := testSeed(t)
+	for f, fam := range randomHistoryConfigs {
 		t.Run(fam.name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(f)))
-			n, illegal, lost, labels := rounds(t, 3000), 0, 0, map[string]int{}
-			if fam.c.ops > 100 {
+			n, illegal, lost, labels := scaledRounds(t, 3000), 0, 0, map[string]int{}
+			if fam.config.ops > 100 {
 				n /= 10
 			}
 			for range n {
 				b := noBug
 				if rng.IntN(5) < 3 {
-					b = bugs[rng.IntN(len(bugs))]
+					b = allBugs[rng.IntN(len(allBugs))]
 				}
-				ops, ok := generate(rng, fam.c, b)
+				ops, ok := generateHistory(rng, fam.config, b)
 				if !ok {
 					continue
 				}
 				want := referenceCheck(ops)
-				res := check(t, ops, Options{Workers: 1})
+				res := mustCheck(t, ops, Options{Workers: 1})
 				if got := res.Verdict == OK; got != want || res.Verdict == Unknown {
 					t.Fatalf("Check = %s %v, porcupine alone says linearizable = %v, bug %q\n%s", res.Verdict,
-						res.Conflicts, want, b, dump(ops))
+						res.Conflicts, want, b, formatHistory(ops))
 				}
 				if b == noBug && !want {
-					t.Fatalf("the generator made an illegal history without a bug\n%s", dump(ops))
+					t.Fatalf("the generator made an illegal history without a bug\n%s", formatHistory(ops))
 				}
 				verifyConflicts(t, ops, res)
 				d := Durability(ops)
@@ -170,7 +170,7 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 					lost++
 				}
 				if d.Verdict == Lost && want {
-					t.Fatalf("false loss: %+v\n%s", d.Lost, dump(ops))
+					t.Fatalf("false loss: %+v\n%s", d.Lost, formatHistory(ops))
 				}
 				if !want {
 					illegal++
@@ -189,19 +189,19 @@ func TestCheckFindsEveryInjectedBugInLargeHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	seed := newSeed(t)
-	c := genConfig{ops: 2000, clients: 8, keys: 4, maxDuration: 900, maxPause: 2000, unknown: 0.03, fail: 0.02, appends: true, deletes: true, finalReads: true}
-	for i, b := range bugs {
+	seed := testSeed(t)
+	c := generatorConfig{ops: 2000, clients: 8, keys: 4, maxDuration: 900, maxPause: 2000, unknownRate: 0.03, failRate: 0.02, withAppends: true, withDeletes: true, finalReads: true}
+	for i, b := range allBugs {
 		t.Run(string(b), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(100+i)))
 			// Each bug is found in at least a third of the runs, so 24 runs are enough to find it at least once.
-			found, labels, runs := 0, map[string]int{}, max(rounds(t, 40), 24)
+			found, labels, runs := 0, map[string]int{}, max(scaledRounds(t, 40), 24)
 			for range runs {
-				ops, ok := generate(rng, c, b)
+				ops, ok := generateHistory(rng, c, b)
 				if !ok {
 					continue
 				}
-				res := check(t, ops, Options{Budget: 20 * time.Second})
+				res := mustCheck(t, ops, Options{Budget: 20 * time.Second})
 				verifyConflicts(t, ops, res)
 				switch res.Verdict {
 				case Illegal:
@@ -219,18 +219,18 @@ func TestCheckFindsEveryInjectedBugInLargeHistories(t *testing.T) {
 	}
 }
 
-func TestNoFalseAlarmInLargeHistories(t *testing.T) {
-	rng := rand.New(rand.NewPCG(newSeed(t), 7))
-	n := rounds(t, 600)
+func TestCheckRaisesNoFalseAlarmOnLargeCorrectHistories(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testSeed(t), 7))
+	n := scaledRounds(t, 600)
 	for range n {
-		c := genConfig{ops: 300 + rng.IntN(900), clients: 1 + rng.IntN(10), keys: 1 + rng.IntN(4), maxDuration: 1 + rng.Int64N(500), maxPause: rng.Int64N(3000), unknown: rng.Float64() * 0.1, fail: 0.02, appends: rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, finalReads: true}
-		ops, _ := generate(rng, c, noBug)
-		res := check(t, ops, Options{Budget: 10 * time.Second})
+		c := generatorConfig{ops: 300 + rng.IntN(900), clients: 1 + rng.IntN(10), keys: 1 + rng.IntN(4), maxDuration: 1 + rng.Int64N(500), maxPause: rng.Int64N(3000), unknownRate: rng.Float64() * 0.1, failRate: 0.02, withAppends: rng.IntN(2) == 0, withDeletes: rng.IntN(2) == 0, finalReads: true}
+		ops, _ := generateHistory(rng, c, noBug)
+		res := mustCheck(t, ops, Options{Budget: 10 * time.Second})
 		if res.Verdict == Illegal {
-			t.Fatalf("false alarm: %+v\n%s", res.Conflicts, dump(ops))
+			t.Fatalf("false alarm: %+v\n%s", res.Conflicts, formatHistory(ops))
 		}
 		if d := Durability(ops); d.Verdict == Lost {
-			t.Fatalf("false loss: %+v\n%s", d, dump(ops))
+			t.Fatalf("false loss: %+v\n%s", d, formatHistory(ops))
 		}
 	}
 }
@@ -282,11 +282,11 @@ func TestCheckRejectsMalformedHistories(t *testing.T) {
 
 // The single-pass validator must never accept a history that findInvalidOp rejects. findInvalidOp decides whenever the
 // validator rejects a history.
-func TestValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
-	rng := rand.New(rand.NewPCG(newSeed(t), 21))
-	ids := []int64{-1, 0, 1, 63, 64, 64*wordsPerPage - 1, 64 * wordsPerPage, 64*wordsPerPage + 1, 1 << 40}
+func TestFastValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testSeed(t), 21))
+	ids := []int64{-1, 0, 1, 63, 64, 64*bitmapWordsPerPage - 1, 64 * bitmapWordsPerPage, 64*bitmapWordsPerPage + 1, 1 << 40}
 	sure, wrong := 0, 0
-	for range rounds(t, 20_000) {
+	for range scaledRounds(t, 20_000) {
 		ops := make([]history.Op, 1+rng.IntN(6))
 		now := int64(0)
 		for i := range ops {
@@ -299,13 +299,13 @@ func TestValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 				ops[i].Client = -1
 			}
 		}
-		r, kept := newValidator(ops), true
+		r, kept := newFastValidator(ops), true
 		for i := range ops {
 			kept = kept && r.acceptAt(i)
 		}
 		err := findInvalidOp(ops)
 		if kept && err != nil {
-			t.Fatalf("the quick look keeps what is %v\n%s", err, dump(ops))
+			t.Fatalf("the quick look keeps what is %v\n%s", err, formatHistory(ops))
 		}
 		if got := Validate(ops); (got == nil) != (err == nil) {
 			t.Fatalf("Validate = %v, the thorough look says %v", got, err)
@@ -327,25 +327,25 @@ func TestValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 
 // The validator must accept histories in the order that generators and recorders produce, without the slow path. It
 // must also use little memory for IDs that are far apart.
-func TestValidatorAcceptsRecordedOrderWithBoundedMemory(t *testing.T) {
-	ops, _ := generate(rand.New(rand.NewPCG(1, 1)),
-		genConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknown: 0.05}, noBug)
-	r := newValidator(ops)
+func TestFastValidatorAcceptsValidHistoryAndBoundsMemoryForSparseIDs(t *testing.T) {
+	ops, _ := generateHistory(rand.New(rand.NewPCG(1, 1)),
+		generatorConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknownRate: 0.05}, noBug)
+	r := newFastValidator(ops)
 	for i := range ops {
 		if !r.acceptAt(i) {
 			t.Fatalf("operation on place %d of what is right needs a second look", i)
 		}
 	}
 	for i := range ops {
-		ops[i].ID *= 64 * wordsPerPage
+		ops[i].ID *= 64 * bitmapWordsPerPage
 	}
-	r = newValidator(ops)
+	r = newFastValidator(ops)
 	for i := range ops {
 		if !r.acceptAt(i) {
 			break
 		}
 	}
-	if maxPages := len(ops)/(4*wordsPerPage) + 17; len(r.seenIDs) > maxPages {
+	if maxPages := len(ops)/(4*bitmapWordsPerPage) + 17; len(r.seenIDs) > maxPages {
 		t.Errorf("%d pages for %d numbers, want %d at most", len(r.seenIDs), len(ops), maxPages)
 	}
 	if err := Validate(ops); err != nil {
@@ -354,13 +354,13 @@ func TestValidatorAcceptsRecordedOrderWithBoundedMemory(t *testing.T) {
 }
 
 // A result must count the history's operations correctly, and name the engine that decided.
-func TestResultReportsCountsAndEngine(t *testing.T) {
-	h := newScript().put("s", -2, -1).byClient(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2,
-		3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
-		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blindCAS("q", 10, 11).del("d", 12, 13).append("+e", 14,
+func TestCheckResultReportsOperationCountsAndAlgorithmUsed(t *testing.T) {
+	hist := newTestHistory().put("s", -2, -1).byClient(-1, "").put("a", 0, 1).put("u", 2, 3).asUnknown().put("x", 2,
+		3).asFailed().get("a", 4, 5).get("a", 4, 5).asUnknown().
+		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).rejectedCAS("q", 10, 11).del("d", 12, 13).append("+e", 14,
 		15).get("d+e", 16, 17)
-	h.ops[1].ID, h.ops[1].Client = 0, 0
-	res := check(t, h.ops, Options{})
+	hist.ops[1].ID, hist.ops[1].Client = 0, 0
+	res := mustCheck(t, hist.ops, Options{})
 	if res.Verdict != OK || res.Ops != 11 || res.Keys != 1 {
 		t.Errorf("%v of %d operations and %d keys (%s), want ok, 11 and 1", res.Verdict, res.Ops, res.Keys, res.Why)
 	}
@@ -369,35 +369,35 @@ func TestResultReportsCountsAndEngine(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name    string
-		h       *script
+		hist    *testHistory
 		engine  string
 		verdict Verdict
 	}{
-		{"values are unique", newScript().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
-		{"unique, and a stale read", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
-		{"one is written twice", newScript().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
-		{"nothing is appended", newScript().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
-		{"written twice, and a stale read", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
-		{"one of two keys", &script{append(newScript().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
+		{"values are unique", newTestHistory().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
+		{"unique, and a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
+		{"one is written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
+		{"nothing is appended", newTestHistory().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
+		{"written twice, and a stale read", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
+		{"one of two keys", &testHistory{append(newTestHistory().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
 	} {
-		if res := check(t, tt.h.ops, Options{}); res.Engine != tt.engine || res.Verdict != tt.verdict {
+		if res := mustCheck(t, tt.hist.ops, Options{}); res.Engine != tt.engine || res.Verdict != tt.verdict {
 			t.Errorf("%s: %v by %s, want %v by %s", tt.name, res.Verdict, res.Engine, tt.verdict, tt.engine)
 		}
 	}
 }
 
-func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
+func TestCheckReturnsUnknownWithAReasonWhenOutOfTimeOrMemory(t *testing.T) {
 	// The values repeat, so that the shortcuts for unique values do not apply, and many operations are concurrent.
 	rng := rand.New(rand.NewPCG(1, 1))
-	c := genConfig{ops: 600, clients: 40, keys: 1, maxDuration: 500, maxPause: 1, alphabet: []string{"a", "b", "c"}, appends: false}
-	ops, _ := generate(rng, c, noBug)
+	c := generatorConfig{ops: 600, clients: 40, keys: 1, maxDuration: 500, maxPause: 1, alphabet: []string{"a", "b", "c"}, withAppends: false}
+	ops, _ := generateHistory(rng, c, noBug)
 	for i := range ops { // make the history illegal in a way that only a search can prove
 		if ops[i].Kind == history.Get && i > 500 {
 			ops[i].Result = ptr("b")
 		}
 	}
 	start := time.Now()
-	res := check(t, ops, Options{Budget: 300 * time.Millisecond})
+	res := mustCheck(t, ops, Options{Budget: 300 * time.Millisecond})
 	if res.Verdict == OK {
 		t.Errorf("Check = ok for a history that is not")
 	}
@@ -407,7 +407,7 @@ func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
 	if d := time.Since(start); d > 20*time.Second {
 		t.Errorf("took %v for a budget of 300 ms", d)
 	}
-	res = check(t, ops, Options{Budget: time.Minute, Memory: 1})
+	res = mustCheck(t, ops, Options{Budget: time.Minute, Memory: 1})
 	if res.Verdict == Unknown && !strings.Contains(res.Why, "out of memory") {
 		t.Errorf("Why = %q, want out of memory", res.Why)
 	}
@@ -419,44 +419,44 @@ func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
 }
 
 // This test runs porcupine's search directly, without the faster methods that Check tries first.
-func TestSearchModelSemantics(t *testing.T) {
+func TestLinearizationSearchAppliesCASAppendAndDeleteSemantics(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		h    *script
+		hist *testHistory
 		want Verdict
 	}{
-		{"a swap says what it found", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
-		{"a swap that found something else", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"a swap says what it found", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
+		{"a swap that found something else", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("a"), ptr("b"), ptr("z"), true
 		}), Illegal},
-		{"no swap on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("a", 4, 5), OK},
-		{"no swap on a match", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"no swap on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("a", 4, 5), OK},
+		{"no swap on a match", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 		}), Illegal},
-		{"an unknown swap may have happened", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("b", 4, 5), OK},
-		{"or not", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("a", 4, 5), OK},
-		{"but not on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "z", 2, 3).unknown().get("b", 4, 5), Illegal},
-		{"absent counts as empty for an append", newScript().append("a", 0, 1).get("a", 2, 3), OK},
-		{"a bare delete", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), OK},
-		{"a tombstone is a value", newScript().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
+		{"an unknown swap may have happened", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("b", 4, 5), OK},
+		{"or not", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("a", 4, 5), OK},
+		{"but not on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "z", 2, 3).asUnknown().get("b", 4, 5), Illegal},
+		{"absent counts as empty for an append", newTestHistory().append("a", 0, 1).get("a", 2, 3), OK},
+		{"a bare delete", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), OK},
+		{"a tombstone is a value", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var p segment
-			for i := range tt.h.ops {
-				o := op{&tt.h.ops[i], tt.h.ops[i].Return}
+			for i := range tt.hist.ops {
+				o := op{&tt.hist.ops[i], tt.hist.ops[i].Return}
 				if !o.completed() {
-					o.ret = never
+					o.ret = timeNever
 				}
 				p.ops = append(p.ops, o)
 			}
-			if got, why := search(p, newBudget(t.Context(), Options{}.withDefaults())); got != tt.want {
+			if got, why := searchLinearization(p, newCheckBudget(t.Context(), Options{}.withDefaults())); got != tt.want {
 				t.Errorf("search = %s %s, want %s", got, why, tt.want)
 			}
 		})
 	}
 }
 
-func cpuTime() time.Duration {
+func processCPUTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -465,13 +465,13 @@ func cpuTime() time.Duration {
 }
 
 // The history has only one linearization, so the search would call it illegal if it wrongly refused a single step.
-func TestSearchAcceptsALongSequentialHistory(t *testing.T) {
-	s := newScript()
+func TestLinearizationSearchAcceptsALongSequentialHistory(t *testing.T) {
+	s := newTestHistory()
 	for i := range int64(5000) {
 		s.put(fmt.Sprint(i%7), 2*i, 2*i+1)
 	}
-	if got, why := search(segment{ops: splitByKey(s.ops)[0].ops},
-		newBudget(t.Context(), Options{}.withDefaults())); got != OK {
+	if got, why := searchLinearization(segment{ops: splitByKey(s.ops)[0].ops},
+		newCheckBudget(t.Context(), Options{}.withDefaults())); got != OK {
 		t.Errorf("search = %v, %s", got, why)
 	}
 }

@@ -7,31 +7,31 @@ import "slices"
 // Each input clause either requires one of a query's alternatives or forbids a combination. Forbidden combinations may
 // be added between calls of solve.
 type choiceSolver struct {
-	queries       []query
-	order         []int32 // the query indexes, starting with the query that was most recently part of a conflict
+	queries       []solverQuery
+	queryOrder    []int32 // the query indexes, starting with the query that was most recently part of a conflict
 	lastConflict  []int64 // for each query, the value of conflictCount at its last conflict
 	conflictCount int64
 
-	clauses      [][]literal
-	literalCount int       // the total number of literals in clauses
-	watched      [][]int32 // for each literal, the clauses that watch it
-	units        []literal // clauses with a single literal, which the next solve applies
-	value        []int8    // for each alternative: 1 if chosen, -1 if ruled out, 0 if unassigned
-	level        []int32   // for each alternative, the decision level at which it was assigned
-	reason       []int32   // for each alternative, the clause that forced its value, or [noClause]
-	savedPhase   []bool    // for each alternative, whether its last assignment chose it
-	queryOf      []int32   // for each alternative, the query that it belongs to
-	trail        []literal
-	levelStarts  []int // for each decision level, the length of trail before the decision
+	clauses            [][]literal
+	literalCount       int       // the total number of literals in clauses
+	watchLists         [][]int32 // for each literal, the clauses that watch it
+	unitLiterals       []literal // clauses with a single literal, which the next solve applies
+	value              []int8    // for each alternative: 1 if chosen, -1 if ruled out, 0 if unassigned
+	level              []int32   // for each alternative, the decision level at which it was assigned
+	reason             []int32   // for each alternative, the clause that forced its value, or [noClause]
+	savedPhase         []bool    // for each alternative, whether its last assignment chose it
+	queryByAlternative []int32   // for each alternative, the query that it belongs to
+	trail              []literal
+	levelStarts        []int // for each decision level, the length of trail before the decision
 	// orderPositions holds, for each decision level, the position in queryOrder before which all queries are decided.
 	orderPositions []int
-	propagated     int  // the number of trail entries that have been propagated
+	numPropagated  int  // the number of trail entries that have been propagated
 	unsatisfiable  bool // set once the clauses are known to have no solution
 }
 
 // A solverQuery is a choice of one of count alternatives, which are numbered consecutively from first. The most likely
 // alternative comes first.
-type query struct{ first, n int32 }
+type solverQuery struct{ first, count int32 }
 
 // A literal l states that alternative l/2 is chosen if l is even, and that it is not chosen if l is odd.
 type literal int32
@@ -47,8 +47,8 @@ const noClause = -1
 func (c *choiceSolver) addQuery(n int) int32 {
 	first := int32(len(c.value))
 	q := int32(len(c.queries))
-	c.queries = append(c.queries, query{first, int32(n)})
-	c.order = append(c.order, q)
+	c.queries = append(c.queries, solverQuery{first, int32(n)})
+	c.queryOrder = append(c.queryOrder, q)
 	c.lastConflict = append(c.lastConflict, 0)
 	atLeastOne := make([]literal, n)
 	for i := range atLeastOne {
@@ -57,8 +57,8 @@ func (c *choiceSolver) addQuery(n int) int32 {
 		c.level = append(c.level, 0)
 		c.reason = append(c.reason, noClause)
 		c.savedPhase = append(c.savedPhase, i == 0)
-		c.queryOf = append(c.queryOf, q)
-		c.watched = append(c.watched, nil, nil)
+		c.queryByAlternative = append(c.queryByAlternative, q)
+		c.watchLists = append(c.watchLists, nil, nil)
 	}
 	c.addClause(atLeastOne)
 	return first
@@ -79,18 +79,18 @@ func (c *choiceSolver) addClause(clause []literal) {
 	case 0:
 		c.unsatisfiable = true
 	case 1:
-		c.units = append(c.units, clause[0])
+		c.unitLiterals = append(c.unitLiterals, clause[0])
 	default:
-		c.watch(clause)
+		c.addWatchedClause(clause)
 	}
 }
 
-func (c *choiceSolver) watch(clause []literal) int32 {
+func (c *choiceSolver) addWatchedClause(clause []literal) int32 {
 	n := int32(len(c.clauses))
 	c.literalCount += len(clause)
 	c.clauses = append(c.clauses, clause)
-	c.watched[clause[0]] = append(c.watched[clause[0]], n)
-	c.watched[clause[1]] = append(c.watched[clause[1]], n)
+	c.watchLists[clause[0]] = append(c.watchLists[clause[0]], n)
+	c.watchLists[clause[1]] = append(c.watchLists[clause[1]], n)
 	return n
 }
 
@@ -122,14 +122,14 @@ func (c *choiceSolver) backtrack(level int) {
 	c.trail = c.trail[:c.levelStarts[level]]
 	c.levelStarts = c.levelStarts[:level]
 	c.orderPositions = c.orderPositions[:level]
-	c.propagated = len(c.trail)
+	c.numPropagated = len(c.trail)
 }
 
 // propagate performs unit propagation. It returns a clause whose literals are all false, or noClause.
 func (c *choiceSolver) propagate() int32 {
-	for ; c.propagated < len(c.trail); c.propagated++ {
-		falsified := c.trail[c.propagated].negate()
-		old := c.watched[falsified]
+	for ; c.numPropagated < len(c.trail); c.numPropagated++ {
+		falsified := c.trail[c.numPropagated].negate()
+		old := c.watchLists[falsified]
 		kept := old[:0]
 		for i, n := range old {
 			clause := c.clauses[n]
@@ -142,17 +142,17 @@ func (c *choiceSolver) propagate() int32 {
 			}
 			if j := slices.IndexFunc(clause[2:], func(l literal) bool { return c.truthValue(l) >= 0 }); j >= 0 {
 				clause[1], clause[j+2] = clause[j+2], clause[1]
-				c.watched[clause[1]] = append(c.watched[clause[1]], n)
+				c.watchLists[clause[1]] = append(c.watchLists[clause[1]], n)
 				continue
 			}
 			kept = append(kept, n)
 			if c.truthValue(clause[0]) == -1 {
-				c.watched[falsified] = append(kept, old[i+1:]...)
+				c.watchLists[falsified] = append(kept, old[i+1:]...)
 				return n
 			}
 			c.assignLiteral(clause[0], n)
 		}
-		c.watched[falsified] = kept
+		c.watchLists[falsified] = kept
 	}
 	return noClause
 }
@@ -161,16 +161,16 @@ func (c *choiceSolver) propagate() int32 {
 // sets stopped.
 func (c *choiceSolver) solve(stop func() bool) (ok, stopped bool) {
 	c.backtrack(0)
-	c.propagated = 0 // propagate again, since new clauses have not been checked against level 0
-	for _, l := range c.units {
+	c.numPropagated = 0 // propagate again, since new clauses have not been checked against level 0
+	for _, l := range c.unitLiterals {
 		if c.truthValue(l) == -1 {
 			c.unsatisfiable = true
 		} else if c.truthValue(l) == 0 {
 			c.assignLiteral(l, noClause)
 		}
 	}
-	c.units = nil
-	slices.SortStableFunc(c.order,
+	c.unitLiterals = nil
+	slices.SortStableFunc(c.queryOrder,
 		func(a, b int32) int { return int(min(max(c.lastConflict[b]-c.lastConflict[a], -1), 1)) })
 	for rounds := 0; !c.unsatisfiable; rounds++ {
 		if rounds&0x3f == 0 && stop() {
@@ -181,7 +181,7 @@ func (c *choiceSolver) solve(stop func() bool) (ok, stopped bool) {
 				c.unsatisfiable = true
 				break
 			}
-			c.learn(bad)
+			c.learnClause(bad)
 			continue
 		}
 		if !c.decideNext() {
@@ -197,10 +197,10 @@ func (c *choiceSolver) decideNext() bool {
 	if n := len(c.orderPositions); n > 0 {
 		from = c.orderPositions[n-1]
 	}
-	for n := from; n < len(c.order); n++ {
-		q := c.order[n]
+	for n := from; n < len(c.queryOrder); n++ {
+		q := c.queryOrder[n]
 		first := c.queries[q].first
-		end := c.queries[q].first + c.queries[q].n
+		end := c.queries[q].first + c.queries[q].count
 		open := int32(noClause)
 		for a := first; a < end; a++ {
 			if c.value[a] == 1 {
@@ -223,7 +223,7 @@ func (c *choiceSolver) decideNext() bool {
 
 // learnClause analyzes a conflicting clause. It derives a new clause from the first unique implication point,
 // backtracks, and assigns the literal that the new clause forces.
-func (c *choiceSolver) learn(conflict int32) {
+func (c *choiceSolver) learnClause(conflict int32) {
 	c.conflictCount++
 	currentLevel := int32(len(c.levelStarts))
 	clause := []literal{0} // a placeholder for the asserting literal, which is found last
@@ -237,7 +237,7 @@ func (c *choiceSolver) learn(conflict int32) {
 				continue
 			}
 			seen[l/2] = true
-			c.lastConflict[c.queryOf[l/2]] = c.conflictCount
+			c.lastConflict[c.queryByAlternative[l/2]] = c.conflictCount
 			if c.level[l/2] == currentLevel {
 				open++
 			} else {
@@ -265,13 +265,13 @@ func (c *choiceSolver) learn(conflict int32) {
 		}
 	}
 	c.backtrack(int(c.level[clause[1]/2]))
-	c.assignLiteral(clause[0], c.watch(clause))
+	c.assignLiteral(clause[0], c.addWatchedClause(clause))
 }
 
 // chosenIndex returns the alternative that is chosen for query q, counted from the query's first alternative.
 func (c *choiceSolver) chosenIndex(q int) int {
 	first := c.queries[q].first
-	for a := range c.queries[q].n {
+	for a := range c.queries[q].count {
 		if c.value[first+a] == 1 {
 			return int(a)
 		}

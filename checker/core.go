@@ -14,7 +14,7 @@ const maxCoreOps = 64
 // buildConflictCore returns the counterexample for Conflict.Core: the operations with the given IDs, and the writers of
 // the values that they found, up to maxCoreOps. For a cas that returned no value, it adds the writers of the expected
 // value. w must be the value index of ops.
-func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budget) []history.Op {
+func buildConflictCore(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *checkBudget) []history.Op {
 	picked := map[int]bool{}
 	var todo []int
 	pick := func(i int) {
@@ -32,7 +32,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budge
 		o := &ops[todo[0]]
 		todo = todo[1:]
 		expected := o.Expect
-		if o.observes() {
+		if o.observesState() {
 			expected = nil // the value that the cas found is sufficient
 		}
 		for _, v := range []*string{o.Result, expected} {
@@ -53,7 +53,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budge
 	out = dropRedundantWriters(out, ids, l)
 	for _, o := range failed {
 		if slices.Contains(ids, o.ID) {
-			out = append(out, op{o, never})
+			out = append(out, op{o, timeNever})
 		}
 	}
 	sortOps(out)
@@ -66,18 +66,18 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budge
 
 // dropRedundantWriters shrinks a counterexample in which several operations wrote the same value. It removes each such
 // writer that is not in ids, provided that the rest is still not linearizable.
-func dropRedundantWriters(core []op, ids []int64, l *budget) []op {
+func dropRedundantWriters(counterexample []op, ids []int64, l *checkBudget) []op {
 	until := time.Now().Add(50 * time.Millisecond)
-	for i := len(core) - 1; i >= 0; i-- {
-		o := &core[i]
-		same := func(x op) bool { return x.Op != o.Op && x.writes() && equal(x.Value, o.Value) }
-		if slices.Contains(ids, o.ID) || !slices.ContainsFunc(core, same) {
+	for i := len(counterexample) - 1; i >= 0; i-- {
+		o := &counterexample[i]
+		same := func(x op) bool { return x.Op != o.Op && x.mayWrite() && equalValues(x.Value, o.Value) }
+		if slices.Contains(ids, o.ID) || !slices.ContainsFunc(counterexample, same) {
 			continue
 		}
-		rest := slices.Delete(slices.Clone(core), i, i+1)
+		rest := slices.Delete(slices.Clone(counterexample), i, i+1)
 		if v, _, _ := decideSegment(segment{ops: rest}, l, until); v == Illegal {
-			core = rest
+			counterexample = rest
 		}
 	}
-	return core
+	return counterexample
 }

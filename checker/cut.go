@@ -12,8 +12,8 @@ const minSegmentOps = 48
 
 // A segment is a part of a key's history that can be decided on its own.
 type segment struct {
-	init *string // the initial state; nil means absent
-	ops  []op    // sorted by call time
+	initialState *string // the initial state; nil means absent
+	ops          []op    // sorted by call time
 }
 
 // splitIntoSegments divides a key's operations at instants at which no operation is in flight and the state is the same
@@ -23,15 +23,15 @@ type segment struct {
 // The state is known after a write that overlaps no other write, unless the write appends to an unknown state. It is
 // also known after a read that overlaps no write. The value of such a read is used even if it is wrong, because a wrong
 // read makes its own segment illegal.
-func cutIntoSegments(ops []op, minOps int) []segment {
+func splitIntoSegments(ops []op, minOps int) []segment {
 	var segments []segment
-	s := stateTracker{known: true, lastWrite: math.MinInt64, lastRead: math.MinInt64}
+	s := stateTracker{stateKnown: true, lastWriteReturn: math.MinInt64, lastReadReturn: math.MinInt64}
 	start := 0
 	init := (*string)(nil)
 	lastReturn := int64(math.MinInt64) // the latest return so far
 	for i := range ops {
 		o := &ops[i]
-		if s.known && lastReturn < o.Call && i-start >= minOps {
+		if s.stateKnown && lastReturn < o.Call && i-start >= minOps {
 			segments = append(segments, segment{init, ops[start:i]})
 			start = i
 			init = s.state
@@ -47,37 +47,37 @@ func cutIntoSegments(ops []op, minOps int) []segment {
 
 // A stateTracker tracks the state that all linearizations share once all operations added so far have returned.
 type stateTracker struct {
-	known     bool
-	state     *string
-	lastWrite int64 // the latest return time of a write
-	lastRead  int64 // the return time of the read that revealed the state; math.MinInt64 if a write set the state
+	stateKnown      bool
+	state           *string
+	lastWriteReturn int64 // the latest return time of a write
+	lastReadReturn  int64 // the return time of the read that revealed the state; math.MinInt64 if a write set the state
 }
 
 func (s *stateTracker) add(o *op) {
-	alone := o.Call > s.lastWrite
+	alone := o.Call > s.lastWriteReturn
 	switch {
-	case !o.writes():
-		if alone && !s.known && o.observes() {
-			s.known = true
+	case !o.mayWrite():
+		if alone && !s.stateKnown && o.observesState() {
+			s.stateKnown = true
 			s.state = o.Result
-			s.lastRead = o.ret
+			s.lastReadReturn = o.ret
 		}
 		return
 	case !alone:
-		s.known = false // of two concurrent writes, either may be the last
+		s.stateKnown = false // of two concurrent writes, either may be the last
 	case o.Kind != history.Append: // the write's effect does not depend on the previous state
-		s.known = true
+		s.stateKnown = true
 		s.state = o.Value
-	case s.known && s.lastRead < o.Call: // if a read overlaps the append, its value may already include the element
-		s.state = concat(s.state, *o.Value)
+	case s.stateKnown && s.lastReadReturn < o.Call: // if a read overlaps the append, its value may already include the element
+		s.state = appendToValue(s.state, *o.Value)
 	default:
-		s.known = false
+		s.stateKnown = false
 	}
-	s.lastRead = math.MinInt64
-	s.lastWrite = max(s.lastWrite, o.ret)
+	s.lastReadReturn = math.MinInt64
+	s.lastWriteReturn = max(s.lastWriteReturn, o.ret)
 }
 
-func concat(state *string, elem string) *string {
+func appendToValue(state *string, elem string) *string {
 	if state != nil {
 		elem = *state + elem
 	}

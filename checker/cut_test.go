@@ -11,19 +11,19 @@ import (
 
 // This test splits short histories at every allowed point. A history must be linearizable if and only if each of its
 // segments is, starting from the segment's initial state.
-func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
-	rng := rand.New(rand.NewPCG(newSeed(t), 11))
-	n, cuts, illegal, ties := rounds(t, 6000), 0, 0, 0
+func TestSplittingAHistoryIntoSegmentsPreservesTheVerdict(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testSeed(t), 11))
+	n, cuts, illegal, ties := scaledRounds(t, 6000), 0, 0, 0
 	for i := range n {
-		c := genConfig{ops: 4 + rng.IntN(9), clients: 1 + rng.IntN(3), keys: 1, maxDuration: 1 + rng.Int64N(4), maxPause: rng.Int64N(5), unknown: 0.02, fail: 0.05, appends: rng.IntN(3) > 0, deletes: rng.IntN(3) == 0, bareDeletes: rng.IntN(2) == 0}
+		c := generatorConfig{ops: 4 + rng.IntN(9), clients: 1 + rng.IntN(3), keys: 1, maxDuration: 1 + rng.Int64N(4), maxPause: rng.Int64N(5), unknownRate: 0.02, failRate: 0.05, withAppends: rng.IntN(3) > 0, withDeletes: rng.IntN(3) == 0, deletesToAbsent: rng.IntN(2) == 0}
 		if rng.IntN(2) == 0 {
 			c.alphabet = []string{"a", "b", "ab"}
 		}
 		b := noBug
 		if i%2 == 1 {
-			b = bugs[rng.IntN(len(bugs))]
+			b = allBugs[rng.IntN(len(allBugs))]
 		}
-		all, ok := generate(rng, c, b)
+		all, ok := generateHistory(rng, c, b)
 		if !ok {
 			continue
 		}
@@ -35,25 +35,25 @@ func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 			}
 			ret := o.Return
 			if o.Outcome == history.Unknown {
-				ret = never
+				ret = timeNever
 			}
 			ops = append(ops, op{o, ret})
 		}
 		sortOps(ops)
-		pieces := cutIntoSegments(ops, 1)
-		cuts += len(pieces) - 1
+		segments := splitIntoSegments(ops, 1)
+		cuts += len(segments) - 1
 		linearizable, covered := true, 0
-		for _, p := range pieces {
+		for _, p := range segments {
 			covered += len(p.ops)
-			if !linearizableFrom(p) {
+			if !isSegmentLinearizable(p) {
 				linearizable = false
 			}
 		}
 		if covered != len(ops) {
-			t.Fatalf("%d of %d operations are in pieces\n%s", covered, len(ops), dump(all))
+			t.Fatalf("%d of %d operations are in pieces\n%s", covered, len(ops), formatHistory(all))
 		}
 		if want := referenceCheck(all); linearizable != want {
-			t.Fatalf("the whole is linearizable: %t, its %d pieces: %t\n%s", want, len(pieces), linearizable, dump(all))
+			t.Fatalf("the whole is linearizable: %t, its %d pieces: %t\n%s", want, len(segments), linearizable, formatHistory(all))
 		}
 		if !linearizable {
 			illegal++
@@ -70,21 +70,21 @@ func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 }
 
 // After two concurrent writes, a rejected cas that returned no value does not reveal which write was the last.
-func TestBlindCASDoesNotAllowACut(t *testing.T) {
-	ops := splitByKey(newScript().put("a", 0, 5).put("b", 0, 5).blindCAS("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
-	if pieces := cutIntoSegments(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" ||
-		len(pieces[1].ops) != 1 {
-		t.Errorf("cut into %d pieces: %+v; want a cut after the first get alone", len(pieces), pieces)
+func TestHistoryIsNotSplitAfterRejectedCASThatReturnedNoValue(t *testing.T) {
+	ops := splitByKey(newTestHistory().put("a", 0, 5).put("b", 0, 5).rejectedCAS("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
+	if segments := splitIntoSegments(ops, 1); len(segments) != 2 || segments[1].initialState == nil || *segments[1].initialState != "b" ||
+		len(segments[1].ops) != 1 {
+		t.Errorf("cut into %d pieces: %+v; want a cut after the first get alone", len(segments), segments)
 	}
 }
 
 // isSegmentLinearizable checks a segment with plain porcupine. A synthetic put before the segment sets its initial
 // state.
-func linearizableFrom(p segment) bool {
+func isSegmentLinearizable(p segment) bool {
 	var ops []history.Op
-	if p.init != nil {
+	if p.initialState != nil {
 		first := slices.MinFunc(p.ops, func(a, b op) int { return int(a.Call - b.Call) }).Call
-		ops = append(ops, history.Op{ID: -1, Client: -1, Key: p.ops[0].Key, Kind: history.Put, Value: p.init, Outcome: history.OK, Call: first - 2, Return: first - 1})
+		ops = append(ops, history.Op{ID: -1, Client: -1, Key: p.ops[0].Key, Kind: history.Put, Value: p.initialState, Outcome: history.OK, Call: first - 2, Return: first - 1})
 	}
 	for _, o := range p.ops {
 		ops = append(ops, *o.Op)
@@ -92,7 +92,7 @@ func linearizableFrom(p segment) bool {
 	return referenceCheck(ops)
 }
 
-func TestCutRespectsMinimumSegmentSize(t *testing.T) {
+func TestSplittingAHistoryRespectsTheMinimumSegmentSize(t *testing.T) {
 	var ops []op
 	for i := range int64(10) {
 		v := fmt.Sprint("v", i)
@@ -100,20 +100,20 @@ func TestCutRespectsMinimumSegmentSize(t *testing.T) {
 	}
 	for minOps, want := range map[int]string{1: "1 1 1 1 1 1 1 1 1 1", 3: "3 3 3 1", 5: "5 5", 10: "10", 11: "10"} {
 		got := ""
-		for _, p := range cutIntoSegments(ops, minOps) {
+		for _, p := range splitIntoSegments(ops, minOps) {
 			got += fmt.Sprint(len(p.ops), " ")
 		}
 		if got != want+" " {
 			t.Errorf("pieces of at least %d: %s, want %s", minOps, got, want)
 		}
 	}
-	if len(cutIntoSegments(nil, 1)) != 0 {
+	if len(splitIntoSegments(nil, 1)) != 0 {
 		t.Error("nothing has a piece")
 	}
 }
 
 // Either of two concurrent writes may be the last. A later read reveals the state, so the history can be split there.
-func TestReadAfterConcurrentWritesAllowsACut(t *testing.T) {
+func TestHistoryIsSplitAfterAReadThatFollowsConcurrentWrites(t *testing.T) {
 	at := func(id int64, kind history.Kind, v string, call, ret int64) op {
 		o := &history.Op{ID: id, Client: int(id), Key: "k", Kind: kind, Outcome: history.OK, Call: call, Return: ret}
 		if kind == history.Get {
@@ -124,12 +124,12 @@ func TestReadAfterConcurrentWritesAllowsACut(t *testing.T) {
 		return op{o, ret}
 	}
 	ops := []op{at(1, history.Put, "a", 0, 10), at(2, history.Put, "b", 5, 15), at(3, history.Get, "a", 20, 30), at(4, history.Get, "a", 40, 50)}
-	pieces := cutIntoSegments(ops, 1)
-	if len(pieces) != 2 || len(pieces[0].ops) != 3 || pieces[1].init == nil || *pieces[1].init != "a" {
-		t.Errorf("%+v", pieces)
+	segments := splitIntoSegments(ops, 1)
+	if len(segments) != 2 || len(segments[0].ops) != 3 || segments[1].initialState == nil || *segments[1].initialState != "a" {
+		t.Errorf("%+v", segments)
 	}
 	ops[2].Call = 15 // the read may then be concurrent with the second write
-	if pieces := cutIntoSegments(ops, 1); len(pieces) != 1 {
-		t.Errorf("cut after a read beside a write: %+v", pieces)
+	if segments := splitIntoSegments(ops, 1); len(segments) != 1 {
+		t.Errorf("cut after a read beside a write: %+v", segments)
 	}
 }

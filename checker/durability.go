@@ -17,12 +17,12 @@ const Lost Verdict = "lost"
 const finalPhase = history.Final
 
 // maxListedLostWrites limits the number of lost writes that a result lists.
-const maxLost = 50_000
+const maxListedLostWrites = 50_000
 
 // maxAuditReads limits how many of a key's audit reads (reads that follow a crash or a failover) are compared with all
 // its writes: only the first and the last maxAuditReads are. A loss that only the other audit reads show still violates
 // linearizability.
-const maxAudits = 64
+const maxAuditReads = 64
 
 // A DurabilityResult reports whether acknowledged writes survived. It is based on the audit reads, which follow a crash
 // or a failover, and on the final reads at the end of the run.
@@ -82,9 +82,9 @@ type durabilityCheck struct {
 	// its writes.
 	unreadKeys, untraceableKeys keyList
 	crashes                     []Crash
-	staleReads                  bool
+	staleReadsAllowed           bool
 	// the IDs of up to maxListedLostWrites writes that a read after a crash or failover proves lost
-	lostInAudit        map[int64]bool
+	lostAfterCrash     map[int64]bool
 	hasDurabilityReads bool            // set if the history has final reads, or reads of the phase "audit"
 	lostKeys           map[string]bool // the keys with a lost write
 }
@@ -94,15 +94,15 @@ type durabilityCheck struct {
 func (d *durabilityCheck) addCounts(c writeCounter) bool {
 	d.hasDurabilityReads = d.hasDurabilityReads || c.finalReads+c.auditReads > 0
 	switch {
-	case c.finalReads+c.auditReads == 0 && c.acked == c.preloaded:
+	case c.finalReads+c.auditReads == 0 && c.numAcked == c.numPreloaded:
 		// Skip a key that only the preload wrote, since the final reads may cover just a sample of such keys.
 		return false
-	case c.finalReads == 0 && c.acked > 0:
+	case c.finalReads == 0 && c.numAcked > 0:
 		d.unreadKeys.add(c.key)
 	}
-	d.res.Acknowledged += c.acked
-	d.res.Kept += c.kept
-	d.res.Survived += c.survived
+	d.res.Acknowledged += c.numAcked
+	d.res.Kept += c.numReadBack
+	d.res.Survived += c.numSurvivedCrash
 	return c.finalReads+c.auditReads > 0
 }
 
@@ -123,28 +123,28 @@ func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
 			}
 			if r.Phase == history.Audit {
 				audits++
-				if audits > maxAudits && audits <= count.auditReads-maxAudits {
+				if audits > maxAuditReads && audits <= count.auditReads-maxAuditReads {
 					continue
 				}
 			}
-			lost, p, traceable := writesLostBy(r, kept, w)
-			if !traceable && r.Phase == finalPhase && count.acked > 0 {
+			lost, p, traceable := findLostWrites(r, kept, w)
+			if !traceable && r.Phase == finalPhase && count.numAcked > 0 {
 				d.untraceableKeys.add(k.key)
 			}
-			d.recordLosses(stillMissing(r, lost, kept, w), r, p, reported)
+			d.recordLosses(dropWritesReadLater(r, lost, kept, w), r, p, reported)
 		}
 	}
 }
 
 // dropWritesReadLater filters the writes that are missing from read r. Unless r is a final read, it removes the writes
 // that a later read returned, because r was merely stale for those writes.
-func stillMissing(r *op, lost []*op, ops []op, w *valueIndex) []*op {
+func dropWritesReadLater(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 	if r.Phase == finalPhase || len(lost) == 0 {
 		return lost
 	}
 	found := map[string]bool{}
 	for i := range ops {
-		if o := &ops[i]; o.observes() && o.Call > r.Return {
+		if o := &ops[i]; o.observesState() && o.Call > r.Return {
 			for _, v := range w.parse(o.Result).parts {
 				found[v] = true
 			}
@@ -163,7 +163,7 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 		count.add(&x)
 		if x.isDurabilityRead() {
 			finals.add(new(*o))
-			if len(finals.ops) > maxAudits && finals.ops[0].Phase != finalPhase {
+			if len(finals.ops) > maxAuditReads && finals.ops[0].Phase != finalPhase {
 				finals.ops = finals.ops[1:]
 			}
 		}
@@ -173,8 +173,8 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 	}
 	for o := range key.Ops() {
 		x := op{Op: o}
-		contributesTo := func(r op) bool { return x.isBareDelete() || (r.Result != nil && mayBePartOf(o, *r.Result)) }
-		if o.Outcome != history.Fail && x.writes() && slices.ContainsFunc(finals.ops, contributesTo) {
+		contributesTo := func(r op) bool { return x.isDeleteToAbsent() || (r.Result != nil && mayBePartOf(o, *r.Result)) }
+		if o.Outcome != history.Fail && x.mayWrite() && slices.ContainsFunc(finals.ops, contributesTo) {
 			sources.add(new(*o))
 		}
 	}
@@ -182,7 +182,7 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 	// A write with an unknown outcome took effect before the first read of its value returned.
 	for o := range key.Ops() {
 		extends := func(r op) bool { return r.Result != nil && strings.HasPrefix(*r.Result, *o.Result) }
-		if !(&op{Op: o}).observes() || o.Result == nil || !slices.ContainsFunc(finals.ops, extends) {
+		if !(&op{Op: o}).observesState() || o.Result == nil || !slices.ContainsFunc(finals.ops, extends) {
 			continue
 		}
 		if p := w.parse(o.Result); p.parseCount == 1 {
@@ -192,20 +192,20 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 		}
 	}
 	for _, r := range finals.ops {
-		if r.Phase == finalPhase && count.acked > 0 && w.parse(r.Result).parseCount != 1 {
+		if r.Phase == finalPhase && count.numAcked > 0 && w.parse(r.Result).parseCount != 1 {
 			d.untraceableKeys.add(r.Key)
 		}
 	}
 	isSource := func(x *op) bool { return slices.ContainsFunc(sources.ops, func(m op) bool { return m.Op == x.Op }) }
-	for ops := range chunks(key, n) {
+	for ops := range iterateChunks(key, n) {
 		if ctx.Err() != nil {
 			return
 		}
 		all := append(slices.Clip(sources.ops), splitByKey(ops)[0].ops...)
 		reported := map[int64]bool{}
 		for i := range finals.ops {
-			lost, p, _ := writesLostBy(&finals.ops[i], all, w)
-			lost = stillMissing(&finals.ops[i], slices.DeleteFunc(lost, isSource), finals.ops, w)
+			lost, p, _ := findLostWrites(&finals.ops[i], all, w)
+			lost = dropWritesReadLater(&finals.ops[i], slices.DeleteFunc(lost, isSource), finals.ops, w)
 			d.recordLosses(lost, &finals.ops[i], p, reported)
 		}
 	}
@@ -216,54 +216,54 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
 		// A store that allows stale reads may show an unacknowledged write before that write is durable.
-		if reported[x.ID] || (d.staleReads && !x.completed()) {
+		if reported[x.ID] || (d.staleReadsAllowed && !x.completed()) {
 			continue
 		}
-		if d.lostInAudit == nil {
-			d.lostInAudit = map[int64]bool{}
+		if d.lostAfterCrash == nil {
+			d.lostAfterCrash = map[int64]bool{}
 			d.lostKeys = map[string]bool{}
 		}
 		d.lostKeys[strings.Clone(x.Key)] = true
-		if r.Phase == history.Audit && len(d.lostInAudit) < maxLost {
-			d.lostInAudit[x.ID] = true
+		if r.Phase == history.Audit && len(d.lostAfterCrash) < maxListedLostWrites {
+			d.lostAfterCrash[x.ID] = true
 		}
 		reported[x.ID] = true
 		if !x.completed() { // the write counts as acknowledged because a read returned it
 			d.res.Acknowledged++
 		}
-		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
+		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxListedLostWrites-1].Key {
 			d.res.Unlisted++
 		} else {
 			d.res.Lost = append(d.res.Lost, describeLoss(x, r, p))
-			if len(d.res.Lost) == 2*maxLost {
-				d.trim()
+			if len(d.res.Lost) == 2*maxListedLostWrites {
+				d.trimLostWrites()
 			}
 		}
 	}
 }
 
 // trimLostWrites sorts the lost writes by key, keeps the first maxListedLostWrites, and counts the rest as unlisted.
-func (d *durabilityCheck) trim() {
+func (d *durabilityCheck) trimLostWrites() {
 	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
-	if n := len(d.res.Lost); n > maxLost {
-		d.res.Lost = d.res.Lost[:maxLost]
-		d.res.Unlisted = d.res.Unlisted + n - maxLost
+	if n := len(d.res.Lost); n > maxListedLostWrites {
+		d.res.Lost = d.res.Lost[:maxListedLostWrites]
+		d.res.Unlisted = d.res.Unlisted + n - maxListedLostWrites
 	}
 }
 
 func (d *durabilityCheck) result() DurabilityResult {
-	d.trim()
+	d.trimLostWrites()
 	res := d.res
 	res.Verdict = OK
 	switch {
 	case len(res.Lost) > 0:
 		res.Verdict = Lost
-	case d.unreadKeys.n > 0:
+	case d.unreadKeys.count > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unreadKeys.n, d.unreadKeys)
-	case d.untraceableKeys.n > 0:
+		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unreadKeys.count, d.unreadKeys)
+	case d.untraceableKeys.count > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.untraceableKeys.n,
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.untraceableKeys.count,
 			d.untraceableKeys)
 	}
 	return res
@@ -271,7 +271,7 @@ func (d *durabilityCheck) result() DurabilityResult {
 
 // findLostWrites returns the applied writes that read r proves lost, and the parsed value that r found. traceable is
 // false if that value does not identify its writes.
-func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, traceable bool) {
+func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, traceable bool) {
 	p = w.parse(r.Result)
 	if p.parseCount != 1 {
 		return nil, p, false
@@ -283,9 +283,9 @@ func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, tr
 		for _, i := range w.writers[p.parts[0]] {
 			since = max(since, ops[i].ret)
 		}
-	case w.hasBareDelete:
+	case w.hasDeleteToAbsent:
 		for i := range ops {
-			if ops[i].isBareDelete() {
+			if ops[i].isDeleteToAbsent() {
 				since = max(since, ops[i].ret)
 			}
 		}
@@ -296,7 +296,7 @@ func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, tr
 	}
 	for i := range ops {
 		x := &ops[i]
-		if !x.writes() || x.ret >= r.Call || x.Call <= since {
+		if !x.mayWrite() || x.ret >= r.Call || x.Call <= since {
 			continue
 		}
 		// A delete that explains an absent key was called before the time since, so the test above has skipped it.
@@ -319,7 +319,7 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 	if !x.completed() {
 		known = "returned by a read"
 	}
-	describe := func(t formatter) string {
+	describe := func(t messageFormatter) string {
 		write := t.opName(x)
 		if x.Value != nil {
 			write = quoteValue(x.Value) + " of " + write
@@ -327,24 +327,24 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.opName(r),
 			quoteValue(r.Result), why)
 	}
-	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(formatter{}), Brief: describe(formatter{brief: true})}
+	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(messageFormatter{}), Brief: describe(messageFormatter{shortNames: true})}
 }
 
 // A keyList counts keys, and keeps the few that sort first for a message.
 type keyList struct {
-	n     int
-	first []string
+	count     int
+	firstKeys []string
 }
 
 func (l *keyList) add(key string) {
 	const maxNamed = 5
-	i, _ := slices.BinarySearch(l.first, key)
-	l.n, l.first = l.n+1, slices.Insert(l.first, i, key)[:min(l.n+1, maxNamed)]
+	i, _ := slices.BinarySearch(l.firstKeys, key)
+	l.count, l.firstKeys = l.count+1, slices.Insert(l.firstKeys, i, key)[:min(l.count+1, maxNamed)]
 }
 
 func (l keyList) String() string {
-	if l.n == len(l.first) {
-		return fmt.Sprint(l.first)
+	if l.count == len(l.firstKeys) {
+		return fmt.Sprint(l.firstKeys)
 	}
-	return fmt.Sprintf("%v and %d more", l.first, l.n-len(l.first))
+	return fmt.Sprintf("%v and %d more", l.firstKeys, l.count-len(l.firstKeys))
 }

@@ -4,9 +4,9 @@ import "fmt"
 
 // durabilityFinding returns the finding [Durable]. If the run had a crash, only writes from before the crash count as
 // evidence.
-func (k *KeyValue) durableFinding(d DurabilityResult) Finding {
+func (k *KeyValue) durabilityFinding(d DurabilityResult) Finding {
 	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Kept, "writes read back"}}
-	f.Main = k.durability.staleReads
+	f.Main = k.durability.staleReadsAllowed
 	missing := "no acknowledged write was read back"
 	crashed := len(k.durability.crashes) > 0
 	if crashed && !k.Unaudited {

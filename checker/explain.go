@@ -13,31 +13,31 @@ import (
 // A conflictFinder looks for operations of one key that contradict each other. Each of its rules proves a violation
 // directly, without a search.
 type conflictFinder struct {
-	formatter
-	keyHist    *keyHistory
-	ops        []op
-	values     *valueIndex
-	blocks     map[*op]*block // the versions by their write; the nil key is the initial version
-	blockOrder []*block       // the values of versionByWriter, in the order of their first appearance
-	found      []Conflict
+	messageFormatter
+	keyHist         *keyHistory
+	ops             []op
+	values          *valueIndex
+	versionByWriter map[*op]*keyVersion // the versions by their write; the nil key is the initial version
+	versions        []*keyVersion       // the values of versionByWriter, in the order of their first appearance
+	conflicts       []Conflict
 	// conflictIndex maps each operation that reportLateObservation reported to the index of its conflict in conflicts.
-	conflictIndex map[*op]int
-	lostWrites    map[int64]bool // the IDs of acknowledged writes that a final read proves lost
-	omitted       int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
+	conflictIndex    map[*op]int
+	lostWrites       map[int64]bool // the IDs of acknowledged writes that a final read proves lost
+	omittedConflicts int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
 
 	// rejectedWrites maps a value to its first write that failed or was rejected. reportAbortedWrite builds the map.
 	rejectedWrites map[string]*op
 
-	stop     func() bool // reports whether the time for explanations has run out
-	steps    int
-	timedOut bool
+	shouldStop     func() bool // reports whether the time for explanations has run out
+	outOfTimeCalls int
+	timedOut       bool
 }
 
 // outOfTime reports whether the time has run out. The conflicts found until then are still reported.
 func (f *conflictFinder) outOfTime() bool {
-	f.steps++
-	if f.steps&0x3f == 0 {
-		f.timedOut = f.timedOut || f.stop()
+	f.outOfTimeCalls++
+	if f.outOfTimeCalls&0x3f == 0 {
+		f.timedOut = f.timedOut || f.shouldStop()
 	}
 	return f.timedOut
 }
@@ -48,20 +48,20 @@ const maxDescribedConflicts = 200
 
 // findBestConflict runs all rules of a [conflictFinder] on a key. It returns the most severe conflict, and the earliest
 // if several are equally severe. If stop returns true, it chooses among the conflicts found so far.
-func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop func() bool) (Conflict, bool) {
+func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t messageFormatter, stop func() bool) (Conflict, bool) {
 	w = w.allowingEmptyValue()
 	f := &conflictFinder{
-		formatter: t, stop: stop, keyHist: k, ops: ops, values: w, blocks: map[*op]*block{},
+		messageFormatter: t, shouldStop: stop, keyHist: k, ops: ops, values: w, versionByWriter: map[*op]*keyVersion{},
 		conflictIndex: map[*op]int{},
 		lostWrites:    map[int64]bool{},
 	}
 	f.findInconsistentCAS()
-	if f.isLock && len(f.found) == 0 {
+	if f.isLock && len(f.conflicts) == 0 {
 		f.findLockViolation()
 	}
-	if !w.hasEmptyValue && len(f.found) == 0 {
+	if !w.hasEmptyValue && len(f.conflicts) == 0 {
 		f.findImpossibleValues()
-		f.buildBlocks()
+		f.buildVersions()
 		f.markLostWrites()
 		f.findFutureReads()
 		f.findAppendsInTwoPlaces()
@@ -70,20 +70,20 @@ func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop 
 		f.findConflictingPairs()
 		f.findMissingWrites()
 	}
-	if !f.isLock || len(f.found) == 0 {
+	if !f.isLock || len(f.conflicts) == 0 {
 		f.findRepeatedValueConflicts()
 	}
-	if len(f.found) == 0 {
+	if len(f.conflicts) == 0 {
 		return Conflict{}, false
 	}
-	best := slices.MinFunc(f.found, func(a, b Conflict) int {
+	best := slices.MinFunc(f.conflicts, func(a, b Conflict) int {
 		return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At),
 			cmp.Compare(len(a.Ops), len(b.Ops)))
 	})
 	if f.keyHist.key != "" {
 		best.Text = f.keyHist.key + ": " + best.Text
 	}
-	best.More = len(f.found) - 1 + f.omitted
+	best.More = len(f.conflicts) - 1 + f.omittedConflicts
 	return best, true
 }
 
@@ -98,13 +98,13 @@ func (f *conflictFinder) addConflict(label, text string, at int64, ops ...*op) {
 			c.Ops = append(c.Ops, o.ID)
 		}
 	}
-	f.found = append(f.found, c)
+	f.conflicts = append(f.conflicts, c)
 }
 
 // markMissedWrite records in the last conflict that o missed an acknowledged write.
-func (f *conflictFinder) markOvertaken(o, write *op) {
+func (f *conflictFinder) markMissedWrite(o, write *op) {
 	if write.Client >= 0 { // the initial state does not count as a write
-		f.found[len(f.found)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
+		f.conflicts[len(f.conflicts)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
 	}
 }
 
@@ -112,10 +112,10 @@ func (f *conflictFinder) markOvertaken(o, write *op) {
 func (f *conflictFinder) findInconsistentCAS() {
 	for i := range f.ops {
 		o := &f.ops[i]
-		if o.Kind != history.CAS || !o.observes() {
+		if o.Kind != history.CAS || !o.observesState() {
 			continue
 		}
-		switch same := equal(o.Expect, o.Result); {
+		switch same := equalValues(o.Expect, o.Result); {
 		case o.Swapped && !same:
 			f.addConflict("cas ignored its expectation", fmt.Sprintf("%s swapped although it found %s and expected %s",
 				f.opName(o), f.formatFound(o.Result), f.formatWritten(o.Expect)), o.Return, o)
@@ -136,10 +136,10 @@ func (f *conflictFinder) findImpossibleValues() {
 		if f.outOfTime() {
 			return
 		}
-		if !o.observes() {
+		if !o.observesState() {
 			continue
 		}
-		if o.Result == nil && start >= 0 && !f.values.hasBareDelete {
+		if o.Result == nil && start >= 0 && !f.values.hasDeleteToAbsent {
 			f.addConflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, "+
 				"and no operation had replaced it", f.opName(o), f.formatFound(nil), f.formatFound(f.ops[start].Value)),
 				o.Return, o)
@@ -147,7 +147,7 @@ func (f *conflictFinder) findImpossibleValues() {
 		}
 		p := f.values.parse(o.Result)
 		if p.parseCount == 1 {
-			f.findDoubleApply(o, p)
+			f.findDuplicatedAppend(o, p)
 			f.findReorderedAppends(o, p)
 		}
 		if p.parseCount != 0 {
@@ -173,7 +173,7 @@ func (f *conflictFinder) indexWithFailedWrites() *valueIndex {
 		if o.Kind != history.Get {
 			failed := *o.Op
 			failed.Outcome = history.Unknown // change the outcome so that the index counts the operation as a writer
-			ops = append(ops, op{&failed, never})
+			ops = append(ops, op{&failed, timeNever})
 		}
 	}
 	return newValueIndex(ops).allowingEmptyValue()
@@ -183,11 +183,11 @@ func (f *conflictFinder) indexWithFailedWrites() *valueIndex {
 // key holds only the operations near the violation.
 func (f *conflictFinder) rejectedOps() []op {
 	var out []op
-	for _, o := range f.keyHist.failed {
+	for _, o := range f.keyHist.failedOps {
 		out = append(out, op{o, o.Return})
 	}
 	for i := range f.keyHist.ops {
-		if o := &f.keyHist.ops[i]; o.Kind == history.CAS && !o.writes() {
+		if o := &f.keyHist.ops[i]; o.Kind == history.CAS && !o.mayWrite() {
 			out = append(out, *o)
 		}
 	}
@@ -211,7 +211,7 @@ func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 		if bad == nil {
 			continue
 		}
-		if f.countIfFull() {
+		if f.omitIfFull() {
 			return
 		}
 		why := "reported as failed"
@@ -224,8 +224,8 @@ func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 	}
 }
 
-// findDoubleApply reports a conflict if the value p that o found contains an element twice that was written only once.
-func (f *conflictFinder) findDoubleApply(o *op, p parsedValue) {
+// findDuplicatedAppend reports a conflict if the value p that o found contains an element twice that was written only once.
+func (f *conflictFinder) findDuplicatedAppend(o *op, p parsedValue) {
 	if len(p.parts) < 2 {
 		return
 	}
@@ -245,9 +245,9 @@ func (f *conflictFinder) findDoubleApply(o *op, p parsedValue) {
 // only after the append had returned.
 func (f *conflictFinder) findReorderedAppends(o *op, p parsedValue) {
 	for n := 1; n < len(p.parts); n++ {
-		i, only := f.values.soleWriter(p.parts[n-1])
-		j, too := f.values.soleWriter(p.parts[n])
-		if !only || !too || !f.ops[j].completed() || f.ops[j].ret >= f.ops[i].Call {
+		i, firstUnique := f.values.soleWriter(p.parts[n-1])
+		j, secondUnique := f.values.soleWriter(p.parts[n])
+		if !firstUnique || !secondUnique || !f.ops[j].completed() || f.ops[j].ret >= f.ops[i].Call {
 			continue
 		}
 		x, y := &f.ops[i], &f.ops[j]
@@ -261,26 +261,26 @@ func (f *conflictFinder) findReorderedAppends(o *op, p parsedValue) {
 
 // versionOfValue returns the version that an observed value belongs to, or nil if the value does not identify a
 // version.
-func (f *conflictFinder) blockOf(found *string) *block {
+func (f *conflictFinder) versionOfValue(found *string) *keyVersion {
 	p := f.values.parse(found)
 	if p.parseCount != 1 {
 		return nil
 	}
 	if len(p.parts) == 0 {
-		return f.blocks[nil]
+		return f.versionByWriter[nil]
 	}
 	if i, only := f.values.soleWriter(p.parts[len(p.parts)-1]); only {
-		return f.blocks[&f.ops[i]]
+		return f.versionByWriter[&f.ops[i]]
 	}
 	return nil
 }
 
 // findAppendsInTwoPlaces finds appends whose element was observed directly after two different versions.
 func (f *conflictFinder) findAppendsInTwoPlaces() {
-	first := map[*op]*block{} // for each append, the first version that it was found to follow
-	for _, b := range f.blockOrder {
+	first := map[*op]*keyVersion{} // for each append, the first version that it was found to follow
+	for _, b := range f.versions {
 		for _, o := range b.successors {
-			if o.Kind != history.Append || b.proof[o] == nil {
+			if o.Kind != history.Append || b.successorProof[o] == nil {
 				continue
 			}
 			a := first[o]
@@ -288,11 +288,11 @@ func (f *conflictFinder) findAppendsInTwoPlaces() {
 				first[o] = b
 				continue
 			}
-			if f.outOfTime() || f.countIfFull() {
+			if f.outOfTime() || f.omitIfFull() {
 				return
 			}
-			p := a.proof[o]
-			q := b.proof[o]
+			p := a.successorProof[o]
+			q := b.successorProof[o]
 			if p.ret > q.ret {
 				a, b, p, q = b, a, q, p
 			}
@@ -300,7 +300,7 @@ func (f *conflictFinder) findAppendsInTwoPlaces() {
 				fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
 					f.nameWithValue(o), f.opName(p), f.formatFound(p.Result), f.describeVersion(a), f.opName(q),
 					f.formatFound(q.Result), f.describeVersion(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
-			f.setArrows(f.describeSuccession(a, o), f.describeSuccession(b, o))
+			f.setOrderingConstraints(f.describeSuccession(a, o), f.describeSuccession(b, o))
 		}
 	}
 }
@@ -312,7 +312,7 @@ func (f *conflictFinder) findFutureReads() {
 		if f.outOfTime() {
 			return
 		}
-		if !o.observes() {
+		if !o.observesState() {
 			continue
 		}
 		p := f.values.parse(o.Result)
@@ -320,7 +320,7 @@ func (f *conflictFinder) findFutureReads() {
 			continue
 		}
 		for _, v := range p.parts {
-			if n, only := f.values.soleWriter(v); only && o.Return < f.ops[n].Call && !f.countIfFull() {
+			if n, only := f.values.soleWriter(v); only && o.Return < f.ops[n].Call && !f.omitIfFull() {
 				w := &f.ops[n]
 				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written by %s",
 					f.opName(o), f.formatWritten(&v), f.opName(w)), w.Call, o, w)
@@ -332,54 +332,56 @@ func (f *conflictFinder) findFutureReads() {
 
 // findDoubleSuccessors finds two writes that both directly followed the same version.
 func (f *conflictFinder) findDoubleSuccessors() {
-	for _, b := range f.blockOrder {
+	for _, b := range f.versions {
 		for n, o := range b.successors {
 			if f.outOfTime() {
 				return
 			}
-			if n == 0 || slices.Contains(b.successors[:n], o) || f.countIfFull() {
+			if n == 0 || slices.Contains(b.successors[:n], o) || f.omitIfFull() {
 				continue
 			}
 			prev := b.successors[0]
 			label := "lost update"
 			switch {
 			case f.isLost(prev, b):
-				label = lostLabel(prev)
+				label = labelForLostWrite(prev)
 			case o.Kind == history.Append && prev.Kind == history.Append:
 				label = "diverging appends"
 			}
 			seen := ""
-			if p, q := b.proof[prev], b.proof[o]; p != nil && q != nil {
+			if p, q := b.successorProof[prev], b.successorProof[o]; p != nil && q != nil {
 				seen = fmt.Sprintf(": %s found %s, but %s found %s", f.opName(p), f.formatFound(p.Result), f.opName(q),
 					f.formatFound(q.Result))
 			}
 			f.addConflict(label, fmt.Sprintf("%s and %s both took effect on the same version, %s%s", f.opName(prev),
 				f.opName(o), f.describeVersion(b), seen),
-				max(prev.ret, o.ret), prev, o, b.writer, b.proof[prev], b.proof[o], f.proofOfWrite(prev),
-				f.proofOfWrite(o))
-			f.setArrows(f.describeSuccession(b, prev), f.describeSuccession(b, o))
+				max(prev.ret, o.ret), prev, o, b.writer, b.successorProof[prev], b.successorProof[o], f.opProvingWrite(prev),
+				f.opProvingWrite(o))
+			f.setOrderingConstraints(f.describeSuccession(b, prev), f.describeSuccession(b, o))
 		}
 	}
 }
 
 // setOrderingConstraints sets the sentences that describe the ordering constraints of the last conflict.
-func (f *conflictFinder) setArrows(texts ...string) { f.found[len(f.found)-1].Arrows = texts }
+func (f *conflictFinder) setOrderingConstraints(texts ...string) {
+	f.conflicts[len(f.conflicts)-1].Arrows = texts
+}
 
 // describeSuccession returns a sentence that explains how it is known that o directly followed version b.
-func (f *conflictFinder) describeSuccession(b *block, o *op) string {
+func (f *conflictFinder) describeSuccession(b *keyVersion, o *op) string {
 	how := fmt.Sprintf("it is a cas that swapped %s", f.formatWritten(o.Expect))
-	if proof := b.proof[o]; proof != nil {
+	if proof := b.successorProof[o]; proof != nil {
 		how = f.nameWithValue(proof)
 	}
 	return fmt.Sprintf("operation %d directly after %s: %s", o.ID, f.describeVersion(b), strings.TrimSuffix(how, ","))
 }
 
 // describeVersion returns the name of a version for a message.
-func (f *conflictFinder) describeVersion(b *block) string {
+func (f *conflictFinder) describeVersion(b *keyVersion) string {
 	if b.writer == nil {
 		return f.describeAbsent()
 	}
-	if b.writer.isBareDelete() {
+	if b.writer.isDeleteToAbsent() {
 		return fmt.Sprintf("the deletion by operation %d", b.writer.ID)
 	}
 	if b.writer.Client < 0 {
@@ -393,8 +395,8 @@ func (f *conflictFinder) describeVersion(b *block) string {
 func (f *conflictFinder) findConflictingPairs() {
 	// A forward version has a return before one of its calls, so it was current throughout the interval between them.
 	// Any other version is called backward, and may have been current for only an instant.
-	var forward, backward []*block
-	for _, b := range f.blockOrder {
+	var forward, backward []*keyVersion
+	for _, b := range f.versions {
 		switch {
 		case b.maxCallOp == nil:
 		case b.minReturn < b.maxCall:
@@ -403,13 +405,13 @@ func (f *conflictFinder) findConflictingPairs() {
 			backward = append(backward, b)
 		}
 	}
-	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.minReturn, b.minReturn) })
-	longest := make([]*block, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
+	slices.SortStableFunc(forward, func(a, b *keyVersion) int { return cmp.Compare(a.minReturn, b.minReturn) })
+	longest := make([]*keyVersion, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
 		longest[i] = b
 		if i > 0 {
 			if a := longest[i-1]; a.maxCall > b.minReturn {
-				f.reportPair(a, b)
+				f.reportConflictingPair(a, b)
 			}
 			if longest[i-1].maxCall > b.maxCall {
 				longest[i] = longest[i-1]
@@ -418,17 +420,17 @@ func (f *conflictFinder) findConflictingPairs() {
 	}
 	for _, b := range backward {
 		n, _ := slices.BinarySearchFunc(forward, b.maxCall,
-			func(a *block, s int64) int { return cmp.Compare(a.minReturn, s) })
+			func(a *keyVersion, s int64) int { return cmp.Compare(a.minReturn, s) })
 		if n > 0 && longest[n-1].maxCall > b.minReturn {
-			f.reportPair(longest[n-1], b)
+			f.reportConflictingPair(longest[n-1], b)
 		}
 	}
 }
 
 // reportConflictingPair reports versions a and b, which would each have to precede the other: a.minReturn < b.maxCall
 // and b.minReturn < a.maxCall.
-func (f *conflictFinder) reportPair(a, b *block) {
-	if f.outOfTime() || f.countIfFull() {
+func (f *conflictFinder) reportConflictingPair(a, b *keyVersion) {
+	if f.outOfTime() || f.omitIfFull() {
 		return
 	}
 	// Use the earliest operations that prove the conflict.
@@ -440,35 +442,35 @@ func (f *conflictFinder) reportPair(a, b *block) {
 	if w := b.writer; w != nil && w.Call > a.minReturn {
 		x = w // prefer the writer, which the conflict names anyway
 	}
-	since := f.proofBefore(a, x.Call)
+	since := f.opProvingVersionBefore(a, x.Call)
 	f.reportLateObservation(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.describeVisibility(a, since),
 		f.nameWithValue(x)), since, x)
 }
 
-// proofBefore returns an operation that proves that version b existed before time t. That is b's write if it was
+// opProvingVersionBefore returns an operation that proves that version b existed before time t. That is b's write if it was
 // acknowledged before t, and otherwise the operation that returned first.
-func (f *conflictFinder) proofBefore(b *block, t int64) *op {
+func (f *conflictFinder) opProvingVersionBefore(b *keyVersion, t int64) *op {
 	w := b.writer
 	if w != nil && w.completed() && w.ret < t {
 		return w
 	}
 	if b.minReturnOp != nil && b.minReturnOp == w {
-		if by := f.proofOfWrite(w); by != nil {
+		if by := f.opProvingWrite(w); by != nil {
 			return by
 		}
 	}
 	return b.minReturnOp
 }
 
-// proofOfWrite returns the operation whose return proves that write x had taken effect. That is x itself if it
+// opProvingWrite returns the operation whose return proves that write x had taken effect. That is x itself if it
 // completed. If x's outcome is unknown, it is a read of x's value or of a value derived from it, or nil if there is no
 // such read.
-func (f *conflictFinder) proofOfWrite(x *op) *op {
+func (f *conflictFinder) opProvingWrite(x *op) *op {
 	if x.completed() {
 		return x
 	}
 	i := slices.IndexFunc(f.ops,
-		func(o op) bool { return o.observes() && o.Return == x.ret && f.derivesFrom(o.Result, *x.Value) })
+		func(o op) bool { return o.observesState() && o.Return == x.ret && f.derivesFrom(o.Result, *x.Value) })
 	if i < 0 {
 		return nil
 	}
@@ -498,17 +500,17 @@ func (f *conflictFinder) derivesFrom(v *string, part string) bool {
 
 // omitIfFull reports whether maxDescribedConflicts is reached. If so, it counts the caller's conflict as omitted, and
 // the caller must not add that conflict.
-func (f *conflictFinder) countIfFull() bool {
-	if len(f.found) < maxDescribedConflicts {
+func (f *conflictFinder) omitIfFull() bool {
+	if len(f.conflicts) < maxDescribedConflicts {
 		return false
 	}
-	f.omitted++
+	f.omittedConflicts++
 	return true
 }
 
 // describeVisibility returns the start of a sentence that explains how operation since proves that version a was
 // visible.
-func (f *conflictFinder) describeVisibility(a *block, since *op) string {
+func (f *conflictFinder) describeVisibility(a *keyVersion, since *op) string {
 	if since == nil {
 		return f.describeAbsent()
 	}
@@ -525,19 +527,19 @@ func (f *conflictFinder) describeVisibility(a *block, since *op) string {
 
 // reportLateObservation reports that operation reader observed version a after version b had replaced it. If the same
 // operation is reported more than once, the explanation with the fewest operations is kept.
-func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because string, more ...*op) {
-	if b.writer != nil && b.writer.Value != nil && z.observes() &&
-		slices.Contains(f.values.parse(z.Result).parts, *b.writer.Value) {
+func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, because string, more ...*op) {
+	if b.writer != nil && b.writer.Value != nil && reader.observesState() &&
+		slices.Contains(f.values.parse(reader.Result).parts, *b.writer.Value) {
 		return // the value that was read includes b's write, so the read did not miss that write
 	}
-	proof := f.proofBefore(b, z.Call)
-	named := map[*op]bool{z: true, proof: true, a.writer: true, b.writer: true}
+	proof := f.opProvingVersionBefore(b, reader.Call)
+	named := map[*op]bool{reader: true, proof: true, a.writer: true, b.writer: true}
 	for _, o := range more {
 		named[o] = true
 	}
 	delete(named, nil)
-	n, reported := f.conflictIndex[z]
-	if reported && len(named) >= len(f.found[n].Ops) {
+	n, reported := f.conflictIndex[reader]
+	if reported && len(named) >= len(f.conflicts[n].Ops) {
 		return
 	}
 	var seen string // a phrase that explains how version b is known to have taken effect
@@ -549,65 +551,65 @@ func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because strin
 	default:
 		seen = fmt.Sprintf("%s had found %s", f.opName(proof), f.formatFound(proof.Result))
 	}
-	verb := "found " + f.formatFound(z.Result)
-	if z == a.writer {
-		verb = "wrote " + f.formatWritten(z.Value)
+	verb := "found " + f.formatFound(reader.Result)
+	if reader == a.writer {
+		verb = "wrote " + f.formatWritten(reader.Value)
 	}
-	text := fmt.Sprintf("%s %s %s %s; %s", f.opName(z), verb, f.formatGap(proof.ret, z.Call), seen, because)
-	at := z.Return
+	text := fmt.Sprintf("%s %s %s %s; %s", f.opName(reader), verb, f.formatGap(proof.ret, reader.Call), seen, because)
+	at := reader.Return
 	for _, o := range more {
-		if o != nil && o.ret != never {
+		if o != nil && o.ret != timeNever {
 			at = max(at, o.ret)
 		}
 	}
-	f.addConflict(f.lateObservationLabel(a, b, z), text, at, append(more, z, proof, a.writer, b.writer)...)
+	f.addConflict(f.lateObservationLabel(a, b, reader), text, at, append(more, reader, proof, a.writer, b.writer)...)
 	if proof == b.writer && b.writer.completed() {
-		f.markOvertaken(z, proof)
+		f.markMissedWrite(reader, proof)
 	}
-	f.setArrows(fmt.Sprintf("%s before %s: %s", f.describeVersion(a), f.describeVersion(b), because),
+	f.setOrderingConstraints(fmt.Sprintf("%s before %s: %s", f.describeVersion(a), f.describeVersion(b), because),
 		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s",
-			f.describeVersion(b), f.describeVersion(a), proof.ID, f.formatTime(proof.ret), z.ID, f.formatTime(z.Call)))
-	last := len(f.found) - 1
+			f.describeVersion(b), f.describeVersion(a), proof.ID, f.formatTime(proof.ret), reader.ID, f.formatTime(reader.Call)))
+	last := len(f.conflicts) - 1
 	if reported {
-		f.found[n], f.found = f.found[last], f.found[:last]
+		f.conflicts[n], f.conflicts = f.conflicts[last], f.conflicts[:last]
 		return
 	}
-	f.conflictIndex[z] = last
+	f.conflictIndex[reader] = last
 }
 
 // findReadsOfReplacedVersions finds versions that were observed after their direct successor had taken effect.
 func (f *conflictFinder) findReadsOfReplacedVersions() {
-	for _, a := range f.blockOrder {
+	for _, a := range f.versions {
 		for _, o := range a.successors {
 			if f.outOfTime() {
 				return
 			}
-			b := f.blocks[o]
+			b := f.versionByWriter[o]
 			if b == nil || b.minReturnOp == nil || a.maxCall <= b.minReturn {
 				continue
 			}
-			if z := a.firstCalledAfter(b.minReturn, o); z != nil && z != a.writer && !f.countIfFull() {
-				f.reportLateObservation(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear",
+			if reader := a.firstCalledAfter(b.minReturn, o); reader != nil && reader != a.writer && !f.omitIfFull() {
+				f.reportLateObservation(a, b, reader, fmt.Sprintf("%s directly replaced that version, so it cannot reappear",
 					f.opName(o)), o,
-					a.proof[o])
+					a.successorProof[o])
 			}
 		}
 	}
 }
 
 // maxMissingWriteComparisons limits how many pairs of a read and a write findMissingWrites compares on one key.
-const maxComparisons = 4_000_000
+const maxMissingWriteComparisons = 4_000_000
 
 // findMissingWrites finds reads of values with appended elements that lack an acknowledged write.
 func (f *conflictFinder) findMissingWrites() {
-	if len(f.values.elems) == 0 {
+	if len(f.values.appendedElements) == 0 {
 		return
 	}
 	latest := map[string]*op{} // for each value, the read of it that was called last
 	var values []string
 	for i := range f.ops {
 		o := &f.ops[i]
-		if !o.observes() || o.Result == nil {
+		if !o.observesState() || o.Result == nil {
 			continue
 		}
 		if old := latest[*o.Result]; old == nil {
@@ -617,41 +619,41 @@ func (f *conflictFinder) findMissingWrites() {
 			latest[*o.Result] = o
 		}
 	}
-	left := maxComparisons
+	left := maxMissingWriteComparisons
 	for _, v := range values {
 		since, baseProof, ok := f.baseWriteTime(v)
 		if !ok {
 			continue
 		}
 		p := f.values.parse(&v)
-		z := latest[v]
+		reader := latest[v]
 		inValue := make(map[string]bool, len(p.parts))
 		for _, word := range p.parts {
 			inValue[word] = true
 		}
 		// The operations are sorted by call time, so the loop can stop at the first one that was called after the read.
 		from, _ := slices.BinarySearchFunc(f.ops, since, func(o op, t int64) int { return cmp.Compare(o.Call, t+1) })
-		for i := from; i < len(f.ops) && f.ops[i].Call < z.Call; i++ {
+		for i := from; i < len(f.ops) && f.ops[i].Call < reader.Call; i++ {
 			left--
 			if left < 0 || f.outOfTime() {
 				return
 			}
 			x := &f.ops[i]
-			if !x.writes() || x.ret >= z.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) ||
-				(x.isBareDelete() && !p.hasBase) {
+			if !x.mayWrite() || x.ret >= reader.Call || x.Call <= since || (x.Value != nil && inValue[*x.Value]) ||
+				(x.isDeleteToAbsent() && !p.hasBase) {
 				continue
 			}
-			writeProof := f.proofOfWrite(x)
+			writeProof := f.opProvingWrite(x)
 			if writeProof == nil {
 				continue
 			}
 			label := labelStale
-			if f.isLost(x, f.blockOf(&v)) || (x.completed() && f.hasPartWrittenAfter(p, x)) {
-				label = lostLabel(x)
+			if f.isLost(x, f.versionOfValue(&v)) || (x.completed() && f.hasPartWrittenAfter(p, x)) {
+				label = labelForLostWrite(x)
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
 				"although that write completed after the base value was written and before the read",
-				f.opName(z), f.formatFound(z.Result), f.formatWritten(x.Value), f.opName(x)), z.Return, z, x,
+				f.opName(reader), f.formatFound(reader.Result), f.formatWritten(x.Value), f.opName(x)), reader.Return, reader, x,
 				baseProof, writeProof)
 			beginning := "the base value is " + f.describeAbsent()
 			if p.hasBase {
@@ -662,10 +664,10 @@ func (f *conflictFinder) findMissingWrites() {
 			if writeProof != x {
 				before = fmt.Sprintf("operation %d, which found it,", writeProof.ID)
 			}
-			f.setArrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
+			f.setOrderingConstraints(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
 				beginning, x.ID, f.formatTime(x.Call)),
 				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID,
-					z.ID, before, f.formatTime(x.ret), f.formatTime(z.Call)))
+					reader.ID, before, f.formatTime(x.ret), f.formatTime(reader.Call)))
 			break
 		}
 	}
@@ -676,7 +678,7 @@ func (f *conflictFinder) findMissingWrites() {
 // appended elements, or if it does not identify its writes.
 func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
 	p := f.values.parse(&v)
-	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasBareDelete) ||
+	if p.parseCount != 1 || len(p.parts) == 0 || (!p.hasBase && f.values.hasDeleteToAbsent) ||
 		(p.hasBase && len(p.parts) == 1) {
 		return 0, nil, false
 	}
@@ -688,11 +690,11 @@ func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok boo
 		return 0, nil, false
 	}
 	base := &f.ops[i]
-	proof = f.proofOfWrite(base)
+	proof = f.opProvingWrite(base)
 	if proof == base {
 		return base.ret, nil, true
 	}
 	return base.ret, proof, proof != nil
 }
 
-func equal(a, b *string) bool { return a == b || (a != nil && b != nil && *a == *b) }
+func equalValues(a, b *string) bool { return a == b || (a != nil && b != nil && *a == *b) }

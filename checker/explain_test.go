@@ -12,9 +12,9 @@ import (
 )
 
 // A testHistory builds a history for a test, with times in ms. By default, every operation has its own client.
-type script struct{ ops []history.Op }
+type testHistory struct{ ops []history.Op }
 
-func (s *script) add(kind history.Kind, call, ret int64, set func(*history.Op)) *script {
+func (s *testHistory) add(kind history.Kind, call, ret int64, set func(*history.Op)) *testHistory {
 	id := int64(len(s.ops) + 1)
 	o := history.Op{ID: id, Client: int(id), Key: "k7", Kind: kind, Outcome: history.OK, Call: call * 1e6, Return: ret * 1e6, Node: fmt.Sprintf("n%d", id)}
 	set(&o)
@@ -22,176 +22,176 @@ func (s *script) add(kind history.Kind, call, ret int64, set func(*history.Op)) 
 	return s
 }
 
-func (s *script) put(v string, call, ret int64) *script {
+func (s *testHistory) put(v string, call, ret int64) *testHistory {
 	return s.add(history.Put, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
 // del adds a delete that writes the tombstone v.
-func (s *script) del(v string, call, ret int64) *script {
+func (s *testHistory) del(v string, call, ret int64) *testHistory {
 	return s.add(history.Delete, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
-func (s *script) append(v string, call, ret int64) *script {
+func (s *testHistory) append(v string, call, ret int64) *testHistory {
 	return s.add(history.Append, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
 // get adds a read that found v. The value "-" stands for an absent key.
-func (s *script) get(v string, call, ret int64) *script {
-	return s.add(history.Get, call, ret, func(o *history.Op) { o.Result = absentOr(v) })
+func (s *testHistory) get(v string, call, ret int64) *testHistory {
+	return s.add(history.Get, call, ret, func(o *history.Op) { o.Result = parseOptionalValue(v) })
 }
 
 // noValue is the setter to pass to testHistory.add for an operation without a value.
 func noValue(*history.Op) {}
 
 // parseOptionalValue returns nil, which stands for an absent key, if v is "-". Otherwise it returns a pointer to v.
-func absentOr(v string) *string {
+func parseOptionalValue(v string) *string {
 	if v == "-" {
 		return nil
 	}
 	return &v
 }
 
-func (s *script) cas(expect, v, found string, call, ret int64) *script {
+func (s *testHistory) cas(expect, v, found string, call, ret int64) *testHistory {
 	return s.add(history.CAS, call, ret, func(o *history.Op) {
-		o.Expect, o.Value, o.Result = absentOr(expect), &v, absentOr(found)
+		o.Expect, o.Value, o.Result = parseOptionalValue(expect), &v, parseOptionalValue(found)
 		o.Swapped = expect == found
 	})
 }
 
 // rejectedCAS adds a cas that was rejected and did not return the value it found.
-func (s *script) blindCAS(expect string, call, ret int64) *script {
+func (s *testHistory) rejectedCAS(expect string, call, ret int64) *testHistory {
 	return s.add(history.CAS, call, ret, func(o *history.Op) {
-		o.Expect, o.Value, o.Blind = absentOr(expect), absentOr("never"), true
+		o.Expect, o.Value, o.Blind = parseOptionalValue(expect), parseOptionalValue("never"), true
 	})
 }
 
 // asUnknown gives the last operation an unknown outcome.
-func (s *script) unknown() *script {
+func (s *testHistory) asUnknown() *testHistory {
 	o := &s.ops[len(s.ops)-1]
 	o.Outcome, o.Result, o.Swapped = history.Unknown, nil, false
 	return s
 }
 
 // asFailed marks the last operation as having certainly failed.
-func (s *script) failed() *script {
-	s.unknown().ops[len(s.ops)-1].Outcome = history.Fail
+func (s *testHistory) asFailed() *testHistory {
+	s.asUnknown().ops[len(s.ops)-1].Outcome = history.Fail
 	return s
 }
 
-func (s *script) onNode(node string) *script {
+func (s *testHistory) onNode(node string) *testHistory {
 	s.ops[len(s.ops)-1].Node = node
 	return s
 }
 
 // inFinalPhase moves the last operation to the phase of the final reads.
-func (s *script) final() *script {
+func (s *testHistory) inFinalPhase() *testHistory {
 	s.ops[len(s.ops)-1].Phase = "final"
 	return s
 }
 
-func newScript() *script { return &script{} }
+func newTestHistory() *testHistory { return &testHistory{} }
 
 var conflictCases = []struct {
 	name  string
-	h     *script
+	hist  *testHistory
 	label string
 	ops   []int64
 	text  string
 }{
 	{
-		"a read of what was overwritten", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12, 13),
+		"a read of what was overwritten", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12, 13),
 		"stale read",
 		[]int64{1, 2, 3},
 		`client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "a" at least 7ms after client 2's put (op 2, n2, 0.002000 to 0.003000 s) of "b" had been acknowledged`,
 	},
 	{
 		"what was written and read, and overwritten by what was read, too",
-		newScript().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
+		newTestHistory().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
 		"stale read",
 		[]int64{1, 3, 5},
 		`found "a" at least 5ms after client 3's put`,
 	},
 	{
-		"an acknowledged write that nobody ever sees", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10,
-			11).final(),
+		"an acknowledged write that nobody ever sees", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 10,
+			11).inFinalPhase(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a first write that is lost", newScript().put("a", 0, 1).get("-", 5, 6),
+		"a first write that is lost", newTestHistory().put("a", 0, 1).get("-", 5, 6),
 		"lost acknowledged write",
 		[]int64{1, 2},
 		"found absent",
 	},
 	{
 		"two reads in the wrong order of two writes at once",
-		newScript().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
+		newTestHistory().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4, 5},
 		`found "a" at least 1ms after client 4's get (op 4, n4, 0.003000 to 0.004000 s) had found "b"`,
 	},
 	{
 		"a write unknown to its client, seen and then unseen",
-		newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9),
+		newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().get("b", 4, 5).get("a", 8, 9),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4},
 		`had found "b"`,
 	},
 	{
-		"a value that nobody wrote", newScript().put("a", 0, 1).get("z", 2, 3),
+		"a value that nobody wrote", newTestHistory().put("a", 0, 1).get("z", 2, 3),
 		"phantom value",
 		[]int64{2},
 		`found "z", which no operation wrote`,
 	},
 	{
-		"a value whose write certainly did not happen", newScript().put("a", 0, 1).put("b", 2, 3).failed().get("b", 4,
+		"a value whose write certainly did not happen", newTestHistory().put("a", 0, 1).put("b", 2, 3).asFailed().get("b", 4,
 			5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b", the value of client 2's put`,
 	},
 	{
-		"a failed append that shows", newScript().append("a,", 0, 1).append("b,", 2, 3).failed().get("a,b,", 4, 5),
+		"a failed append that shows", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).asFailed().get("a,b,", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b,"`,
 	},
 	{
-		"an append applied twice", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,b,b,", 4, 5),
+		"an append applied twice", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("a,b,b,", 4, 5),
 		"double apply",
 		[]int64{2, 3},
 		`found "b," twice`,
 	},
 	{
-		"an append that is missing", newScript().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6,
+		"an append that is missing", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6,
 			7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "b,"`,
 	},
 	{
-		"two swaps from one value", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a", "c", "a", 3, 8),
+		"two swaps from one value", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a", "c", "a", 3, 8),
 		"lost update",
 		[]int64{1, 2, 3},
 		`both took effect on the same version, "a" of operation 1`,
 	},
 	{
-		"a swap that found what was overwritten before", newScript().put("a", 0, 1).put("b", 2, 3).cas("a",
+		"a swap that found what was overwritten before", newTestHistory().put("a", 0, 1).put("b", 2, 3).cas("a",
 			"c", "a", 5, 6),
 		"lost update",
 		[]int64{1, 2, 3},
 		`found "a" at least 2ms after`,
 	},
 	{
-		"appends in two orders", newScript().put("x", 0, 1).append("a,", 2, 9).append("b,", 2, 9).get("xa,b,", 3,
+		"appends in two orders", newTestHistory().put("x", 0, 1).append("a,", 2, 9).append("b,", 2, 9).get("xa,b,", 3,
 			20).get("xb,a,", 3, 20),
 		"diverging appends",
 		[]int64{1, 2, 3, 4, 5},
 		"both took effect on the same version",
 	},
 	{
-		"an append that one read lacks and a later one has", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,",
+		"an append that one read lacks and a later one has", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("a,",
 			4, 5).get("a,b,", 6, 7),
 		"stale read",
 		[]int64{2, 3},
@@ -199,13 +199,13 @@ var conflictCases = []struct {
 	},
 	{
 		"an append on top of a version without the one before",
-		newScript().put("x", 0, 1).append("a,", 2, 3).append("b,", 4, 5).get("xb,", 6, 7),
+		newTestHistory().put("x", 0, 1).append("a,", 2, 3).append("b,", 4, 5).get("xb,", 6, 7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "a,"`,
 	},
 	{
-		"a swap of what had been swapped away long before", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a",
+		"a swap of what had been swapped away long before", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a",
 			"c", "a", 4, 5),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
@@ -213,14 +213,14 @@ var conflictCases = []struct {
 	},
 	{
 		"what a final read lacks is lost, whoever saw it first to be late",
-		newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).final(),
+		newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).inFinalPhase(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
 	},
 	{
 		"an old value at a node that may be late with a delete",
-		newScript().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8,
+		newTestHistory().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8,
 			9),
 		"stale read",
 		[]int64{1, 2, 3},
@@ -228,59 +228,59 @@ var conflictCases = []struct {
 	},
 	{
 		"an old value at a node that had shown the delete",
-		newScript().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7,
+		newTestHistory().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7,
 			8).get("c", 9, 10),
 		"resurrected value",
 		nil,
 		`found "a"`,
 	},
 	{
-		"an old value of two that were written at once", newScript().put("a", 0, 9).put("b", 0, 8).get("b", 10,
+		"an old value of two that were written at once", newTestHistory().put("a", 0, 9).put("b", 0, 8).get("b", 10,
 			11).get("a", 12, 13).append("+c", 14, 15).get("a+c", 16, 17).get("b", 18, 19),
 		"stale read",
 		nil,
 		`found "a"`,
 	},
 	{
-		"a read before its write", newScript().get("a", 0, 1).put("a", 2, 3),
+		"a read before its write", newTestHistory().get("a", 0, 1).put("a", 2, 3),
 		"read from the future",
 		[]int64{1, 2},
 		"before it was written",
 	},
-	{"a swap on a mismatch", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+	{"a swap on a mismatch", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 		o.Expect, o.Value, o.Result, o.Swapped = ptr("z"), ptr("b"), ptr("a"), true
 	}), "cas ignored its expectation", []int64{2}, `swapped although it found "a" and expected "z"`},
-	{"no swap on a match", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+	{"no swap on a match", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 		o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 	}), "cas refused a match", []int64{2}, `did not swap although it found what it expected, "a"`},
 	{
-		"a read of what a swap replaced", newScript().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5,
+		"a read of what a swap replaced", newTestHistory().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5,
 			6),
 		"stale read",
 		[]int64{1, 2, 3},
 		"directly replaced that version",
 	},
 	{
-		"a value that two wrote, after a third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6,
+		"a value that two wrote, after a third", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6,
 			7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged; the 2 operations that had written "a" by then all returned before that operation was called, the last, op 2, at 0.003000 s`,
 	},
 	{
-		"and nobody finds the third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
+		"and nobody finds the third", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
 		"lost acknowledged write",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a value that was written again later", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a", 6, 7),
+		"a value that was written again later", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a", 6, 7),
 		"stale read",
 		[]int64{1, 2, 3},
 		`only op 1 had written "a" by then`,
 	},
 	{
-		"a swap of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a",
+		"a swap of a value that two wrote", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a",
 			"c", "a", 6, 7),
 		"lost update",
 		[]int64{2, 3, 4},
@@ -288,40 +288,40 @@ var conflictCases = []struct {
 	},
 	{
 		"a value that two wrote, after another was found",
-		newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
 		"non-monotonic read",
 		[]int64{2, 4, 5},
 		`at least 1ms after client 4's get (op 4, n4, 0.005000 to 0.006000 s) had found "b"`,
 	},
 	{
 		"a value that two wrote, after a swap did not find it",
-		newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blindCAS("a", 5, 6).get("a", 7, 8),
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).rejectedCAS("a", 5, 6).get("a", 7, 8),
 		"stale read",
 		[]int64{2, 4, 5},
 		`had been rejected because the value was not "a"`,
 	},
 	{
-		"a read before two writes", newScript().get("a", 0, 1).put("a", 2, 3).put("a", 4, 5),
+		"a read before two writes", newTestHistory().get("a", 0, 1).put("a", 2, 3).put("a", 4, 5),
 		"read from the future",
 		[]int64{1, 2},
 		"before it was written, first by client 2's put",
 	},
 	{
 		"an absent key after a deletion and a write",
-		newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
+		newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		"only op 2 had deleted the key by then",
 	},
 	{
-		"an absent key after a write, deleted later", newScript().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4,
+		"an absent key after a write, deleted later", newTestHistory().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4,
 			5, noValue),
 		"stale read",
 		[]int64{1, 2},
 		"no operation had deleted the key by then",
 	},
 	{
-		"a value that came back after a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3,
+		"a value that came back after a deletion", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3,
 			noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2"),
 		"resurrected value",
 		[]int64{1, 2, 4},
@@ -329,27 +329,27 @@ var conflictCases = []struct {
 	},
 	{
 		"a value that a node shows that is late with a deletion",
-		newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6,
+		newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6,
 			7).onNode("n2").get("-", 8, 9).onNode("n2"),
 		"stale read",
 		[]int64{1, 2, 4},
 		`found "a"`,
 	},
 	{
-		"the value of a swap that was refused", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("b", 4, 5),
+		"the value of a swap that was refused", newTestHistory().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("b", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		"which was reported as not swapped",
 	},
 	{
-		"appends in two orders, of two reads", newScript().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10,
+		"appends in two orders, of two reads", newTestHistory().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10,
 			11).get("+2+1", 12, 13),
 		"diverging appends",
 		[]int64{1, 2, 3, 4},
 		`both took effect on the same version, the absent key: client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "+1+2", but client 4's get (op 4, n4, 0.012000 to 0.013000 s) found "+2+1"`,
 	},
 	{
-		"an append after a put and before it", newScript().append("a", 28, 44).put("c", 31, 56).get("ca", 41,
+		"an append after a put and before it", newTestHistory().append("a", 28, 44).put("c", 31, 56).get("ca", 41,
 			54).get("a", 50, 57),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
@@ -357,13 +357,13 @@ var conflictCases = []struct {
 	},
 	{
 		"a write that is there, below an append that was visible before",
-		newScript().append("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
+		newTestHistory().append("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`of "+2" ran once`,
 	},
 	{
-		"two swaps of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4,
+		"two swaps of a value that two wrote", newTestHistory().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4,
 			6).cas("a", "b", "a", 4, 7),
 		"lost update",
 		[]int64{1, 2, 3, 4},
@@ -371,61 +371,61 @@ var conflictCases = []struct {
 	},
 	{
 		"an element that was appended twice and is there once",
-		newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
+		newTestHistory().append("5,", 0, 1).append("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
 		"stale read",
 		[]int64{1, 2, 4},
 		`client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "5,", which has "5," once, although it had been appended twice before, the last time by client 2's append`,
 	},
 	{
-		"and is never there twice", newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,", 6, 7),
+		"and is never there twice", newTestHistory().append("5,", 0, 1).append("5,", 2, 3).get("5,", 6, 7),
 		"lost append",
 		[]int64{1, 2, 3},
 		`had been appended twice before`,
 	},
 	{
-		"a value that nobody wrote, beside an empty one", newScript().put("", 0, 1).get("z", 2, 3),
+		"a value that nobody wrote, beside an empty one", newTestHistory().put("", 0, 1).get("z", 2, 3),
 		"phantom value",
 		[]int64{2},
 		`found "z", which no operation wrote`,
 	},
 	{
 		"a read that is right, when a wrong swap returned",
-		newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
 		"lost update",
 		nil,
 		`each found "a" and replaced it`,
 	},
 	{
-		"an append before one that was done", newScript().append("a,", 0, 1).append("b,", 2, 3).get("b,a,", 4, 5),
+		"an append before one that was done", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("b,a,", 4, 5),
 		"reordered appends",
 		[]int64{1, 2, 3},
 		`where "b," of client 2's append`,
 	},
 	{
 		"a value that only a search can tell to be old",
-		newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
+		newTestHistory().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).asUnknown().get("a", 6, 7),
 		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": starting from absent, no order of these operations explains their results`,
 	},
 	{
 		"a swap that only a search can tell to be late",
-		newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
+		newTestHistory().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).asUnknown().cas("a", "d", "a", 6, 7),
 		"lost update", nil, `found "a", but the only possible value was "b"`,
 	},
 	{
-		"a swap that was refused what it expected", newScript().put("a", 0, 1).put("a", 2, 3).blindCAS("a", 4, 5),
+		"a swap that was refused what it expected", newTestHistory().put("a", 0, 1).put("a", 2, 3).rejectedCAS("a", 4, 5),
 		"cas refused a match", nil, `was rejected, but the key must have held the expected value, "a"`,
 	},
 }
 
-func TestConflictLabelsAndMessages(t *testing.T) {
+func TestCheckLabelsAndExplainsEachKindOfViolation(t *testing.T) {
 	for _, tt := range conflictCases {
 		t.Run(tt.name, func(t *testing.T) {
-			res := check(t, tt.h.ops, Options{})
+			res := mustCheck(t, tt.hist.ops, Options{})
 			if res.Verdict != Illegal || len(res.Conflicts) != 1 {
 				t.Fatalf("Check = %s, %d conflicts; want one illegal key\n%s", res.Verdict, len(res.Conflicts),
-					dump(tt.h.ops))
+					formatHistory(tt.hist.ops))
 			}
-			if referenceCheck(tt.h.ops) {
+			if referenceCheck(tt.hist.ops) {
 				t.Fatal("porcupine takes it for linearizable")
 			}
 			c := res.Conflicts[0]
@@ -444,32 +444,32 @@ func TestConflictLabelsAndMessages(t *testing.T) {
 // This test checks with plain porcupine that the operations that a conflict names are not linearizable by themselves.
 // It skips the cases with appends, because the state after an append depends on all earlier writes.
 // TestCounterexamplesAreNotLinearizableByThemselves covers those cases.
-func TestOperationsNamedByAConflictAreNotLinearizable(t *testing.T) {
+func TestOperationsListedInAViolationAreNotLinearizableByThemselves(t *testing.T) {
 	for _, tt := range conflictCases {
 		if strings.Contains(tt.name, "append") {
 			continue
 		}
 		t.Run(tt.name, func(t *testing.T) {
-			res := check(t, tt.h.ops, Options{})
+			res := mustCheck(t, tt.hist.ops, Options{})
 			var core []history.Op
-			for _, o := range tt.h.ops {
+			for _, o := range tt.hist.ops {
 				if slices.Contains(res.Conflicts[0].Ops, o.ID) {
 					core = append(core, o)
 				}
 			}
 			if referenceCheck(core) {
-				t.Errorf("the core alone is linearizable:\n%s", dump(core))
+				t.Errorf("the core alone is linearizable:\n%s", formatHistory(core))
 			}
 		})
 	}
 }
 
-func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
-	h := newScript().put("a", 0, 1).put("b", 2, 3)
+func TestCheckCountsAllViolationsOnAKeyAndReportsTheEarliest(t *testing.T) {
+	h := newTestHistory().put("a", 0, 1).put("b", 2, 3)
 	for i := range int64(30) {
 		h.get("z", 10+10*i, 11+10*i)
 	}
-	res := check(t, h.ops, Options{})
+	res := mustCheck(t, h.ops, Options{})
 	if res.Illegal != 1 || res.Found != 30 || res.Conflicts[0].More != 29 || res.Conflicts[0].At != 11e6 {
 		t.Errorf("illegal %d, found %d, more %d, at %d; want 1, 30, 29, the first", res.Illegal, res.Found,
 			res.Conflicts[0].More, res.Conflicts[0].At)
@@ -477,8 +477,8 @@ func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
 }
 
 // The key has four conflicts: three reads of a value that a cas had replaced, and one read of an overwritten value.
-func TestConflictsOfLongKeysAreCounted(t *testing.T) {
-	h := newScript()
+func TestCheckCountsAllViolationsOnAKeyWithManyOperations(t *testing.T) {
+	h := newTestHistory()
 	for i := range int64(maxFullExplainOps) {
 		v := fmt.Sprint("v", i)
 		h.put(v, 10*i, 10*i+1)
@@ -487,7 +487,7 @@ func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 		}
 	}
 	h.get("v7", 20*maxFullExplainOps, 20*maxFullExplainOps+1)
-	res := check(t, h.ops, Options{})
+	res := mustCheck(t, h.ops, Options{})
 	if res.Found != 4 || res.Conflicts[0].Key != "k7" {
 		t.Errorf("%d conflicts, want 4: %+v", res.Found, res.Conflicts)
 	}
@@ -496,35 +496,35 @@ func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 // For a long key, the explanation uses only the operations near the read of a value that was never written. The
 // rejected cas that tried to write the value may be far away, and must still be found. The history has one rejected cas
 // for each read.
-func TestAbortedWriteIsIdentifiedInALongKey(t *testing.T) {
-	h := newScript().put("v", 0, 1)
+func TestCheckIdentifiesReadOfARejectedWriteInALongHistory(t *testing.T) {
+	h := newTestHistory().put("v", 0, 1)
 	for i := range int64(maxFullExplainOps) {
 		h.cas("other", fmt.Sprint("c", i), "v", 10*i+2, 10*i+3)
 	}
 	for i := range int64(maxFullExplainOps) {
 		h.get(fmt.Sprint("c", i), 10*(maxFullExplainOps+i), 10*(maxFullExplainOps+i)+1)
 	}
-	if res := check(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
+	if res := mustCheck(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
 		t.Errorf("%s: %+v", res.Verdict, res.Conflicts)
 	}
 }
 
-func TestOptionsKeysLimitsTheListedConflicts(t *testing.T) {
+func TestKeysOptionLimitsTheNumberOfReportedViolations(t *testing.T) {
 	var ops []history.Op
 	for i := range int64(30) {
 		ops = append(ops, history.Op{ID: i, Client: int(i), Key: fmt.Sprint("k", i), Kind: history.Get, Outcome: history.OK, Result: ptr("z"), Call: 100 - i, Return: 100 - i})
 	}
-	res := check(t, ops, Options{Keys: 4})
+	res := mustCheck(t, ops, Options{Keys: 4})
 	if res.Illegal != 30 || res.Found != 30 || len(res.Conflicts) != 4 || res.Conflicts[0].At != 71 {
 		t.Errorf("illegal %d, found %d, listed %d, first at %d; want 30, 30, 4, 71", res.Illegal, res.Found,
 			len(res.Conflicts), res.Conflicts[0].At)
 	}
 }
 
-func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
+func TestViolationFoundBySearchIsShrunkToASmallCounterexample(t *testing.T) {
 	// The values repeat, and a cas with an unknown outcome could have written "a" if its expected value had ever
 	// existed. No rule of conflictFinder explains this conflict, so it must be found by the search and then shrunk.
-	h := newScript().cas("z", "a", "z", 0, 1).unknown()
+	h := newTestHistory().cas("z", "a", "z", 0, 1).asUnknown()
 	for i := range int64(60) {
 		h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
 	}
@@ -532,7 +532,7 @@ func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
 	for i := range int64(10) {
 		h.put("c", 3000+i, 3001+i)
 	}
-	res := check(t, h.ops, Options{})
+	res := mustCheck(t, h.ops, Options{})
 	if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "only possible value was \"b\" or \"c\"") {
 		t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
 	}
@@ -543,10 +543,10 @@ func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
 }
 
 // The counterexample (Core) of every conflict must be illegal by itself, according to porcupine's search too.
-func TestCoresAreIllegalByThemselves(t *testing.T) {
+func TestCounterexamplesAreNotLinearizableByThemselves(t *testing.T) {
 	for _, tt := range conflictCases {
 		t.Run(tt.name, func(t *testing.T) {
-			res := check(t, tt.h.ops, Options{})
+			res := mustCheck(t, tt.hist.ops, Options{})
 			if len(res.Conflicts) == 0 {
 				t.Fatal("no conflict")
 			}
@@ -561,12 +561,12 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 				wrote := func(w history.Op) bool {
 					return o.Result != nil && w.Value != nil && w.Outcome != history.Fail && *o.Result == *w.Value
 				}
-				if slices.ContainsFunc(tt.h.ops, wrote) && !slices.ContainsFunc(c.Core, wrote) {
+				if slices.ContainsFunc(tt.hist.ops, wrote) && !slices.ContainsFunc(c.Core, wrote) {
 					t.Errorf("operation %d found %s, and none of those who wrote that is in the core", o.ID, *o.Result)
 				}
 			}
 			k := splitByKey(c.Core)[0]
-			if v, _ := search(segment{ops: k.ops}, newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
+			if v, _ := searchLinearization(segment{ops: k.ops}, newCheckBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
 				t.Errorf("the core of %q is %s by itself: %+v", c.Text, v, c.Core)
 			}
 			var page strings.Builder
@@ -582,43 +582,43 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 
 // The counterexample (Core) must be minimal regardless of which method found the conflict, of the history's length, and
 // of how many operations wrote the same value.
-func TestConflictCoresAreMinimal(t *testing.T) {
-	long := newScript()
+func TestCounterexamplesContainNoUnneededOperations(t *testing.T) {
+	long := newTestHistory()
 	for i := range int64(maxFullExplainOps) {
 		long.put(fmt.Sprint("v", i), 2*i, 2*i+1)
 	}
 	long.get("v7", 3*maxFullExplainOps, 3*maxFullExplainOps+1)
-	same := newScript().put("b", 0, 1)
+	same := newTestHistory().put("b", 0, 1)
 	for i := range int64(5) {
 		same.put("a", 10+i, 20)
 	}
 	same.cas("a", "c", "a", 30, 31)
 	same.ops[len(same.ops)-1].Swapped = false
-	at := newScript().put("a", 5, 6).put("a", 50, 51).cas("a", "c", "a", 3, 5)
+	at := newTestHistory().put("a", 5, 6).put("a", 50, 51).cas("a", "c", "a", 3, 5)
 	at.ops[2].Swapped = false
-	later := newScript().put("a", 10, 11).cas("a", "c", "a", 3, 5)
+	later := newTestHistory().put("a", 10, 11).cas("a", "c", "a", 3, 5)
 	later.ops[1].Swapped = false
-	itself := newScript().put("a", 0, 1).cas("a", "a", "a", 3, 5)
+	itself := newTestHistory().put("a", 0, 1).cas("a", "a", "a", 3, 5)
 	itself.ops[1].Swapped = false
 	for _, tt := range []struct {
 		name string
-		h    *script
+		hist *testHistory
 		want int
 	}{
 		{"a refused swap that would have written the same", itself, 2},
 		{"a value that was being written at that instant, and later again", at, 2},
 		{"a value that was written later", later, 2},
 		{"a long history", long, 3},
-		{"one without a rule", newScript().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).unknown().append("x", 25, 35).get("b", 51, 52), 4},
+		{"one without a rule", newTestHistory().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).asUnknown().append("x", 25, 35).get("b", 51, 52), 4},
 		{"a value that five wrote", same, 2},
-		{"a swap that expected what was gone", newScript().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).cas("c", "d", "a", 6, 7), 3},
+		{"a swap that expected what was gone", newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).cas("c", "d", "a", 6, 7), 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			res := check(t, tt.h.ops, Options{})
+			res := mustCheck(t, tt.hist.ops, Options{})
 			if len(res.Conflicts) != 1 || len(res.Conflicts[0].Core) != tt.want {
 				t.Fatalf("conflicts %+v, want one with a core of %d", res.Conflicts, tt.want)
 			}
-			if again := check(t, res.Conflicts[0].Core, Options{}); again.Verdict != Illegal {
+			if again := mustCheck(t, res.Conflicts[0].Core, Options{}); again.Verdict != Illegal {
 				t.Errorf("the core is %s by itself: %+v", again.Verdict, res.Conflicts[0].Core)
 			}
 		})
@@ -628,8 +628,8 @@ func TestConflictCoresAreMinimal(t *testing.T) {
 // The visualization must show each operation's kind, node, values and outcome, including failed operations and those
 // with an unknown outcome.
 func TestVisualizeLabelsEachOperation(t *testing.T) {
-	ops := newScript().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7,
-		8).get("x", 7, 9).unknown().ops
+	ops := newTestHistory().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).asUnknown().get("b", 7,
+		8).get("x", 7, 9).asUnknown().ops
 	ops[1].Node = ""
 	failed := ops[3]
 	failed.ID, failed.Outcome = 7, history.Fail
@@ -678,7 +678,7 @@ func TestVisualizeLabelsEachOperation(t *testing.T) {
 }
 
 func TestVisualizeTerminatesWithManyConcurrentAppends(t *testing.T) {
-	h := newScript()
+	h := newTestHistory()
 	for i := range 60 {
 		h.append(fmt.Sprintf("+%02d", i), 0, 100)
 	}
@@ -692,7 +692,7 @@ func TestVisualizeTerminatesWithManyConcurrentAppends(t *testing.T) {
 // The key is deleted, and two concurrent writes follow. The write that the search tries first has to be linearized
 // last. The visualization must show the absent state and the valid order.
 func TestVisualizeShowsAValidLinearization(t *testing.T) {
-	absent := newScript().put("x", 0, 1)
+	absent := newTestHistory().put("x", 0, 1)
 	absent.ops[0].Kind, absent.ops[0].Value = history.Delete, nil
 	h := absent.put("a", 10, 20).put("b", 10, 20).get("a", 30, 31)
 	var page strings.Builder

@@ -23,10 +23,10 @@ type diagnosis struct{ label, text string }
 
 // diagnose looks for the operation that caused a violation. ops is the shortest illegal prefix of a history, and at is
 // the time at which the prefix ends.
-func (l *budget) diagnose(init *string, ops []op, at int64) diagnosis {
+func (l *checkBudget) diagnose(init *string, ops []op, at int64) diagnosis {
 	stop := time.Now().Add(300 * time.Millisecond)
 	for i := range ops {
-		if o := &ops[i]; o.completed() && o.Return == at && (o.observes() || o.Blind) && l.explainTimeLeft.Load() > 0 {
+		if o := &ops[i]; o.completed() && o.Return == at && (o.observesState() || o.Blind) && l.explainTimeLeft.Load() > 0 {
 			if g, responsible := l.diagnoseOp(init, ops, i, stop); responsible {
 				return g
 			}
@@ -37,11 +37,11 @@ func (l *budget) diagnose(init *string, ops []op, at int64) diagnosis {
 
 // diagnoseOp determines which values operation i could have found. responsible is false if the operation's actual
 // result was possible, or if the searches are inconclusive.
-func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
-	z := &ops[i]
+func (l *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
+	suspect := &ops[i]
 	// read checks the history with the suspect operation replaced by a get that is called at time from and finds v.
 	read := func(v *string, from int64) Verdict {
-		o := *z.Op
+		o := *suspect.Op
 		o.Kind = history.Get
 		o.Value = nil
 		o.Expect = nil
@@ -60,22 +60,22 @@ func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g di
 	}
 	var possible []*string
 	for _, v := range values {
-		switch read(v, z.Call) {
+		switch read(v, suspect.Call) {
 		case OK:
 			possible = append(possible, v)
 		case Unknown:
 			return g, false
 		}
 	}
-	found := func(v *string) bool { return equal(v, z.Result) }
-	if z.Blind {
-		found = func(v *string) bool { return !equal(v, z.Expect) }
+	found := func(v *string) bool { return equalValues(v, suspect.Result) }
+	if suspect.Blind {
+		found = func(v *string) bool { return !equalValues(v, suspect.Expect) }
 	}
 	switch wasPossible := slices.ContainsFunc(possible, found); {
 	case len(possible) == 0: // another operation that returned at the same time is at fault, or there are appends
 		return g, false
-	case wasPossible && z.writes(): // the cas could have found the value, but could not have replaced it
-		return l.diagnoseCompetingSwaps(z, ops), true
+	case wasPossible && suspect.mayWrite(): // the cas could have found the value, but could not have replaced it
+		return l.diagnoseCompetingSwaps(suspect, ops), true
 	case wasPossible:
 		return g, false
 	}
@@ -84,17 +84,17 @@ func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g di
 		names = append(names, l.formatFound(v))
 	}
 	only := strings.Join(names, " or ")
-	if z.Blind {
+	if suspect.Blind {
 		return diagnosis{
 			"cas refused a match",
-			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.opName(z), only),
+			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.opName(suspect), only),
 		}, true
 	}
-	g = diagnosis{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.opName(z),
-		l.formatFound(z.Result), only)}
+	g = diagnosis{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.opName(suspect),
+		l.formatFound(suspect.Result), only)}
 	switch {
-	case read(z.Result, math.MinInt64) != OK:
-	case z.writes():
+	case read(suspect.Result, math.MinInt64) != OK:
+	case suspect.mayWrite():
 		g.label = "lost update"
 	default:
 		g.label = labelStale
@@ -104,17 +104,17 @@ func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g di
 
 // diagnoseCompetingSwaps explains a successful cas that can have found its value but cannot have replaced it, because
 // other cas operations found and replaced the same value.
-func (l *budget) diagnoseCompetingSwaps(z *op, ops []op) diagnosis {
+func (l *checkBudget) diagnoseCompetingSwaps(swap *op, ops []op) diagnosis {
 	g := diagnosis{label: "lost update"}
 	names := []string{}
 	for i := range ops {
-		if o := &ops[i]; o.Kind == history.CAS && o.completed() && o.Swapped && equal(o.Result, z.Result) {
+		if o := &ops[i]; o.Kind == history.CAS && o.completed() && o.Swapped && equalValues(o.Result, swap.Result) {
 			names = append(names, l.opName(o))
 		}
 	}
-	if n := len(names); n > 1 && n <= maxListed {
+	if n := len(names); n > 1 && n <= maxOpsPerSentence {
 		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them",
-			strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(z.Result))
+			strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(swap.Result))
 	}
 	return g
 }
@@ -131,7 +131,7 @@ func candidateValues(init *string, ops []op) []*string {
 		case len(out) > maxCandidateValues:
 			return out
 		}
-		if o.writes() && !slices.ContainsFunc(out, func(v *string) bool { return equal(v, o.Value) }) {
+		if o.mayWrite() && !slices.ContainsFunc(out, func(v *string) bool { return equalValues(v, o.Value) }) {
 			out = append(out, o.Value)
 		}
 	}
@@ -139,22 +139,22 @@ func candidateValues(init *string, ops []op) []*string {
 }
 
 // maxOpsPerSentence limits the number of operations that one sentence lists.
-const maxListed = 8
+const maxOpsPerSentence = 8
 
 // describeCounterexample returns a text that lists ops and states that no order of them explains their results. The
 // text of the diagnosis comes first, and replaces the list if there are more than maxOpsPerSentence operations.
-func (l *budget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
+func (l *checkBudget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
 	if key != "" {
 		key += ": "
 	}
-	if g.text != "" && len(ops) > maxListed {
+	if g.text != "" && len(ops) > maxOpsPerSentence {
 		return key + g.text
 	}
 	if at := slices.IndexFunc(ops, func(o op) bool { return o.Client < 0 }); at >= 0 {
 		init, ops = ops[at].Value, slices.Delete(slices.Clone(ops), at, at+1)
 	}
 	var lines []string
-	for i := range ops[:min(len(ops), maxListed)] {
+	for i := range ops[:min(len(ops), maxOpsPerSentence)] {
 		lines = append(lines, l.describeOp(&ops[i]))
 	}
 	if more := len(ops) - len(lines); more > 0 {

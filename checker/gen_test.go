@@ -13,53 +13,55 @@ import (
 )
 
 // A generatorConfig configures random histories, in which each key is a simulated register.
-type genConfig struct {
-	ops, clients, keys int
-	maxDuration        int64 // the maximum duration of an operation; small values make many timestamps equal
-	maxPause           int64 // the maximum pause between a client's operations
-	appends, deletes   bool
-	onlyAppends        bool // generate only appends and reads
-	bareDeletes        bool // set if deletes leave the key absent instead of writing a tombstone
-	unknown, fail      float64
-	alphabet           []string // the values to choose from, with repeats; if nil, every value is unique
-	finalReads         bool
+type generatorConfig struct {
+	ops, clients, keys       int
+	maxDuration              int64 // the maximum duration of an operation; small values make many timestamps equal
+	maxPause                 int64 // the maximum pause between a client's operations
+	withAppends, withDeletes bool
+	onlyAppends              bool // generate only appends and reads
+	deletesToAbsent          bool // set if deletes leave the key absent instead of writing a tombstone
+	unknownRate, failRate    float64
+	alphabet                 []string // the values to choose from, with repeats; if nil, every value is unique
+	finalReads               bool
 }
 
 // An injectedBug is an error that the simulated register makes once in a history.
-type bug string
+type injectedBug string
 
 const (
-	noBug           bug = ""
-	staleRead       bug = "stale read"
-	loseWrite       bug = "lose an acknowledged write"
-	applyTwice      bug = "apply an append twice"
-	phantomValue    bug = "make a value up"
-	applyFailed     bug = "apply a failed write"
-	swapOnMismatch  bug = "swap without looking"
-	refuseSwap      bug = "refuse a match"
-	dropElement     bug = "forget an appended element"
-	applyBeforeCall bug = "take effect before the call"
-	restoreOldValue bug = "bring an old value back"
+	noBug           injectedBug = ""
+	staleRead       injectedBug = "stale read"
+	loseWrite       injectedBug = "lose an acknowledged write"
+	applyTwice      injectedBug = "apply an append twice"
+	phantomValue    injectedBug = "make a value up"
+	applyFailed     injectedBug = "apply a failed write"
+	swapOnMismatch  injectedBug = "swap without looking"
+	refuseSwap      injectedBug = "refuse a match"
+	dropElement     injectedBug = "forget an appended element"
+	applyBeforeCall injectedBug = "take effect before the call"
+	restoreOldValue injectedBug = "bring an old value back"
 )
 
-var bugs = []bug{staleRead, loseWrite, applyTwice, phantomValue, applyFailed, swapOnMismatch, refuseSwap, dropElement, applyBeforeCall, restoreOldValue}
+var allBugs = []injectedBug{staleRead, loseWrite, applyTwice, phantomValue, applyFailed, swapOnMismatch, refuseSwap, dropElement, applyBeforeCall, restoreOldValue}
 
 // A plannedOp is a generated operation that has not been applied to the simulated register yet.
 type plannedOp struct {
-	op history.Op
-	at int64 // the time at which the operation takes effect, or timeNever
-	n  int
+	op         history.Op
+	effectTime int64 // the time at which the operation takes effect, or timeNever
+	index      int
 }
 
 func ptr(s string) *string { return &s }
 
 // generateHistory simulates clients of a register that is correct except for bug b, and returns their history. It
 // returns false if the history has no operation that the bug applies to.
-func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
-	plans := schedule(rng, c)
+func generateHistory(rng *rand.Rand, c generatorConfig, b injectedBug) ([]history.Op, bool) {
+	plans := planOps(rng, c)
 	victim := -1
 	slices.SortStableFunc(plans,
-		func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
+		func(a, b plannedOp) int {
+			return cmp.Or(cmp.Compare(a.effectTime, b.effectTime), cmp.Compare(a.index, b.index))
+		})
 	if b != noBug {
 		var candidates []int
 		for i := range plans {
@@ -73,13 +75,15 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 		victim = candidates[rng.IntN(len(candidates))]
 		if b == applyBeforeCall || b == applyFailed {
 			v := &plans[victim]
-			victim, v.at = v.n, rng.Int64N(v.op.Call+1)
+			victim, v.effectTime = v.index, rng.Int64N(v.op.Call+1)
 			if b == applyFailed {
-				v.at = v.op.Call
+				v.effectTime = v.op.Call
 			}
 			slices.SortStableFunc(plans,
-				func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
-			victim = slices.IndexFunc(plans, func(p plannedOp) bool { return p.n == victim })
+				func(a, b plannedOp) int {
+					return cmp.Or(cmp.Compare(a.effectTime, b.effectTime), cmp.Compare(a.index, b.index))
+				})
+			victim = slices.IndexFunc(plans, func(p plannedOp) bool { return p.index == victim })
 		}
 	}
 	state, past := map[string]*string{}, map[string][]*string{}
@@ -93,16 +97,16 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 		if p.op.Kind == history.CAS && p.op.Expect == nil && rng.IntN(4) > 0 {
 			p.op.Expect = state[p.op.Key] // make most cas operations expect the current value
 		}
-		if p.at != never || bad == applyFailed {
+		if p.effectTime != timeNever || bad == applyFailed {
 			past[p.op.Key] = append(past[p.op.Key], state[p.op.Key])
-			apply(rng, &p.op, state, past[p.op.Key], bad)
+			applyToRegister(rng, &p.op, state, past[p.op.Key], bad)
 		}
-		ops[p.n] = p.op
+		ops[p.index] = p.op
 	}
 	return ops, true
 }
 
-func bugAppliesTo(b bug, o *history.Op) bool {
+func bugAppliesTo(b injectedBug, o *history.Op) bool {
 	if o.Outcome == history.Fail {
 		return b == applyFailed && o.Kind != history.Get
 	}
@@ -123,7 +127,7 @@ func bugAppliesTo(b bug, o *history.Op) bool {
 }
 
 // applyToRegister runs one operation on the simulated state, with the given bug. past holds the key's earlier values.
-func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*string, bad bug) {
+func applyToRegister(rng *rand.Rand, o *history.Op, state map[string]*string, past []*string, bad injectedBug) {
 	now := state[o.Key]
 	set := func(v *string) { state[o.Key] = v }
 	switch o.Kind {
@@ -151,15 +155,15 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 		if bad == loseWrite || bad == dropElement {
 			return
 		}
-		set(concat(now, *o.Value))
+		set(appendToValue(now, *o.Value))
 		if bad == applyTwice {
-			set(concat(state[o.Key], *o.Value))
+			set(appendToValue(state[o.Key], *o.Value))
 		}
 		if bad == restoreOldValue {
 			set(past[rng.IntN(len(past))])
 		}
 	case history.CAS:
-		match := equal(now, o.Expect)
+		match := equalValues(now, o.Expect)
 		if bad == swapOnMismatch {
 			match = true
 		}
@@ -176,7 +180,7 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 }
 
 // planOps generates the operations of a history with their times and outcomes, but without their results.
-func schedule(rng *rand.Rand, c genConfig) []plannedOp {
+func planOps(rng *rand.Rand, c generatorConfig) []plannedOp {
 	type client struct {
 		id   int
 		free int64
@@ -203,7 +207,7 @@ func schedule(rng *rand.Rand, c genConfig) []plannedOp {
 		case history.Put, history.Append, history.CAS:
 			o.Value = &v
 		case history.Delete:
-			if !c.bareDeletes {
+			if !c.deletesToAbsent {
 				o.Value = &v
 			}
 		}
@@ -213,15 +217,15 @@ func schedule(rng *rand.Rand, c genConfig) []plannedOp {
 		}
 		at := o.Call + rng.Int64N(o.Return-o.Call+1)
 		switch x := rng.Float64(); {
-		case x < c.unknown:
+		case x < c.unknownRate:
 			o.Outcome = history.Unknown
-			if at = never; rng.IntN(2) == 0 {
+			if at = timeNever; rng.IntN(2) == 0 {
 				at = o.Call + rng.Int64N(4*c.maxDuration+1)
 			}
 			cl.id = next
 			next++
-		case x < c.unknown+c.fail:
-			o.Outcome, at = history.Fail, never
+		case x < c.unknownRate+c.failRate:
+			o.Outcome, at = history.Fail, timeNever
 		}
 		cl.free = o.Return + rng.Int64N(c.maxPause+1)
 		last = max(last, cl.free)
@@ -241,21 +245,21 @@ func schedule(rng *rand.Rand, c genConfig) []plannedOp {
 	return plans
 }
 
-func randomKind(rng *rand.Rand, c genConfig) history.Kind {
+func randomKind(rng *rand.Rand, c generatorConfig) history.Kind {
 	if c.onlyAppends {
 		return []history.Kind{history.Get, history.Append}[rng.IntN(2)]
 	}
 	kinds := []history.Kind{history.Get, history.Get, history.Get, history.Put, history.Put, history.CAS}
-	if c.appends {
+	if c.withAppends {
 		kinds = append(kinds, history.Append, history.Append)
 	}
-	if c.deletes {
+	if c.withDeletes {
 		kinds = append(kinds, history.Delete)
 	}
 	return kinds[rng.IntN(len(kinds))]
 }
 
-func randomValue(rng *rand.Rand, c genConfig, n int) string {
+func randomValue(rng *rand.Rand, c generatorConfig, n int) string {
 	if c.alphabet != nil {
 		return c.alphabet[rng.IntN(len(c.alphabet))]
 	}
@@ -299,7 +303,7 @@ func checkWithPorcupine(ops []history.Op, ordered bool) bool {
 		}
 		ret := o.Return
 		if o.Outcome == history.Unknown {
-			ret = never
+			ret = timeNever
 		}
 		in = append(in, porcupine.Operation{ClientId: o.Client, Input: input{o, before[o.ID]}, Call: o.Call, Return: ret})
 	}

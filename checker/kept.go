@@ -19,12 +19,12 @@ func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 // AllowStaleReads declares that only the reads of the phases "audit" (after a crash or a failover) and "final" must be
 // up to date. [KeyValue] then reports no conflict that a stale read explains. A write with an unknown outcome may then
 // be lost even if a read returned it.
-func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
+func (s *Survey) AllowStaleReads() { s.durability.staleReadsAllowed = true }
 
 // isDurabilityRead reports whether o is a completed read that checks for lost writes, either at the end of the run (a
 // final read) or after a crash or a failover (an audit read).
 func (o *op) isDurabilityRead() bool {
-	return (o.Phase == finalPhase || o.Phase == history.Audit) && o.observes()
+	return (o.Phase == finalPhase || o.Phase == history.Audit) && o.observesState()
 }
 
 // A writeCounter counts a key's acknowledged writes, its durability reads (see [op.isDurabilityRead]), and the writes
@@ -33,22 +33,22 @@ type writeCounter struct {
 	crashes []Crash
 
 	key                    string
-	acked, preloaded       int
+	numAcked, numPreloaded int
 	auditReads, finalReads int
 	// numReadBack counts the acknowledged writes that a durability read returned. numSurvivedCrash counts the writes of
 	// any outcome that were sent before a crash and returned by such a read after it.
-	kept, survived int
+	numReadBack, numSurvivedCrash int
 
-	live    []liveWrite // the recent writes, including every acknowledged write that is not certainly overwritten
-	pruneAt int         // overwritten writes are removed when live grows beyond this length
+	live           []liveWrite // the recent writes, including every acknowledged write that is not certainly overwritten
+	pruneThreshold int         // overwritten writes are removed when live grows beyond this length
 }
 
 // A liveWrite is a write whose value a later read may still return.
 type liveWrite struct {
-	value            string // the written value; "" for a delete without a tombstone
-	call, ret        int64
-	appends, unknown bool
-	kept, survived   bool
+	value                      string // the written value; "" for a delete without a tombstone
+	call, ret                  int64
+	isAppend, outcomeUnknown   bool
+	wasReadBack, survivedCrash bool
 }
 
 func (c *writeCounter) add(o *op) {
@@ -56,19 +56,19 @@ func (c *writeCounter) add(o *op) {
 	if o.isDurabilityRead() {
 		c.addRead(o)
 	}
-	if !o.writes() {
+	if !o.mayWrite() {
 		return
 	}
 	if o.completed() {
-		c.acked++
+		c.numAcked++
 		if o.Phase == history.Preload {
-			c.preloaded++
+			c.numPreloaded++
 		}
 	}
-	if len(c.live) > c.pruneAt {
+	if len(c.live) > c.pruneThreshold {
 		c.dropOverwritten(o.Call)
 	}
-	w := liveWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
+	w := liveWrite{call: o.Call, ret: o.Return, isAppend: o.Kind == history.Append, outcomeUnknown: !o.completed()}
 	if o.Value != nil {
 		w.value = *o.Value
 	}
@@ -79,12 +79,12 @@ func (c *writeCounter) add(o *op) {
 func (c *writeCounter) dropOverwritten(now int64) {
 	last := int64(math.MinInt64)
 	for _, w := range c.live {
-		if !w.appends && !w.unknown && w.ret < now {
+		if !w.isAppend && !w.outcomeUnknown && w.ret < now {
 			last = max(last, w.call)
 		}
 	}
 	c.live = slices.DeleteFunc(c.live, func(w liveWrite) bool { return w.ret < last })
-	c.pruneAt = 2 * len(c.live)
+	c.pruneThreshold = 2 * len(c.live)
 }
 
 // addRead counts a read of the phase "audit" or "final", and the writes that it returned.
@@ -101,7 +101,7 @@ func (c *writeCounter) addRead(r *op) {
 	}
 	parts := map[string]bool{value: true} // the parts of "v1+a2" are the whole value, "v1" and "+a2"
 	for rest := value; rest != ""; {
-		last := lastToken(&rest)
+		last := lastValuePart(&rest)
 		parts[last] = true
 		rest = rest[:len(rest)-len(last)]
 	}
@@ -111,20 +111,20 @@ func (c *writeCounter) addRead(r *op) {
 	for i := range c.live {
 		w := &c.live[i]
 		// The appended elements in histories from other tools do not start with "+".
-		unmarked := w.appends && !strings.HasPrefix(w.value, "+")
-		if (w.unknown && w.value == "") || (!w.unknown && w.ret >= r.Call) {
+		unmarked := w.isAppend && !strings.HasPrefix(w.value, "+")
+		if (w.outcomeUnknown && w.value == "") || (!w.outcomeUnknown && w.ret >= r.Call) {
 			continue
 		}
 		if !parts[w.value] && !(unmarked && strings.Contains(value, w.value)) {
 			continue
 		}
-		if !w.kept && !w.unknown {
-			w.kept = true
-			c.kept++
+		if !w.wasReadBack && !w.outcomeUnknown {
+			w.wasReadBack = true
+			c.numReadBack++
 		}
-		if !w.survived && before > 0 && w.call <= c.crashes[before-1].To {
-			w.survived = true
-			c.survived++
+		if !w.survivedCrash && before > 0 && w.call <= c.crashes[before-1].To {
+			w.survivedCrash = true
+			c.numSurvivedCrash++
 		}
 	}
 }
@@ -144,14 +144,14 @@ func (d *durabilityCheck) countWrites(ops []op) writeCounter {
 // relabelConflicts makes the labels of conflicts agree with the durability check, if the history has reads for that
 // check. Seen in isolation, a read after a crash that proves a loss looks merely stale, and a stale final read can look
 // like a loss.
-func (d *durabilityCheck) relabel(conflicts []Conflict) {
+func (d *durabilityCheck) relabelConflicts(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]
 		switch {
 		case labelRank(c.Label) > 0:
 			for j := range c.Core {
-				if o := (op{Op: &c.Core[j]}); o.completed() && d.lostInAudit[o.ID] {
-					c.Label = lostLabel(&o)
+				if o := (op{Op: &c.Core[j]}); o.completed() && d.lostAfterCrash[o.ID] {
+					c.Label = labelForLostWrite(&o)
 				}
 			}
 		case !d.hasDurabilityReads || d.lostKeys[c.Key]:

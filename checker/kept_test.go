@@ -7,35 +7,35 @@ import (
 )
 
 // inAuditPhase marks the last operation as a read that checks for lost writes after a crash.
-func (s *script) audit() *script {
+func (s *testHistory) inAuditPhase() *testHistory {
 	s.ops[len(s.ops)-1].Phase = history.Audit
 	return s
 }
 
-func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
-	two := func() *script { return newScript().put("a", 0, 1).put("b", 2, 3) }
+func TestDurabilityCountsOnlyWritesThatWereReadBack(t *testing.T) {
+	twoPuts := func() *testHistory { return newTestHistory().put("a", 0, 1).put("b", 2, 3) }
 	for _, tt := range []struct {
 		name                 string
-		h                    *script // the crash is at 10 ms; the test appends a last write and its final read
+		hist                 *testHistory // the crash is at 10 ms; the test appends a last write and its final read
 		kept, survived, lost int
 		label                string
 	}{
-		{"overwritten unread", two(), 1, 0, 0, ""},
-		{"read first", two().get("b", 11, 12).audit(), 2, 1, 0, ""},
-		{"read twice", two().get("b", 4, 5).audit().get("b", 11, 12).audit(), 2, 1, 0, ""},
-		{"read before the crash", two().get("b", 4, 5).audit(), 2, 0, 0, ""},
-		{"appends", two().append("+c", 4, 5).get("b+c", 11, 12).audit(), 3, 2, 0, ""},
-		{"a delete", two().add("delete", 4, 5, noValue).get("-", 11, 12).audit(), 2, 1, 0, ""},
-		{"lost", two().get("a", 11, 12).audit(), 1, 0, 1, "lost acknowledged write"},
-		{"only stale", two().get("a", 11, 12).audit().get("b", 13, 14), 1, 0, 0, labelStale},
-		{"unknown and unseen", two().unknown().get("a", 11, 12).audit(), 2, 1, 0, ""},
-		{"unknown and read back", two().unknown().get("b", 11, 12).audit(), 1, 1, 0, ""},
-		{"unknown and seen", two().unknown().get("b", 4, 5).get("a", 11, 12).audit(), 2, 1, 1, labelNonMonotonic},
+		{"overwritten unread", twoPuts(), 1, 0, 0, ""},
+		{"read first", twoPuts().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"read twice", twoPuts().get("b", 4, 5).inAuditPhase().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"read before the crash", twoPuts().get("b", 4, 5).inAuditPhase(), 2, 0, 0, ""},
+		{"appends", twoPuts().append("+c", 4, 5).get("b+c", 11, 12).inAuditPhase(), 3, 2, 0, ""},
+		{"a delete", twoPuts().add("delete", 4, 5, noValue).get("-", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"lost", twoPuts().get("a", 11, 12).inAuditPhase(), 1, 0, 1, "lost acknowledged write"},
+		{"only stale", twoPuts().get("a", 11, 12).inAuditPhase().get("b", 13, 14), 1, 0, 0, labelStale},
+		{"unknown and unseen", twoPuts().asUnknown().get("a", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"unknown and read back", twoPuts().asUnknown().get("b", 11, 12).inAuditPhase(), 1, 1, 0, ""},
+		{"unknown and seen", twoPuts().asUnknown().get("b", 4, 5).get("a", 11, 12).inAuditPhase(), 2, 1, 1, labelNonMonotonic},
 	} {
 		s := NewSurvey()
 		defer s.Close()
 		s.SetCrashes([]Crash{{10e6, 10e6}})
-		for _, o := range tt.h.put("z", 20, 21).get("z", 22, 23).final().ops {
+		for _, o := range tt.hist.put("z", 20, 21).get("z", 22, 23).inFinalPhase().ops {
 			s.Add(&o)
 		}
 		res, err := s.Check(t.Context(), Options{})
@@ -53,7 +53,7 @@ func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
 	}
 }
 
-func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
+func TestKeyValueVerdictsAccountForCrashesAndAllowedStaleReads(t *testing.T) {
 	crash := func(k *KeyValue) { k.SetCrashes([]Crash{{2e6, 2e6}}) }
 	stale := (*KeyValue).AllowStaleReads
 	for _, tt := range []struct {
@@ -72,7 +72,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 		k := NewKeyValue()
 		defer k.Close()
 		tt.set(k)
-		for _, o := range newScript().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).final().ops {
+		for _, o := range newTestHistory().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).inFinalPhase().ops {
 			k.Add(&o)
 		}
 		f, err := k.Findings(t.Context(), Options{})
@@ -83,7 +83,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 }
 
 // Two puts overlap, and a read sees the first before the second begins. Either put may be the last, so nothing is lost.
-func TestStaleFinalReadIsNotLabeledAsALoss(t *testing.T) {
+func TestStaleFinalReadIsNotReportedAsALostWrite(t *testing.T) {
 	a, b := "a", "b"
 	k := NewKeyValue()
 	defer k.Close()

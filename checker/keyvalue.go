@@ -42,19 +42,19 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 		return nil, err
 	}
 	d := k.Durability()
-	if k.durability.staleReads && k.result.Verdict != OK {
-		k.result.Conflicts = slices.DeleteFunc(k.result.Conflicts, staleExplains)
+	if k.durability.staleReadsAllowed && k.result.Verdict != OK {
+		k.result.Conflicts = slices.DeleteFunc(k.result.Conflicts, isExplainedByStaleRead)
 		if len(k.result.Conflicts) == 0 {
 			allowed := Finding{Name: Linearizable, Verdict: NotChecked, Why: "stale reads allowed as declared"}
-			return []Finding{allowed, k.durableFinding(d)}, nil
+			return []Finding{allowed, k.durabilityFinding(d)}, nil
 		}
 	}
-	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durableFinding(d)}, nil
+	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durabilityFinding(d)}, nil
 }
 
 // isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes apparent losses, because the
 // durability check decides which writes are really lost.
-func staleExplains(c Conflict) bool {
+func isExplainedByStaleRead(c Conflict) bool {
 	switch c.Label {
 	case labelStale, labelNonMonotonic, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,
 		labelMissingAppend, "resurrected value":

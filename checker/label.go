@@ -28,8 +28,8 @@ func labelRank(label string) int {
 	return 0
 }
 
-// lostLabel returns the label for the loss of acknowledged write x.
-func lostLabel(x *op) string {
+// labelForLostWrite returns the label for the loss of acknowledged write x.
+func labelForLostWrite(x *op) string {
 	if x.Kind == history.Append {
 		return labelLostAppend
 	}
@@ -39,8 +39,8 @@ func lostLabel(x *op) string {
 // markLostWrites records in f.lostWrites the writes that the final reads prove lost.
 func (f *conflictFinder) markLostWrites() {
 	for i := range f.ops {
-		if r := &f.ops[i]; r.Phase == finalPhase && r.observes() {
-			lost, _, _ := writesLostBy(r, f.ops, f.values)
+		if r := &f.ops[i]; r.Phase == finalPhase && r.observesState() {
+			lost, _, _ := findLostWrites(r, f.ops, f.values)
 			for _, x := range lost {
 				f.lostWrites[x.ID] = x.completed()
 			}
@@ -50,48 +50,48 @@ func (f *conflictFinder) markLostWrites() {
 
 // isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
 // reads prove the loss, or a write that was called after x had returned was applied to version a.
-func (f *conflictFinder) isLost(x *op, a *block) bool {
+func (f *conflictFinder) isLost(x *op, a *keyVersion) bool {
 	return x.completed() && (f.lostWrites[x.ID] ||
 		(a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret })))
 }
 
 // lateObservationLabel returns the label for operation reader, which observed version a after version b had replaced
 // it.
-func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
+func (f *conflictFinder) lateObservationLabel(a, b *keyVersion, reader *op) string {
 	switch {
-	case z == a.writer:
+	case reader == a.writer:
 		return "read from the future"
-	case z.Kind == history.CAS && z.Swapped:
+	case reader.Kind == history.CAS && reader.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return &&
-		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
+	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < reader.Return &&
+		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, reader)):
 		// The old value came back after a delete, and no later read found the key deleted.
 		return "resurrected value"
 	case b.writer != nil && f.lostWrites[b.writer.ID]:
-		return lostLabel(b.writer)
+		return labelForLostWrite(b.writer)
 	case b.writer != nil && a.minReturn < b.writer.Call && f.isLost(b.writer, a):
 		// Without the comparison of the times, b's write might have preceded a's write.
-		return lostLabel(b.writer)
-	case f.proofBefore(b, z.Call) != b.writer:
+		return labelForLostWrite(b.writer)
+	case f.opProvingVersionBefore(b, reader.Call) != b.writer:
 		return labelNonMonotonic
-	case a.minReturn < b.writer.Call && b.writer.completed() && f.neverSeen(b, z):
-		return lostLabel(b.writer)
+	case a.minReturn < b.writer.Call && b.writer.completed() && f.isWriteNeverSeen(b, reader):
+		return labelForLostWrite(b.writer)
 	}
 	return labelStale
 }
 
 // isWriteNeverSeen reports whether b's write is lost rather than delayed. That is the case if reader is a final read,
 // or if after b took effect there was no other write and every read found the same value as reader.
-func (f *conflictFinder) neverSeen(b *block, z *op) bool {
-	if z.Phase == finalPhase {
+func (f *conflictFinder) isWriteNeverSeen(b *keyVersion, reader *op) bool {
+	if reader.Phase == finalPhase {
 		return true
 	}
 	for i := range f.ops {
 		o := &f.ops[i]
-		if o.observes() && o.Call >= b.minReturn && !equal(o.Result, z.Result) {
+		if o.observesState() && o.Call >= b.minReturn && !equalValues(o.Result, reader.Result) {
 			return false
 		}
-		if o.writes() && o != b.writer && o.Call >= b.minReturn {
+		if o.mayWrite() && o != b.writer && o.Call >= b.minReturn {
 			return false // b may have been overwritten
 		}
 	}
@@ -100,19 +100,19 @@ func (f *conflictFinder) neverSeen(b *block, z *op) bool {
 
 // nodeShowedDeletion reports whether the node that served reader had returned the deletion b before. In that case
 // version a, which reader found, was resurrected; the node was not merely slow to apply the deletion.
-func (f *conflictFinder) nodeShowedDeletion(a, b *block, z *op) bool {
-	if !b.writer.isBareDelete() {
+func (f *conflictFinder) nodeShowedDeletion(a, b *keyVersion, reader *op) bool {
+	if !b.writer.isDeleteToAbsent() {
 		return slices.ContainsFunc(b.ops,
-			func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
+			func(o *op) bool { return o.observesState() && o.Node == reader.Node && o.ret < reader.Call })
 	}
 	shown := false
 	// Scan all operations. A read of an absent key belongs to no version, since any of several deletes may explain it.
 	for i := range f.ops {
 		switch o := &f.ops[i]; {
-		case !o.observes() || o.Result != nil:
-		case o.Call > z.Return:
+		case !o.observesState() || o.Result != nil:
+		case o.Call > reader.Return:
 			return false
-		case o.Node == z.Node && a.minReturn < o.Call && o.ret < z.Call:
+		case o.Node == reader.Node && a.minReturn < o.Call && o.ret < reader.Call:
 			shown = true
 		}
 	}

@@ -53,16 +53,16 @@ func (g *Guarantee) record(broken bool, o *op, firstKey *string) {
 }
 
 // A sessionVersion is the state of a key from one write to the next, as the checks of session guarantees need it.
-type version struct {
+type sessionVersion struct {
 	call      int64 // the call time of the version's write; math.MinInt64 for the initial state
 	client    int   // the client that wrote the version; math.MinInt for the initial state
 	visibleAt int64 // the time by which the version had certainly been written
 	// writerLastRead is the version that the writing client had last read, or nil.
-	writerLastRead *version
+	writerLastRead *sessionVersion
 }
 
 // olderThan reports whether version v certainly came before version w.
-func (v *version) olderThan(w *version) bool { return v.visibleAt < w.call }
+func (v *sessionVersion) olderThan(w *sessionVersion) bool { return v.visibleAt < w.call }
 
 // maxMissedWrites limits the missed writes that are counted for one read.
 const maxMissedWrites = 1000
@@ -85,13 +85,13 @@ func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op)
 
 // A levelAccumulator sums up the consistency levels of keys, which can be added in any order.
 type levelAccumulator struct {
-	mode     func(*history.Op) string
-	tailSize int // the number of largest staleness values that are needed to compute the p99
-	byMode   map[string]*modeTotals
+	readModeOf        func(*history.Op) string
+	stalenessTailSize int // the number of largest staleness values that are needed to compute the p99
+	byMode            map[string]*readModeTotals
 }
 
-// A modeTotals is the [Level] of one read mode while it is being accumulated.
-type modeTotals struct {
+// A readModeTotals is the [Level] of one read mode while it is being accumulated.
+type readModeTotals struct {
 	Level
 	staleness []int64   // the largest staleness values so far, in ns
 	firstKeys [4]string // for each of the four guarantees, the key of its first violation
@@ -99,7 +99,7 @@ type modeTotals struct {
 
 // newLevelAccumulator returns an empty accumulator. reads is an upper bound on the number of reads.
 func newLevelAccumulator(mode func(*history.Op) string, reads int) *levelAccumulator {
-	return &levelAccumulator{mode: mode, tailSize: reads/100 + 1, byMode: map[string]*modeTotals{}}
+	return &levelAccumulator{readModeOf: mode, stalenessTailSize: reads/100 + 1, byMode: map[string]*readModeTotals{}}
 }
 
 // add accumulates the keys in ops. ops must contain all operations of those keys.
@@ -109,7 +109,7 @@ func (all *levelAccumulator) add(ctx context.Context, ops []history.Op) {
 	}
 }
 
-func (l *modeTotals) addStale(ns int64, tail int) {
+func (l *readModeTotals) addStale(ns int64, tail int) {
 	l.Stale++
 	l.staleness = append(l.staleness, ns)
 	if len(l.staleness) > 2*tail {
@@ -136,24 +136,24 @@ func (all *levelAccumulator) result() []Level {
 
 // A session tracks the reads and writes of one client on one key.
 type session struct {
-	lastWrite  *version // the version of the client's last acknowledged write
-	lastRead   *version // the version that the client read last
-	newestRead *version // the most recently written of the versions that the client has read
+	lastWrite  *sessionVersion // the version of the client's last acknowledged write
+	lastRead   *sessionVersion // the version that the client read last
+	newestRead *sessionVersion // the most recently written of the versions that the client has read
 
-	newestByWriter   map[int]*version  // like newestRead, but separately for each writing client
-	dependencies     map[*version]bool // for each version read, the version that its writer had last read
-	newestDependency *version          // the most recently written version in dependencies
+	newestByWriter   map[int]*sessionVersion  // like newestRead, but separately for each writing client
+	dependencies     map[*sessionVersion]bool // for each version read, the version that its writer had last read
+	newestDependency *sessionVersion          // the most recently written version in dependencies
 }
 
 // recordRead records that the session's client read version v.
-func (s *session) recordRead(v *version) {
+func (s *session) recordRead(v *sessionVersion) {
 	s.lastRead = v
 	if s.newestRead == nil || s.newestRead.call < v.call {
 		s.newestRead = v
 	}
 	if s.newestByWriter == nil {
-		s.newestByWriter = map[int]*version{}
-		s.dependencies = map[*version]bool{}
+		s.newestByWriter = map[int]*sessionVersion{}
+		s.dependencies = map[*sessionVersion]bool{}
 	}
 	if n := s.newestByWriter[v.client]; n == nil || n.call < v.call {
 		s.newestByWriter[v.client] = v
@@ -173,11 +173,11 @@ func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 	if !ok {
 		return
 	}
-	versions := make([]version, 1, len(ops)+1)
-	versions[0] = version{call: math.MinInt64, client: math.MinInt, visibleAt: math.MinInt64}
+	versions := make([]sessionVersion, 1, len(ops)+1)
+	versions[0] = sessionVersion{call: math.MinInt64, client: math.MinInt, visibleAt: math.MinInt64}
 	for i := range ops {
-		if o := &ops[i]; o.writes() {
-			versions = append(versions, version{call: o.Call, client: o.Client, visibleAt: o.ret})
+		if o := &ops[i]; o.mayWrite() {
+			versions = append(versions, sessionVersion{call: o.Call, client: o.Client, visibleAt: o.ret})
 		}
 	}
 	for i := range ops {
@@ -208,18 +208,18 @@ func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 			v := &versions[n]
 			name := ""
 			if o.Kind == history.Get {
-				name = all.mode(o.Op)
+				name = all.readModeOf(o.Op)
 			}
 			if name != "" {
 				l := all.byMode[name]
 				if l == nil {
-					l = &modeTotals{Level: Level{Mode: name}}
+					l = &readModeTotals{Level: Level{Mode: name}}
 					all.byMode[name] = l
 				}
 				l.Reads++
 				after := firstCalledAfter(versions, int(n), v.visibleAt)
 				if since := first[after]; since < o.Call {
-					l.addStale(o.Call-since, all.tailSize)
+					l.addStale(o.Call-since, all.stalenessTailSize)
 					missed := 0
 					for n := after; n < len(versions) && versions[n].call < o.Call && missed < maxMissedWrites; n++ {
 						if versions[n].visibleAt < o.Call {
@@ -232,7 +232,7 @@ func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 			}
 			s.recordRead(v)
 		}
-		if o.writes() {
+		if o.mayWrite() {
 			wrote++
 			v := &versions[wrote]
 			v.writerLastRead = s.lastRead
@@ -245,19 +245,19 @@ func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 
 // firstCalledAfter returns the index of the first version after n whose write was called after t. The result is usually
 // close to n, so the search starts there with growing steps.
-func firstCalledAfter(versions []version, n int, t int64) int {
+func firstCalledAfter(versions []sessionVersion, n int, t int64) int {
 	low, high := n+1, n+1
 	for step := 1; high < len(versions) && versions[high].call <= t; step *= 2 {
 		low, high = high+1, high+step
 	}
 	high = min(high, len(versions))
 	i, _ := slices.BinarySearchFunc(versions[low:high], t,
-		func(v version, t int64) int { return cmp.Compare(v.call, t+1) })
+		func(v sessionVersion, t int64) int { return cmp.Compare(v.call, t+1) })
 	return low + i
 }
 
 // checkGuarantees checks the four session guarantees for operation o, which read version v in session s.
-func (l *modeTotals) checkGuarantees(s *session, v *version, o *op) {
+func (l *readModeTotals) checkGuarantees(s *session, v *sessionVersion, o *op) {
 	if s.lastWrite != nil {
 		l.ReadYourWrites.record(v.olderThan(s.lastWrite), o, &l.firstKeys[0])
 	}
@@ -284,11 +284,11 @@ func observedVersions(k *keyHistory) (found []int32, ok bool) {
 	found = make([]int32, len(ops))
 	if !k.hasAppends {
 		// Try a blockEngine first, because its hash table is twice as fast as a valueIndex.
-		if e := (blockEngine{ops: ops}); e.registerVersions(k.numWrites, k.hasAppends, k.hasBlindCAS) == "" {
+		if e := (blockEngine{ops: ops}); e.registerVersions(k.numWrites, k.hasAppends, k.hasCASWithoutResult) == "" {
 			for i := range found {
 				found[i] = unwrittenValue
-				if f := &e.packed[i]; f.observes {
-					found[i] = f.found
+				if f := &e.packedOps[i]; f.observesState {
+					found[i] = f.foundVersion
 				}
 			}
 			return found, true
@@ -301,14 +301,14 @@ func observedVersions(k *keyHistory) (found []int32, ok bool) {
 	numbers := make([]int32, len(ops))
 	n := int32(0)
 	for i := range ops {
-		if ops[i].writes() {
+		if ops[i].mayWrite() {
 			n++
 			numbers[i] = n
 		}
 	}
 	for i := range ops {
 		found[i] = -1
-		if o := &ops[i]; !o.observes() || (o.Result == nil && w.hasBareDelete) {
+		if o := &ops[i]; !o.observesState() || (o.Result == nil && w.hasDeleteToAbsent) {
 			continue
 		}
 		switch p := w.parse(ops[i].Result); {

@@ -10,47 +10,47 @@ import (
 )
 
 // byClient sets the client and the node of the script's last operation.
-func (s *script) byClient(client int, node string) *script {
+func (s *testHistory) byClient(client int, node string) *testHistory {
 	o := &s.ops[len(s.ops)-1]
 	o.Client, o.Node = client, node
 	return s
 }
 
-func TestLevels(t *testing.T) {
+func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 	none, held := Guarantee{}, func(n int) Guarantee { return Guarantee{Checked: n} }
 	broken := func(n, b int, first int64) Guarantee { return Guarantee{n, b, first} }
 	for _, tt := range []struct {
 		name string
-		h    *script
+		hist *testHistory
 		want Level
 	}{
 		{
 			"what is linearizable keeps all",
-			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(1, "n").put("b", 4, 5).byClient(2,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(1, "n").put("b", 4, 5).byClient(2,
 				"n").get("b", 6, 7).byClient(1, "n"),
 			Level{Reads: 2, ReadYourWrites: held(2), MonotonicReads: held(1)},
 		},
 		{
 			"a stale read, by how much",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").put("c", 4, 5).byClient(1,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").put("c", 4, 5).byClient(1,
 				"n").get("a", 10, 11).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2},
 		},
 		{
 			"two writes at once may be in either order",
-			newScript().put("a", 0, 5).byClient(1, "n").put("b", 0, 5).byClient(2, "n").get("a", 10, 11).byClient(3,
+			newTestHistory().put("a", 0, 5).byClient(1, "n").put("b", 0, 5).byClient(2, "n").get("a", 10, 11).byClient(3,
 				"n"),
 			Level{Reads: 1},
 		},
 		{
 			"unless a read has seen one",
-			newScript().put("a", 0, 9).byClient(1, "n").get("a", 1, 2).byClient(3, "n").put("b", 3, 9).byClient(2,
+			newTestHistory().put("a", 0, 9).byClient(1, "n").get("a", 1, 2).byClient(3, "n").put("b", 3, 9).byClient(2,
 				"n").get("a", 10, 11).byClient(4, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 1},
 		},
 		{
 			"not one's own write",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(1,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(1,
 				"n").get("-", 6, 7).byClient(1, "n"),
 			Level{
 				Reads: 2, Stale: 2, StaleMax: 5e6, StaleP99: 5e6, VersionsMax: 2,
@@ -60,109 +60,109 @@ func TestLevels(t *testing.T) {
 		},
 		{
 			"back in time",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("b", 4, 5).byClient(3,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("b", 4, 5).byClient(3,
 				"n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4)},
 		},
 		{
 			"a client's writes in the wrong order",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(3,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(3,
 				"n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"a client's writes in the wrong order, with another's between",
-			newScript().put("a1", 0, 1).byClient(1, "n").get("a1", 2, 3).byClient(9, "n").put("a2", 4, 5).byClient(1,
+			newTestHistory().put("a1", 0, 1).byClient(1, "n").get("a1", 2, 3).byClient(9, "n").put("a2", 4, 5).byClient(1,
 				"n").get("a2", 6, 7).byClient(9, "n").put("b", 8, 9).byClient(2, "n").get("b", 10, 11).byClient(9,
 				"n").get("a1", 12, 13).byClient(9, "n"),
 			Level{Reads: 4, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(3, 1, 7), MonotonicWrites: broken(2, 1, 7)},
 		},
 		{
 			"what was read before a write, after it and another",
-			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2,
 				"n").get("b", 6, 7).byClient(3, "n").put("c", 8, 9).byClient(4, "n").get("c", 10, 11).byClient(3,
 				"n").get("a", 12, 13).byClient(3, "n"),
 			Level{Reads: 4, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(2, 1, 7), WritesFollowReads: broken(2, 1, 7)},
 		},
 		{
 			"what was read before a write, after it",
-			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2,
 				"n").get("b", 6, 7).byClient(3, "n").get("a", 8, 9).byClient(3, "n"),
 			Level{Reads: 3, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 5), WritesFollowReads: broken(1, 1, 5)},
 		},
 		{
 			"appends",
-			newScript().append("a", 0, 1).byClient(1, "n").append("b", 2, 3).byClient(1, "n").get("ab", 4,
+			newTestHistory().append("a", 0, 1).byClient(1, "n").append("b", 2, 3).byClient(1, "n").get("ab", 4,
 				5).byClient(2, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"what was visible before any append",
-			newScript().get("-", 0, 1).byClient(2, "n").append("a", 2, 3).byClient(1, "n").get("-", 10, 11).byClient(2,
+			newTestHistory().get("-", 0, 1).byClient(2, "n").append("a", 2, 3).byClient(1, "n").get("-", 10, 11).byClient(2,
 				"n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, MonotonicReads: held(1)},
 		},
 		{
 			"what was deleted",
-			newScript().put("a", 0, 1).byClient(1, "n").add("delete", 2, 3, func(*history.Op) {}).byClient(2,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").add("delete", 2, 3, func(*history.Op) {}).byClient(2,
 				"n").get("a", 10, 11).byClient(2, "n").get("-", 12, 13).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, ReadYourWrites: broken(1, 1, 3)},
 		},
 		{
 			"what nobody wrote is not judged, nor what two wrote",
-			newScript().put("a", 0, 1).byClient(1, "n").get("z", 2, 3).byClient(1, "n").put("d", 4, 5).byClient(1,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").get("z", 2, 3).byClient(1, "n").put("d", 4, 5).byClient(1,
 				"n").put("d", 4, 5).byClient(2, "n").get("d", 6, 7).byClient(1, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 2},
 		},
 		{
 			"what a swap finds counts for its client, and is no read",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").cas("b", "c", "b", 4,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").cas("b", "c", "b", 4,
 				5).byClient(2, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 2, ReadYourWrites: broken(1, 1, 4), MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"who returned when it was called may come after it",
-			newScript().put("a", 0, 4).byClient(1, "n").put("b", 4, 5).byClient(2, "n").get("b", 5, 6).byClient(3,
+			newTestHistory().put("a", 0, 4).byClient(1, "n").put("b", 4, 5).byClient(2, "n").get("b", 5, 6).byClient(3,
 				"n").get("a", 5, 6).byClient(4, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 3, MonotonicReads: held(1)},
 		},
 		{
 			"a read when the next write returned is not stale",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").put("c", 2, 3).byClient(3,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").put("c", 2, 3).byClient(3,
 				"n").get("a", 4, 5).byClient(4, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 1},
 		},
 		{
 			"nor is one that was called at that instant, if there is no other write",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").get("a", 4, 5).byClient(4, "n"),
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").get("a", 4, 5).byClient(4, "n"),
 			Level{Reads: 1},
 		},
 		{
 			"what is older than what was read before a write, after it",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(2,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(2,
 				"n").put("c", 6, 7).byClient(2, "n").get("c", 8, 9).byClient(3, "n").get("a", 10, 11).byClient(3, "n"),
 			Level{Reads: 3, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(1, 1, 6), WritesFollowReads: broken(1, 1, 6)},
 		},
 		{
 			"found before it was written, and again",
-			newScript().get("a", 0, 1).byClient(2, "n").put("a", 4, 5).byClient(1, "n").get("a", 6, 7).byClient(2, "n"),
+			newTestHistory().get("a", 0, 1).byClient(2, "n").put("a", 4, 5).byClient(1, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 2, MonotonicReads: held(1)},
 		},
 		{
 			"the newest that was found counts, in whatever order",
-			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("a", 2, 3).byClient(3,
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("a", 2, 3).byClient(3,
 				"n").get("b", 4, 5).byClient(3, "n").get("a", 6, 7).byClient(3, "n").get("a", 8, 9).byClient(3, "n"),
 			Level{Reads: 4, Stale: 2, StaleMax: 5e6, StaleP99: 5e6, VersionsMax: 1, MonotonicReads: broken(3, 2, 5)},
 		},
 		{
 			"absent, then there, then the same again",
-			newScript().get("-", 0, 1).byClient(3, "n").put("a", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(3,
+			newTestHistory().get("-", 0, 1).byClient(3, "n").put("a", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(3,
 				"n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 3, MonotonicReads: held(2)},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := Levels(tt.h.ops, func(o *history.Op) string { return o.Node })
+			got := Levels(tt.hist.ops, func(o *history.Op) string { return o.Node })
 			tt.want.Mode = "n"
 			if len(got) != 1 || got[0] != tt.want {
 				t.Errorf("Levels = %+v\nwant     [%+v]", got, tt.want)
@@ -173,13 +173,13 @@ func TestLevels(t *testing.T) {
 
 // An empty value is a substring of every value, so a key that has one is skipped. The count of the writes that one read
 // missed is capped at maxMissedWrites.
-func TestLevelsSkipEmptyValuesAndCapMissedWrites(t *testing.T) {
+func TestConsistencyLevelsSkipEmptyValuesAndCapTheMissedWriteCount(t *testing.T) {
 	mode := func(o *history.Op) string { return o.Node }
-	if got := Levels(newScript().put("", 0, 1).byClient(1, "n").get("-", 2, 3).byClient(2, "n").ops,
+	if got := Levels(newTestHistory().put("", 0, 1).byClient(1, "n").get("-", 2, 3).byClient(2, "n").ops,
 		mode); len(got) != 0 {
 		t.Errorf("of a key with an empty value: %+v", got)
 	}
-	h := newScript().put("first", 0, 1).byClient(1, "n")
+	h := newTestHistory().put("first", 0, 1).byClient(1, "n")
 	for i := range int64(maxMissedWrites + 5) {
 		h.put(fmt.Sprint(i), 2+2*i, 3+2*i).byClient(1, "n")
 	}
@@ -189,8 +189,8 @@ func TestLevelsSkipEmptyValuesAndCapMissedWrites(t *testing.T) {
 	}
 }
 
-func TestLevelsAreReportedPerReadMode(t *testing.T) {
-	h := newScript().put("a", 0, 1).byClient(1, "n1").put("b", 2, 3).byClient(1, "n1").get("b", 4, 5).byClient(2,
+func TestConsistencyLevelsAreReportedPerReadMode(t *testing.T) {
+	h := newTestHistory().put("a", 0, 1).byClient(1, "n1").put("b", 2, 3).byClient(1, "n1").get("b", 4, 5).byClient(2,
 		"n1").get("a", 6, 7).byClient(3, "n2").get("a", 6, 7).byClient(4, "")
 	got := Levels(h.ops, func(o *history.Op) string { return o.Node })
 	if len(got) != 2 || got[0].Mode != "n1" || got[0].Stale != 0 || got[1].Mode != "n2" || got[1].Stale != 1 {
@@ -199,16 +199,16 @@ func TestLevelsAreReportedPerReadMode(t *testing.T) {
 }
 
 // Sessions are ordered by time, not by the order of the operations in the history file.
-func TestLevelsDoNotDependOnInputOrder(t *testing.T) {
-	rng := rand.New(rand.NewPCG(newSeed(t), 31))
+func TestConsistencyLevelsDoNotDependOnInputOrder(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testSeed(t), 31))
 	mode := func(*history.Op) string { return "all" }
 	violations := 0
-	for n := range rounds(t, 500) {
-		ops, _ := generate(rng, genConfig{ops: 30, clients: 4, keys: 2, maxDuration: 8, maxPause: 3, unknown: 0.1, appends: n%2 == 0, deletes: true}, staleRead)
+	for n := range scaledRounds(t, 500) {
+		ops, _ := generateHistory(rng, generatorConfig{ops: 30, clients: 4, keys: 2, maxDuration: 8, maxPause: 3, unknownRate: 0.1, withAppends: n%2 == 0, withDeletes: true}, staleRead)
 		want := Levels(ops, mode)
 		rng.Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] })
 		if got := Levels(ops, mode); !slices.Equal(got, want) {
-			t.Fatalf("Levels = %+v, and %+v before lines were exchanged\n%s", got, want, dump(ops))
+			t.Fatalf("Levels = %+v, and %+v before lines were exchanged\n%s", got, want, formatHistory(ops))
 		}
 		if len(want) > 0 && want[0].ReadYourWrites.Broken+want[0].MonotonicReads.Broken > 0 {
 			violations++

@@ -28,18 +28,18 @@ func decideAppendOnly(p segment) Verdict {
 	for i := range p.ops {
 		o := &p.ops[i]
 		switch {
-		case o.writes() && o.Kind != history.Append, o.Blind:
+		case o.mayWrite() && o.Kind != history.Append, o.Blind:
 			return Unknown
-		case !o.observes():
-		case o.Kind == history.CAS && equal(o.Expect, o.Result): // the cas found its expected value but did not swap
+		case !o.observesState():
+		case o.Kind == history.CAS && equalValues(o.Expect, o.Result): // the cas found its expected value but did not swap
 			return Illegal
 		case o.Result != nil && (longest == nil || len(*o.Result) > len(*longest)):
 			longest = o.Result
 		}
 	}
 	start := ""
-	if p.init != nil {
-		start = *p.init
+	if p.initialState != nil {
+		start = *p.initialState
 	}
 	w := newValueIndex(p.ops)
 	if w.hasEmptyValue || (longest != nil && len(*longest) < len(start)) {
@@ -57,57 +57,57 @@ func decideAppendOnly(p segment) Verdict {
 		}
 	}
 	return (&appendOnlyChecker{
-		ops: p.ops, elements: parsed.parts, start: start, init: p.init,
-		longest: longest,
+		ops: p.ops, elements: parsed.parts, initialText: start, initialState: p.initialState,
+		longestList: longest,
 	}).decide()
 }
 
 // An appendOnlyChecker builds a linearization of an append-only key greedily, one list position at a time. The comment
 // at the top of this file describes the algorithm.
 type appendOnlyChecker struct {
-	ops      []op
-	elements []string // the elements of the longest list that follow the initial value
-	start    string
-	init     *string
-	longest  *string
+	ops          []op
+	elements     []string // the elements of the longest list that follow the initial value
+	initialText  string
+	initialState *string
+	longestList  *string
 
-	pending []int32 // the operations that must be placed, sorted by return; some may be placed already
-	placed  []bool
+	pendingOps   []int32 // the operations that must be placed, sorted by return; some may be placed already
+	isLinearized []bool
 }
 
 func (l *appendOnlyChecker) decide() Verdict {
-	l.placed = make([]bool, len(l.ops))
+	l.isLinearized = make([]bool, len(l.ops))
 	reads := map[int][]int32{} // the reads, by the length of the value that they found; -1 if the key was absent
 	writers := map[string][]int32{}
 	for i := range l.ops {
 		o := &l.ops[i]
-		if o.ret != never {
-			l.pending = append(l.pending, int32(i))
+		if o.ret != timeNever {
+			l.pendingOps = append(l.pendingOps, int32(i))
 		}
 		switch {
-		case o.writes():
+		case o.mayWrite():
 			writers[*o.Value] = append(writers[*o.Value], int32(i))
 		case o.Result == nil:
 			reads[-1] = append(reads[-1], int32(i))
-		case (*l.longest)[:len(*o.Result)] != *o.Result:
+		case (*l.longestList)[:len(*o.Result)] != *o.Result:
 			return Illegal
 		default:
 			reads[len(*o.Result)] = append(reads[len(*o.Result)], int32(i))
 		}
 	}
 	byReturn := func(a, b int32) int { return cmp.Compare(l.ops[a].ret, l.ops[b].ret) }
-	slices.SortFunc(l.pending, byReturn)
+	slices.SortFunc(l.pendingOps, byReturn)
 	for _, w := range writers {
 		slices.SortFunc(w, byReturn)
 	}
-	at := len(l.start)
+	at := len(l.initialText)
 	known := 0
-	if l.init == nil {
+	if l.initialState == nil {
 		at = -1
 	}
 	for n := 0; ; n++ {
 		for _, r := range reads[at] {
-			if !l.tryPlace(r) {
+			if !l.tryLinearizeNext(r) {
 				return Illegal
 			}
 			known++
@@ -115,7 +115,7 @@ func (l *appendOnlyChecker) decide() Verdict {
 		if n == len(l.elements) {
 			break
 		}
-		next := slices.IndexFunc(writers[l.elements[n]], func(i int32) bool { return !l.placed[i] && l.tryPlace(i) })
+		next := slices.IndexFunc(writers[l.elements[n]], func(i int32) bool { return !l.isLinearized[i] && l.tryLinearizeNext(i) })
 		if next < 0 {
 			return Illegal
 		}
@@ -130,15 +130,15 @@ func (l *appendOnlyChecker) decide() Verdict {
 	return OK
 }
 
-// tryPlace puts operation i next in the linearization, unless a pending operation returned before i was called. It
+// tryLinearizeNext puts operation i next in the linearization, unless a pending operation returned before i was called. It
 // reports whether it did.
-func (l *appendOnlyChecker) tryPlace(i int32) bool {
-	for len(l.pending) > 0 && l.placed[l.pending[0]] {
-		l.pending = l.pending[1:]
+func (l *appendOnlyChecker) tryLinearizeNext(i int32) bool {
+	for len(l.pendingOps) > 0 && l.isLinearized[l.pendingOps[0]] {
+		l.pendingOps = l.pendingOps[1:]
 	}
-	if len(l.pending) > 0 && l.ops[l.pending[0]].ret < l.ops[i].Call {
+	if len(l.pendingOps) > 0 && l.ops[l.pendingOps[0]].ret < l.ops[i].Call {
 		return false
 	}
-	l.placed[i] = true
+	l.isLinearized[i] = true
 	return true
 }

@@ -25,7 +25,7 @@ func (f *conflictFinder) findLockViolation() {
 	var called, done []*op
 	for i := range f.ops {
 		o := &f.ops[i]
-		if o.Kind != history.CAS || o.Expect == nil || !o.writes() {
+		if o.Kind != history.CAS || o.Expect == nil || !o.mayWrite() {
 			continue
 		}
 		called = append(called, o)
@@ -40,17 +40,17 @@ func (f *conflictFinder) findLockViolation() {
 	next := 0
 	calledCount := map[bool]int{}
 	doneCount := map[bool]int{}
-	for n, z := range done {
-		for ; next < len(called) && called[next].Call <= z.ret; next++ {
+	for n, swap := range done {
+		for ; next < len(called) && called[next].Call <= swap.ret; next++ {
 			calledCount[acquires(called[next])]++
 		}
-		doneCount[acquires(z)]++
-		if n+1 < len(done) && done[n+1].ret == z.ret {
+		doneCount[acquires(swap)]++
+		if n+1 < len(done) && done[n+1].ret == swap.ret {
 			continue
 		}
 		switch before := done[:n]; {
 		case doneCount[true] > calledCount[false]+1:
-			holders := f.lockHolders(before, called[:next], z, acquires)
+			holders := f.lockHolders(before, called[:next], swap, acquires)
 			if len(holders) == 0 {
 				return
 			}
@@ -60,12 +60,12 @@ func (f *conflictFinder) findLockViolation() {
 			}
 			f.addConflict("lock held twice",
 				fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
-					"with no release since", f.opName(z), strings.Join(names, " and ")), z.ret, append(holders, z)...)
+					"with no release since", f.opName(swap), strings.Join(names, " and ")), swap.ret, append(holders, swap)...)
 			return
 		case doneCount[false] > calledCount[true]:
 			f.addConflict("release of a free lock",
 				fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired",
-					f.opName(z)), z.ret, slices.Clone(done[:n+1])...)
+					f.opName(swap)), swap.ret, slices.Clone(done[:n+1])...)
 			return
 		}
 	}
@@ -73,10 +73,10 @@ func (f *conflictFinder) findLockViolation() {
 
 // lockHolders returns the acquisitions in before whose client had not begun to release the lock when the operation
 // acquisition returned.
-func (f *conflictFinder) lockHolders(before, called []*op, z *op, acquires func(*op) bool) []*op {
+func (f *conflictFinder) lockHolders(before, called []*op, acquisition *op, acquires func(*op) bool) []*op {
 	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {
-		if o != z && acquires(o) {
+		if o != acquisition && acquires(o) {
 			holds[o.Client] = o
 		}
 	}

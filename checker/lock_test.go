@@ -7,15 +7,15 @@ import (
 )
 
 // With Options.Lock, a conflict must name the clients that acquired or released the lock.
-func TestLockConflictsNameTheHolders(t *testing.T) {
-	begin := func() *script {
-		h := newScript().put("free", -2, -1)
-		h.ops[0].Client, h.ops[0].ID = -1, 0
-		return h
+func TestLockViolationMessagesNameTheLockHolders(t *testing.T) {
+	begin := func() *testHistory {
+		hist := newTestHistory().put("free", -2, -1)
+		hist.ops[0].Client, hist.ops[0].ID = -1, 0
+		return hist
 	}
 	for _, tt := range []struct {
 		name  string
-		h     *script
+		hist  *testHistory
 		label string
 		ops   []int64
 		text  string
@@ -42,7 +42,7 @@ func TestLockConflictsNameTheHolders(t *testing.T) {
 			"client 2's cas (op 4, 0.003000 to 0.008000 s) acquired the lock although it was held: client 1's cas",
 		},
 		{
-			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).unknown().acquire(2, 4,
+			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).asUnknown().acquire(2, 4,
 				5).acquire(3, 6, 7),
 			"lock held twice",
 			[]int64{4, 5},
@@ -56,8 +56,8 @@ func TestLockConflictsNameTheHolders(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			res := check(t, tt.h.ops, Options{Lock: true})
-			if want := referenceCheck(tt.h.ops); want != (tt.label == "") || (res.Verdict == OK) != want {
+			res := mustCheck(t, tt.hist.ops, Options{Lock: true})
+			if want := referenceCheck(tt.hist.ops); want != (tt.label == "") || (res.Verdict == OK) != want {
 				t.Fatalf("Check = %s, porcupine says linearizable = %v", res.Verdict, want)
 			}
 			if tt.label == "" {
@@ -68,16 +68,16 @@ func TestLockConflictsNameTheHolders(t *testing.T) {
 				t.Errorf("%s %v: %s\nwant %s %v: %s", c.Label, c.Ops, c.Text, tt.label, tt.ops, tt.text)
 			}
 			if referenceCheck(c.Core) {
-				t.Errorf("the core is none:\n%s", dump(c.Core))
+				t.Errorf("the core is none:\n%s", formatHistory(c.Core))
 			}
 		})
 	}
 }
 
-func (s *script) acquire(client int, call, ret int64) *script {
+func (s *testHistory) acquire(client int, call, ret int64) *testHistory {
 	return s.cas("free", "held", "free", call, ret).byClient(client, "")
 }
 
-func (s *script) release(client int, call, ret int64) *script {
+func (s *testHistory) release(client int, call, ret int64) *testHistory {
 	return s.cas("held", "free", "held", call, ret).byClient(client, "")
 }

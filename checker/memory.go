@@ -12,7 +12,7 @@ import (
 )
 
 // maxSearchMemoryBytes is the default memory limit of a search on a host with plenty of memory.
-const maxSearchMemory = 2 << 30
+const maxSearchMemoryBytes = 2 << 30
 
 // A memoryAllowance is an amount of memory, with a description of the limit that it results from.
 type memoryAllowance struct {
@@ -20,14 +20,14 @@ type memoryAllowance struct {
 	limitedBy string
 }
 
-// searchAllowance returns half of the memory that the kernel reports as available to this process, but at most
-// [maxSearchMemory]. The other half is left for the garbage collector and for other processes. If the kernel reports no
-// limit, the result is maxSearchMemory.
-func searchAllowance(root fs.FS) memoryAllowance {
-	if r := availableMemory(root); r.bytes/2 < maxSearchMemory {
+// searchMemoryAllowance returns half of the memory that the kernel reports as available to this process, but at most
+// [maxSearchMemoryBytes]. The other half is left for the garbage collector and for other processes. If the kernel reports no
+// limit, the result is maxSearchMemoryBytes.
+func searchMemoryAllowance(root fs.FS) memoryAllowance {
+	if r := availableMemory(root); r.bytes/2 < maxSearchMemoryBytes {
 		return memoryAllowance{r.bytes / 2, r.limitedBy}
 	}
-	return memoryAllowance{maxSearchMemory, ""}
+	return memoryAllowance{maxSearchMemoryBytes, ""}
 }
 
 // LimitMemory sets the GC's soft memory limit near the available memory. Otherwise the heap can grow to twice its live
@@ -48,18 +48,18 @@ func availableMemory(root fs.FS) memoryAllowance {
 			r = memoryAllowance{free, why}
 		}
 	}
-	if free, ok := numberAfter(readFileOrEmpty(root, "proc/meminfo"), "MemAvailable:"); ok {
+	if free, ok := parseNumberAfter(readFileOrEmpty(root, "proc/meminfo"), "MemAvailable:"); ok {
 		lowerTo(free<<10, "the free memory")
 	}
-	if limitBytes, ok := numberAfter(readFileOrEmpty(root, "proc/self/limits"), "Max address space"); ok {
-		pages, _ := numberAfter(readFileOrEmpty(root, "proc/self/statm"), "")
+	if limitBytes, ok := parseNumberAfter(readFileOrEmpty(root, "proc/self/limits"), "Max address space"); ok {
+		pages, _ := parseNumberAfter(readFileOrEmpty(root, "proc/self/statm"), "")
 		lowerTo(limitBytes-pages*int64(os.Getpagesize()), "what the address space limit (ulimit -v) leaves")
 	}
 	for _, g := range memoryCgroups(root) {
 		for dir := g.dir; ; dir = path.Dir(dir) {
-			if limitBytes, ok := numberAfter(readFileOrEmpty(root, path.Join(dir, g.limitFile)), ""); ok {
-				used, _ := numberAfter(readFileOrEmpty(root, path.Join(dir, g.usageFile)), "")
-				cached, _ := numberAfter(readFileOrEmpty(root, path.Join(dir, "memory.stat")), g.cacheStatName)
+			if limitBytes, ok := parseNumberAfter(readFileOrEmpty(root, path.Join(dir, g.limitFile)), ""); ok {
+				used, _ := parseNumberAfter(readFileOrEmpty(root, path.Join(dir, g.usageFile)), "")
+				cached, _ := parseNumberAfter(readFileOrEmpty(root, path.Join(dir, "memory.stat")), g.cacheStatName)
 				lowerTo(limitBytes-used+cached, "what the cgroup memory limit leaves")
 			}
 			if dir == g.mountPoint || len(dir) <= len(g.mountPoint) {
@@ -78,9 +78,9 @@ func readFileOrEmpty(root fs.FS, name string) string {
 	return string(b)
 }
 
-// numberAfter returns the number that follows name at the start of a line. It returns false if there is no such number,
+// parseNumberAfter returns the number that follows name at the start of a line. It returns false if there is no such number,
 // for example if the value is "max" or "unlimited".
-func numberAfter(text, name string) (int64, bool) {
+func parseNumberAfter(text, name string) (int64, bool) {
 	for line := range strings.Lines(text) {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok {
@@ -139,12 +139,12 @@ func memoryCgroups(root fs.FS) (out []memoryCgroup) {
 	return out
 }
 
-// memory returns the memory limit of a check.
-func (o Options) memory() memoryAllowance {
+// memoryLimit returns the memory limit of a check.
+func (o Options) memoryLimit() memoryAllowance {
 	if o.Memory > 0 {
 		return memoryAllowance{o.Memory, ""}
 	}
-	return searchAllowance(os.DirFS("/"))
+	return searchMemoryAllowance(os.DirFS("/"))
 }
 
 func (r memoryAllowance) String() string {

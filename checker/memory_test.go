@@ -6,7 +6,7 @@ import (
 	"testing/fstest"
 )
 
-func TestSearchMemoryAllowance(t *testing.T) {
+func TestSearchMayUseHalfOfTheMemoryLeftByHostUlimitAndCgroup(t *testing.T) {
 	machine := map[string]string{
 		"proc/meminfo":     "MemTotal: 9000000 kB\nMemAvailable:    8388608 kB\n",
 		"proc/self/limits": "Limit                     Soft Limit           Hard Limit           Units     \nMax address space         unlimited            unlimited            bytes     \n",
@@ -48,12 +48,12 @@ func TestSearchMemoryAllowance(t *testing.T) {
 				root[name] = &fstest.MapFile{Data: []byte(text)}
 			}
 		}
-		got := searchAllowance(root)
+		got := searchMemoryAllowance(root)
 		if got.bytes>>20 != tt.want || !strings.Contains(got.limitedBy, tt.why) {
 			t.Errorf("%s: %v, as %q; want %d MB, as %q", tt.name, got, got.limitedBy, tt.want, tt.why)
 		}
 	}
-	if got := searchAllowance(fstest.MapFS{}); got.bytes != maxSearchMemory {
+	if got := searchMemoryAllowance(fstest.MapFS{}); got.bytes != maxSearchMemoryBytes {
 		t.Errorf("where no kernel says: %v", got)
 	}
 }

@@ -9,34 +9,34 @@ import (
 )
 
 // A messageFormatter formats operations, values and times for messages.
-type formatter struct {
-	untimed bool // set if times are line numbers in a file
-	names   Names
-	isLock  bool
-	brief   bool       // set to give operations short names
-	clock   *fineClock // converts times on a finer clock back to the recorded times; nil if no such clock is in use
+type messageFormatter struct {
+	timesAreLineNumbers bool // set if times are line numbers in a file
+	names               Names
+	isLock              bool
+	shortNames          bool       // set to give operations short names
+	clock               *fineClock // converts times on a finer clock back to the recorded times; nil if no such clock is in use
 }
 
 // nameWithValue returns an operation's name together with the value that it found or wrote.
-func (t formatter) nameWithValue(o *op) string {
+func (t messageFormatter) nameWithValue(o *op) string {
 	switch {
-	case o.observes():
+	case o.observesState():
 		return t.opName(o) + ", which found " + t.formatFound(o.Result) + ","
-	case o.isBareDelete():
+	case o.isDeleteToAbsent():
 		return t.opName(o)
 	}
 	return t.opName(o) + " of " + t.formatWritten(o.Value)
 }
 
 // opName returns an operation's name, such as "client 3's get (op 23, n2, 1.204 to 1.206 s)".
-func (t formatter) opName(o *op) string {
+func (t messageFormatter) opName(o *op) string {
 	if o.Client < 0 {
 		return "the initial state"
 	}
 	call := t.clock.historyTime(o.Call)
 	ret := t.clock.historyTime(o.Return)
 	from, to := formatSeconds(call), formatSeconds(ret)+" s"
-	if t.untimed {
+	if t.timesAreLineNumbers {
 		from, to = fmt.Sprintf("line %d", call), fmt.Sprint(ret)
 	}
 	if o.Outcome == history.Unknown {
@@ -47,7 +47,7 @@ func (t formatter) opName(o *op) string {
 		node = ", " + o.Node
 	}
 	h := restoreSwap(*o.Op)
-	if t.brief {
+	if t.shortNames {
 		return fmt.Sprintf("%s %d (%s)", h.Kind, o.ID, strings.TrimPrefix(node+", "+from+"s", ", "))
 	}
 	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
@@ -63,7 +63,7 @@ func (c Conflict) Brief() string {
 	var pairs []string
 	for i := range c.Core {
 		o := &op{Op: &c.Core[i]}
-		pairs = append(pairs, formatter{}.opName(o), formatter{brief: true}.opName(o))
+		pairs = append(pairs, messageFormatter{}.opName(o), messageFormatter{shortNames: true}.opName(o))
 	}
 	if brief := strings.NewReplacer(pairs...).Replace(c.Summary()); brief != c.Summary() {
 		return brief
@@ -71,9 +71,9 @@ func (c Conflict) Brief() string {
 	return ""
 }
 
-func (t formatter) formatTime(at int64) string {
+func (t messageFormatter) formatTime(at int64) string {
 	at = t.clock.historyTime(at)
-	if t.untimed {
+	if t.timesAreLineNumbers {
 		return fmt.Sprintf("line %d", at)
 	}
 	return formatSeconds(at) + " s"
@@ -89,26 +89,26 @@ func formatSeconds(ns int64) string {
 }
 
 // formatGap returns a phrase for the time between from and to, such as "at least 7ms after".
-func (t formatter) formatGap(from, to int64) string {
+func (t messageFormatter) formatGap(from, to int64) string {
 	ns := t.clock.historyTime(to) - t.clock.historyTime(from)
 	switch {
 	case ns == 0:
 		return "after"
-	case t.untimed && ns == 1:
+	case t.timesAreLineNumbers && ns == 1:
 		return "at least 1 line after"
-	case t.untimed:
+	case t.timesAreLineNumbers:
 		return fmt.Sprintf("at least %d lines after", ns)
 	}
 	return fmt.Sprintf("at least %s after", time.Duration(ns))
 }
 
 // formatWritten formats a written value, in the notation of the tool that recorded the history.
-func (t formatter) formatWritten(v *string) string { return t.formatValue(v, false) }
+func (t messageFormatter) formatWritten(v *string) string { return t.formatValue(v, false) }
 
 // formatFound formats a key's whole value, in the notation of the tool that recorded the history.
-func (t formatter) formatFound(v *string) string { return t.formatValue(v, true) }
+func (t messageFormatter) formatFound(v *string) string { return t.formatValue(v, true) }
 
-func (t formatter) formatValue(v *string, whole bool) string {
+func (t messageFormatter) formatValue(v *string, whole bool) string {
 	if n, ok := t.names.(Values); ok {
 		if s := n.Value(v, whole); s != "" {
 			return abbreviate(s)
@@ -118,7 +118,7 @@ func (t formatter) formatValue(v *string, whole bool) string {
 }
 
 // describeAbsent returns the name of a key's state before the first write.
-func (t formatter) describeAbsent() string {
+func (t messageFormatter) describeAbsent() string {
 	if s := t.formatFound(nil); s != quoteValue(nil) {
 		return s
 	}

@@ -16,48 +16,48 @@ import (
 //
 // It is not safe for concurrent use.
 type Online struct {
-	keys       map[string]*onlineKey
-	zoneQueue  []queuedZone // the remembered versions in the order of their first appearance, for eviction
-	keyQueue   []string     // the remembered keys in the order of their first appearance, for eviction
-	evictedKey bool         // set once any key has been evicted
+	keys          map[string]*onlineKey
+	spanQueue     []queuedSpan // the remembered versions in the order of their first appearance, for eviction
+	keyQueue      []string     // the remembered keys in the order of their first appearance, for eviction
+	hasEvictedKey bool         // set once any key has been evicted
 }
 
 // These limits keep the memory of an [Online] checker at about 25 MB (see BenchmarkOnline).
 const (
-	maxZones    = 50_000                       // the limit on the remembered versions of all keys together
-	bucketWidth = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
-	maxBuckets  = 200                          // the limit for one key; it covers 10 s, or more if writes are rare
+	maxOnlineVersions = 50_000                       // the limit on the remembered versions of all keys together
+	bucketWidthNs     = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
+	maxBucketsPerKey  = 200                          // the limit for one key; it covers 10 s, or more if writes are rare
 	// the limit for all keys together; with many keys, each key gets fewer buckets
-	maxTotalBuckets = 120_000
-	minBuckets      = 4
-	maxKeys         = 10_000
+	maxTotalBuckets  = 120_000
+	minBucketsPerKey = 4
+	maxOnlineKeys    = 10_000
 )
 
 // A versionSpan is what an [Online] checker knows about one version of a key: the earliest return and the latest call
 // of the operations that wrote or read it. token identifies the version, see [lastValuePart].
-type zone struct {
+type versionSpan struct {
 	token              string
 	minReturn, maxCall int64
 }
 
 // A queuedSpan identifies a remembered version in the eviction queue.
-type queuedZone struct {
+type queuedSpan struct {
 	key   *onlineKey
 	token string
 }
 
 // A spanBucket covers the versions whose earliest return falls into one time range. It keeps the two versions with the
 // latest call.
-type bucket struct {
+type spanBucket struct {
 	index, maxCall int64 // the range's number (minReturn / bucketWidthNs), and the largest maxCall so far
-	top            [2]*zone
+	latestCalled   [2]*versionSpan
 }
 
 // An onlineKey holds the recent versions of one key that an [Online] checker remembers.
 type onlineKey struct {
-	zones           map[string]*zone
-	buckets         []bucket // sorted by index
-	absentAmbiguous bool     // set if a delete may have left the key absent, so that absence is not a unique version
+	spans              map[string]*versionSpan
+	buckets            []spanBucket // sorted by index
+	mayHaveBeenDeleted bool         // set if a delete may have left the key absent, so that absence is not a unique version
 }
 
 // NewOnline returns an online checker that has seen no operations.
@@ -73,73 +73,73 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 		k = c.addKey(o.Key)
 	}
 	x := op{Op: o}
-	if x.isBareDelete() {
-		k.absentAmbiguous = true
+	if x.isDeleteToAbsent() {
+		k.mayHaveBeenDeleted = true
 	}
-	if x.observes() {
-		if text := checkReply(o); text != "" {
+	if x.observesState() {
+		if text := describeInconsistentReply(o); text != "" {
 			return text, true
 		}
 	}
-	if x.writes() && o.Value != nil {
-		ret := int64(never)
+	if x.mayWrite() && o.Value != nil {
+		ret := int64(timeNever)
 		if x.completed() {
 			ret = o.Return
 		}
-		text, bad = c.recordVersion(k, o, lastToken(o.Value), ret)
+		text, bad = c.recordVersion(k, o, lastValuePart(o.Value), ret)
 	}
-	if x.observes() && !(o.Result == nil && k.absentAmbiguous) && !bad {
-		text, bad = c.recordVersion(k, o, lastToken(o.Result), o.Return)
+	if x.observesState() && !(o.Result == nil && k.mayHaveBeenDeleted) && !bad {
+		text, bad = c.recordVersion(k, o, lastValuePart(o.Result), o.Return)
 	}
 	return text, bad
 }
 
-// addKey starts to track a new key. It evicts the oldest key if there are more than maxKeys.
+// addKey starts to track a new key. It evicts the oldest key if there are more than maxOnlineKeys.
 func (c *Online) addKey(key string) *onlineKey {
 	// If this key was evicted earlier, a forgotten delete may have left it absent.
 	k := &onlineKey{
-		zones:           map[string]*zone{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
-		absentAmbiguous: c.evictedKey,
+		spans:              map[string]*versionSpan{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
+		mayHaveBeenDeleted: c.hasEvictedKey,
 	}
 	c.keys[key] = k
 	c.keyQueue = append(c.keyQueue, key)
-	if len(c.keyQueue) > maxKeys {
+	if len(c.keyQueue) > maxOnlineKeys {
 		old := c.keys[c.keyQueue[0]]
 		// spanQueue may still point to the evicted key, so release the key's memory.
-		old.zones = nil
+		old.spans = nil
 		old.buckets = nil
 		delete(c.keys, c.keyQueue[0])
 		c.keyQueue[0] = ""
 		c.keyQueue = c.keyQueue[1:]
-		c.evictedKey = true
+		c.hasEvictedKey = true
 	}
 	return k
 }
 
-// maxTailBytes limits the suffix of a value that is searched for a duplicated append.
-const maxTailBytes = 4 << 10
+// maxSearchedSuffixBytes limits the suffix of a value that is searched for a duplicated append.
+const maxSearchedSuffixBytes = 4 << 10
 
 // describeInconsistentReply describes a contradiction within a single reply: an inconsistent cas, or a duplicated
 // append. It returns "" if there is none.
-func checkReply(o *history.Op) string {
-	if o.Kind == history.CAS && o.Swapped != equal(o.Expect, o.Result) {
+func describeInconsistentReply(o *history.Op) string {
+	if o.Kind == history.CAS && o.Swapped != equalValues(o.Expect, o.Result) {
 		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID,
 			quoteValue(o.Result), quoteValue(o.Expect), o.Swapped)
 	}
-	last := lastToken(o.Result)
+	last := lastValuePart(o.Result)
 	if !strings.HasPrefix(last, "+") {
 		return ""
 	}
 	v := *o.Result
 	// The last element ends the value, so an occurrence that is followed by "+" is a second copy.
-	if end := v[max(0, len(v)-maxTailBytes):]; strings.Contains(end, last+"+") {
+	if end := v[max(0, len(v)-maxSearchedSuffixBytes):]; strings.Contains(end, last+"+") {
 		return fmt.Sprintf("%s: operation %d found %q twice (%s by client %d)", o.Key, o.ID, last, o.Kind, o.Client)
 	}
 	return ""
 }
 
 // lastValuePart returns the last part of a value, which identifies the write that produced it: "+a3" for "v1+a2+a3".
-func lastToken(v *string) string {
+func lastValuePart(v *string) string {
 	if v == nil {
 		return ""
 	}
@@ -149,33 +149,33 @@ func lastToken(v *string) string {
 // recordVersion extends the time span of the version that token identifies, with o's call time and with ret, the time
 // by which the version existed. If the version then contradicts another version, it returns an explanation and true.
 func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
-	z := k.zones[token]
+	z := k.spans[token]
 	if z == nil {
 		token = strings.Clone(token) // do not retain the long value that token may be a suffix of
-		z = &zone{token: token, minReturn: never, maxCall: math.MinInt64}
-		k.zones[token] = z
-		c.zoneQueue = append(c.zoneQueue, queuedZone{k, token})
-		if len(c.zoneQueue) > maxZones {
-			delete(c.zoneQueue[0].key.zones, c.zoneQueue[0].token)
-			c.zoneQueue[0] = queuedZone{}
-			c.zoneQueue = c.zoneQueue[1:]
+		z = &versionSpan{token: token, minReturn: timeNever, maxCall: math.MinInt64}
+		k.spans[token] = z
+		c.spanQueue = append(c.spanQueue, queuedSpan{k, token})
+		if len(c.spanQueue) > maxOnlineVersions {
+			delete(c.spanQueue[0].key.spans, c.spanQueue[0].token)
+			c.spanQueue[0] = queuedSpan{}
+			c.spanQueue = c.spanQueue[1:]
 		}
 	}
 	z.minReturn = min(z.minReturn, ret)
 	z.maxCall = max(z.maxCall, o.Call)
-	if z.minReturn == never {
+	if z.minReturn == timeNever {
 		return "", false
 	}
-	k.addToBucket(z, max(min(maxBuckets, maxTotalBuckets/len(c.keys)), minBuckets))
+	k.addToBucket(z, max(min(maxBucketsPerKey, maxTotalBuckets/len(c.keys)), minBucketsPerKey))
 	other := k.findContradiction(z)
 	if other == nil {
 		return "", false
 	}
 	return fmt.Sprintf("%s: %s and %s must each precede the other, as operation %d shows (%s by client %d)",
-		o.Key, zoneName(z), zoneName(other), o.ID, o.Kind, o.Client), true
+		o.Key, versionSpanName(z), versionSpanName(other), o.ID, o.Kind, o.Client), true
 }
 
-func zoneName(z *zone) string {
+func versionSpanName(z *versionSpan) string {
 	if z.token == "" {
 		return "absent"
 	}
@@ -183,16 +183,16 @@ func zoneName(z *zone) string {
 }
 
 // findContradiction returns a version such that it and z must each precede the other, or nil if there is none.
-func (k *onlineKey) findContradiction(z *zone) *zone {
-	if first := k.zones[""]; first != z && !k.absentAmbiguous && zonesContradict(z, first) {
+func (k *onlineKey) findContradiction(z *versionSpan) *versionSpan {
+	if first := k.spans[""]; first != z && !k.mayHaveBeenDeleted && spansContradict(z, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
 		if k.buckets[i].maxCall <= z.minReturn {
 			continue // no operation in this bucket was called after version z existed
 		}
-		for _, other := range k.buckets[i].top {
-			if other != nil && other != z && zonesContradict(z, other) {
+		for _, other := range k.buckets[i].latestCalled {
+			if other != nil && other != z && spansContradict(z, other) {
 				return other
 			}
 		}
@@ -201,15 +201,17 @@ func (k *onlineKey) findContradiction(z *zone) *zone {
 }
 
 // spansContradict reports whether versions a and b must each precede the other.
-func zonesContradict(a, b *zone) bool { return a.minReturn < b.maxCall && b.minReturn < a.maxCall }
+func spansContradict(a, b *versionSpan) bool {
+	return a.minReturn < b.maxCall && b.minReturn < a.maxCall
+}
 
 // addToBucket adds version z to the bucket for its minReturn, where findContradiction can find it. The key keeps at
 // most bucketLimit buckets, and drops the oldest.
-func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
+func (k *onlineKey) addToBucket(z *versionSpan, bucketLimit int) {
 	if z.minReturn == math.MinInt64 {
 		return
 	}
-	at := z.minReturn / bucketWidth
+	at := z.minReturn / bucketWidthNs
 	i := len(k.buckets)
 	for i > 0 && k.buckets[i-1].index > at {
 		i--
@@ -218,9 +220,9 @@ func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
 		if i == 0 && len(k.buckets) >= bucketLimit {
 			return // the version is older than all remembered buckets
 		}
-		k.buckets = append(k.buckets, bucket{})
+		k.buckets = append(k.buckets, spanBucket{})
 		copy(k.buckets[i+1:], k.buckets[i:])
-		k.buckets[i] = bucket{index: at, maxCall: math.MinInt64}
+		k.buckets[i] = spanBucket{index: at, maxCall: math.MinInt64}
 		i++
 		if over := len(k.buckets) - bucketLimit; over > 0 {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
@@ -232,7 +234,7 @@ func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
 	}
 	b := &k.buckets[i-1]
 	b.maxCall = max(b.maxCall, z.maxCall)
-	top := &b.top
+	top := &b.latestCalled
 	switch {
 	case top[0] == z || top[1] == z:
 	case top[0] == nil:

@@ -26,17 +26,17 @@ func onlineFindsViolation(ops []history.Op) bool {
 }
 
 // Every violation that Online reports must also be found by Check on the whole history.
-func TestOnlineHasNoFalseAlarms(t *testing.T) {
+func TestOnlineCheckerRaisesNoFalseAlarmsOnRandomHistories(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 9))
 	alarms, missed := 0, 0
 	for i := range 4000 {
-		c := genConfig{ops: 2 + rng.IntN(30), clients: 1 + rng.IntN(5), keys: 1 + rng.IntN(2), maxDuration: 12, maxPause: 6, deletes: i%2 == 0, unknown: 0.1, fail: 0.05}
+		c := generatorConfig{ops: 2 + rng.IntN(30), clients: 1 + rng.IntN(5), keys: 1 + rng.IntN(2), maxDuration: 12, maxPause: 6, withDeletes: i%2 == 0, unknownRate: 0.1, failRate: 0.05}
 		b := noBug
 		if rng.IntN(2) == 0 {
-			b = []bug{staleRead, loseWrite, restoreOldValue}[rng.IntN(3)]
+			b = []injectedBug{staleRead, loseWrite, restoreOldValue}[rng.IntN(3)]
 		}
-		ops, _ := generate(rng, c, b)
-		illegal := check(t, ops, Options{}).Verdict == Illegal
+		ops, _ := generateHistory(rng, c, b)
+		illegal := mustCheck(t, ops, Options{}).Verdict == Illegal
 		switch found := onlineFindsViolation(ops); {
 		case found && !illegal:
 			t.Fatalf("a false alarm: %+v", ops)
@@ -52,38 +52,38 @@ func TestOnlineHasNoFalseAlarms(t *testing.T) {
 	t.Logf("%d found, %d missed", alarms, missed)
 }
 
-func TestOnlineDetectsViolationsInScriptedHistories(t *testing.T) {
+func TestOnlineCheckerDetectsStaleReadsDuplicateAppendsAndWrongCAS(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		h    *script
+		hist *testHistory
 		want bool
 	}{
-		{"a stale read", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11), true},
-		{"a fresh read", newScript().put("a", 0, 1).put("b", 2, 3).get("b", 10, 11), false},
-		{"an old version after an append", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 6, 7), true},
-		{"absent after a write", newScript().put("a", 0, 1).get("-", 2, 3), true},
-		{"absent after a delete that left a tombstone", newScript().put("a", 0, 1).del("t", 2, 3).get("-", 4, 5), true},
-		{"absent after a bare delete", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), false},
-		{"an append that is there twice", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
-		{"an append whose name begins with another's", newScript().put("v1", 0, 1).append("+a2", 2, 3).append("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
-		{"the same the other way round", newScript().put("v1", 0, 1).append("+a25", 2, 3).append("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
-		{"a swap on a mismatch", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11), true},
+		{"a fresh read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("b", 10, 11), false},
+		{"an old version after an append", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 6, 7), true},
+		{"absent after a write", newTestHistory().put("a", 0, 1).get("-", 2, 3), true},
+		{"absent after a delete that left a tombstone", newTestHistory().put("a", 0, 1).del("t", 2, 3).get("-", 4, 5), true},
+		{"absent after a bare delete", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), false},
+		{"an append that is there twice", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
+		{"an append whose name begins with another's", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).append("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
+		{"the same the other way round", newTestHistory().put("v1", 0, 1).append("+a25", 2, 3).append("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
+		{"a swap on a mismatch", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("z"), ptr("b"), ptr("a"), true
 		}), true},
-		{"a swap on a match", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3), false},
-		{"no swap on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3), false},
-		{"unknown, seen, then unseen", newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9), true},
+		{"a swap on a match", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3), false},
+		{"no swap on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "a", 2, 3), false},
+		{"unknown, seen, then unseen", newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().get("b", 4, 5).get("a", 8, 9), true},
 	} {
-		if got := onlineFindsViolation(tt.h.ops); got != tt.want {
+		if got := onlineFindsViolation(tt.hist.ops); got != tt.want {
 			t.Errorf("%s: found %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
 
 // The numbers of remembered versions and buckets must stay within their limits on a long history.
-func TestOnlineEvictsOldVersions(t *testing.T) {
+func TestOnlineCheckerEvictsOldVersionsToBoundMemory(t *testing.T) {
 	c := NewOnline()
-	for i := range int64(2*maxZones + 10) {
+	for i := range int64(2*maxOnlineVersions + 10) {
 		v := "v" + string(rune('a'+i%26)) + strconv.FormatInt(i, 10)
 		o := history.Op{ID: i + 1, Client: 1, Key: "k", Kind: history.Put, Value: &v, Outcome: history.OK, Call: i * 1e5, Return: i*1e5 + 5e4}
 		if text, bad := c.Add(&o); bad {
@@ -91,8 +91,8 @@ func TestOnlineEvictsOldVersions(t *testing.T) {
 		}
 	}
 	k := c.keys["k"]
-	if len(k.zones) > maxZones+1 || len(k.buckets) > maxBuckets || len(c.zoneQueue) > maxZones {
-		t.Errorf("%d versions, %d buckets, %d queued", len(k.zones), len(k.buckets), len(c.zoneQueue))
+	if len(k.spans) > maxOnlineVersions+1 || len(k.buckets) > maxBucketsPerKey || len(c.spanQueue) > maxOnlineVersions {
+		t.Errorf("%d versions, %d buckets, %d queued", len(k.spans), len(k.buckets), len(c.spanQueue))
 	}
 }
 
@@ -119,14 +119,14 @@ func BenchmarkOnline(b *testing.B) {
 			}
 			held := heapInUse() - before
 			n := enough
-			used := cpuTime()
+			used := processCPUTime()
 			for b.Loop() {
 				add(n)
 				n++
 			}
 			runtime.KeepAlive(c)
 			b.ReportMetric(float64(held)/1e6, "MB-held")
-			b.ReportMetric(100*perSecond*(cpuTime()-used).Seconds()/float64(b.N), "core-%")
+			b.ReportMetric(100*perSecond*(processCPUTime()-used).Seconds()/float64(b.N), "core-%")
 		})
 	}
 }
@@ -139,15 +139,15 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-func TestOnlineEvictsOldKeys(t *testing.T) {
+func TestOnlineCheckerEvictsOldKeysToBoundMemory(t *testing.T) {
 	c := NewOnline()
 	v := func(i int) *string { return ptr(fmt.Sprintf("v%d.", i)) }
 	gone := history.Op{ID: 1, Key: "first", Kind: history.Delete, Outcome: history.OK, Call: 1, Return: 2}
 	c.Add(&gone)
-	for i := range 3 * maxKeys {
+	for i := range 3 * maxOnlineKeys {
 		c.Add(&history.Op{ID: int64(i), Key: fmt.Sprint("k", i), Kind: history.Put, Value: v(i), Outcome: history.OK, Call: int64(10 + i), Return: int64(20 + i)})
 	}
-	if len(c.keys) > maxKeys || len(c.keyQueue) > maxKeys {
+	if len(c.keys) > maxOnlineKeys || len(c.keyQueue) > maxOnlineKeys {
 		t.Errorf("%d keys are remembered", len(c.keys))
 	}
 	// The delete without a tombstone has been evicted. A later read of an absent key must not count as a contradiction.
@@ -163,26 +163,26 @@ func TestOnlineEvictsOldKeys(t *testing.T) {
 }
 
 // The operations are added in the listed order, which need not be the order of their times.
-func TestOnlineAcceptsOperationsInAnyOrder(t *testing.T) {
+func TestOnlineCheckerAcceptsOperationsInAnyOrder(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		h    *script
+		hist *testHistory
 		want []string // substrings of the violation's text; nil if no violation is expected
 	}{
-		{"absent, and then who wrote before that", newScript().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
-		{"the same with a bare delete between", newScript().get("-", 20, 25).add(history.Delete, 12, 14, noValue).put("a", 0, 10), nil},
-		{"absent after a bare delete that failed", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).failed().get("-", 4, 5), []string{"absent", `"a"`}},
-		{"stale after a bare delete of later", newScript().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, noValue).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
+		{"absent, and then who wrote before that", newTestHistory().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
+		{"the same with a bare delete between", newTestHistory().get("-", 20, 25).add(history.Delete, 12, 14, noValue).put("a", 0, 10), nil},
+		{"absent after a bare delete that failed", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).asFailed().get("-", 4, 5), []string{"absent", `"a"`}},
+		{"stale after a bare delete of later", newTestHistory().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, noValue).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
 		{
 			"a swap to what was visible before, from what was not",
-			newScript().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
+			newTestHistory().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
 			[]string{`"x"`, `"c"`},
 		},
-		{"a write of unknown outcome contradicts nobody", newScript().put("u", 0, 1).unknown().put("a", 2, 3).put("b", 4, 5), nil},
+		{"a write of unknown outcome contradicts nobody", newTestHistory().put("u", 0, 1).asUnknown().put("a", 2, 3).put("b", 4, 5), nil},
 	} {
 		c, reported := NewOnline(), ""
-		for i := range tt.h.ops {
-			text, bad := c.Add(&tt.h.ops[i])
+		for i := range tt.hist.ops {
+			text, bad := c.Add(&tt.hist.ops[i])
 			if bad != (text != "") {
 				t.Errorf("%s: bad is %t, and said is %q", tt.name, bad, text)
 			}
@@ -201,25 +201,25 @@ func TestOnlineAcceptsOperationsInAnyOrder(t *testing.T) {
 		}
 	}
 	c := NewOnline()
-	c.Add(&newScript().put("u", 0, 1).unknown().ops[0])
+	c.Add(&newTestHistory().put("u", 0, 1).asUnknown().ops[0])
 	if n := len(c.keys["k7"].buckets); n != 0 {
 		t.Errorf("a write of which nobody knows when it was there is in %d buckets", n)
 	}
 }
 
 // This test compares the buckets with a model that keeps every version that was added.
-func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
-	rng := rand.New(rand.NewPCG(newSeed(t), 8))
-	for range rounds(t, 400) {
-		k := &onlineKey{zones: map[string]*zone{}}
+func TestOnlineCheckerTimeBucketsMatchAReferenceImplementation(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testSeed(t), 8))
+	for range scaledRounds(t, 400) {
+		k := &onlineKey{spans: map[string]*versionSpan{}}
 		var model []bucketModel
-		var all []*zone
+		var all []*versionSpan
 		bucketLimit := 1 + rng.IntN(6)
 		for n := range 60 {
 			if n > 30 && bucketLimit > 1 && rng.IntN(10) == 0 {
 				bucketLimit--
 			}
-			z := &zone{minReturn: rng.Int64N(12) * bucketWidth, maxCall: rng.Int64N(9)}
+			z := &versionSpan{minReturn: rng.Int64N(12) * bucketWidthNs, maxCall: rng.Int64N(9)}
 			if len(all) > 0 && rng.IntN(4) == 0 {
 				z = all[rng.IntN(len(all))]
 			}
@@ -231,7 +231,7 @@ func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 			}
 			for i, b := range k.buckets {
 				var got []int64
-				for _, z := range b.top {
+				for _, z := range b.latestCalled {
 					if z != nil {
 						got = append(got, z.maxCall)
 					}
@@ -239,7 +239,7 @@ func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 				slices.Sort(got)
 				want := model[i].largestMaxCalls()
 				if b.index != model[i].index || !slices.Equal(got, want) || b.maxCall != want[len(want)-1] ||
-					b.top[0] == b.top[1] {
+					b.latestCalled[0] == b.latestCalled[1] {
 					t.Fatalf("bucket %d is of %d with %v and %d, want %d with %v", i, b.index, got, b.maxCall,
 						model[i].index, want)
 				}
@@ -251,30 +251,30 @@ func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 // A bucketModel is a reference implementation of a spanBucket that keeps all of its versions.
 type bucketModel struct {
 	index int64
-	zones map[*zone]bool
+	spans map[*versionSpan]bool
 }
 
 // largestMaxCalls returns the two largest maxCall values in ascending order.
 func (b bucketModel) largestMaxCalls() []int64 {
 	var all []int64
-	for z := range b.zones {
+	for z := range b.spans {
 		all = append(all, z.maxCall)
 	}
 	slices.Sort(all)
 	return all[max(0, len(all)-2):]
 }
 
-func addToModel(model []bucketModel, z *zone, bucketLimit int) []bucketModel {
-	at := z.minReturn / bucketWidth
+func addToModel(model []bucketModel, z *versionSpan, bucketLimit int) []bucketModel {
+	at := z.minReturn / bucketWidthNs
 	i := slices.IndexFunc(model, func(b bucketModel) bool { return b.index == at })
 	if i >= 0 {
-		model[i].zones[z] = true
+		model[i].spans[z] = true
 		return model
 	}
 	if len(model) >= bucketLimit && at < model[0].index {
 		return model // the version is older than all remembered buckets
 	}
-	model = append(model, bucketModel{at, map[*zone]bool{z: true}})
+	model = append(model, bucketModel{at, map[*versionSpan]bool{z: true}})
 	slices.SortFunc(model, func(a, b bucketModel) int { return cmp.Compare(a.index, b.index) })
 	return model[max(0, len(model)-bucketLimit):]
 }

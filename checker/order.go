@@ -24,13 +24,13 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 	// For each version, record which block (chain of versions) it belongs to, and its position in that chain.
 	blockOf := make([]int32, len(e.versions))
 	position := make([]int32, len(e.versions))
-	loneAppends := map[int32]int32{} // maps each append that no read observed to its block
+	unobservedAppends := map[int32]int32{} // maps each append that no read observed to its block
 	for i := range blockOf {
 		blockOf[i] = -1
 	}
 	for n, b := range blocks {
 		if b.root < 0 {
-			loneAppends[b.minReturnOp] = int32(n)
+			unobservedAppends[b.minReturnOp] = int32(n)
 			continue
 		}
 		for v, at := b.root, int32(0); ; v, at = e.versions[v].succ, at+1 {
@@ -42,13 +42,13 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 		}
 	}
 	block := func(i int32) int32 {
-		if n, ok := loneAppends[i]; ok {
+		if n, ok := unobservedAppends[i]; ok {
 			return n
 		}
-		return blockOf[e.packed[i].version()]
+		return blockOf[e.packedOps[i].version()]
 	}
 	successors := make([][]int32, len(blocks))
-	waits := make([]int32, len(blocks))
+	numPredecessors := make([]int32, len(blocks))
 	for _, t := range runs {
 		for n := 1; n < len(t.ops); n++ {
 			a, b := t.ops[n-1], t.ops[n]
@@ -56,28 +56,28 @@ func decideWithClientOrder(k *keyHistory, runs []backToBackRun) (linearizable, o
 			case x < 0 || y < 0: // one of the two operations is a write that was never observed, and may be left out
 			case x != y:
 				successors[x] = append(successors[x], y)
-				waits[y]++
+				numPredecessors[y]++
 			default:
-				v := e.packed[a].version()
-				w := e.packed[b].version()
-				if position[v] > position[w] || (v == w && e.packed[b].writes) {
+				v := e.packedOps[a].version()
+				w := e.packedOps[b].version()
+				if position[v] > position[w] || (v == w && e.packedOps[b].mayWrite) {
 					return false, true
 				}
 			}
 		}
 	}
-	return canOrderBlocks(blocks, successors, waits), true
+	return canOrderBlocks(blocks, successors, numPredecessors), true
 }
 
 // canOrderBlocks reports whether the blocks have an order that satisfies both their timestamps and each client's order,
 // as [decideWithClientOrder] describes. successors[b] lists the blocks that must follow b in client order, and
 // numPredecessors[b] counts the blocks that must precede b.
-func canOrderBlocks(blocks []blockSpan, successors [][]int32, waits []int32) bool {
+func canOrderBlocks(blocks []blockSpan, successors [][]int32, numPredecessors []int32) bool {
 	byMinReturn := make([]int32, len(blocks))
 	next := &blockHeap{blocks: blocks}
 	for i := range blocks {
 		byMinReturn[i] = int32(i)
-		if waits[i] == 0 {
+		if numPredecessors[i] == 0 {
 			next.indexes = append(next.indexes, int32(i))
 		}
 	}
@@ -85,7 +85,7 @@ func canOrderBlocks(blocks []blockSpan, successors [][]int32, waits []int32) boo
 	heap.Init(next)
 	removed := make([]bool, len(blocks))
 	// canGoFirst reports whether the timestamps allow b to come before all other remaining blocks.
-	free := func(b int32) bool {
+	canGoFirst := func(b int32) bool {
 		for _, other := range byMinReturn {
 			if !removed[other] && other != b {
 				return blocks[b].maxCall <= blocks[other].minReturn
@@ -102,17 +102,17 @@ func canOrderBlocks(blocks []blockSpan, successors [][]int32, waits []int32) boo
 		}
 		var b int32
 		switch first := byMinReturn[0]; {
-		case next.Len() > 0 && free(next.indexes[0]):
+		case next.Len() > 0 && canGoFirst(next.indexes[0]):
 			b = next.indexes[0]
-		case waits[first] == 0 && free(first):
+		case numPredecessors[first] == 0 && canGoFirst(first):
 			b = first
 		default:
 			return false
 		}
 		removed[b] = true
 		for _, o := range successors[b] {
-			waits[o]--
-			if waits[o] == 0 {
+			numPredecessors[o]--
+			if numPredecessors[o] == 0 {
 				heap.Push(next, o)
 			}
 		}

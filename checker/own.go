@@ -26,30 +26,30 @@ import (
 // maxFineClocks limits the number of finer clocks (see [fineClock]) that a key is checked on. maxOrderSearchOps limits
 // the operations of a key that is searched with the orders of all clients at once.
 const (
-	maxClocks         = 32
+	maxFineClocks     = 32
 	maxOrderSearchOps = 1000
 )
 
 // A fineClock divides each distinct timestamp of a history into several ticks, so that operations with equal timestamps
 // can be ordered.
 type fineClock struct {
-	times []int64 // the history's distinct timestamps, in ascending order
-	ticks int64   // the number of ticks per timestamp
+	times             []int64 // the history's distinct timestamps, in ascending order
+	ticksPerTimestamp int64   // the number of ticks per timestamp
 }
 
 // historyTime converts tick t back to the history's timestamp. It returns t unchanged if c is nil or t is out of range.
 func (c *fineClock) historyTime(t int64) int64 {
-	if c == nil || t < 0 || t/c.ticks >= int64(len(c.times)) {
+	if c == nil || t < 0 || t/c.ticksPerTimestamp >= int64(len(c.times)) {
 		return t
 	}
-	return c.times[t/c.ticks]
+	return c.times[t/c.ticksPerTimestamp]
 }
 
 // backToBackClients is the set of clients that may have called an operation at the timestamp at which their previous
 // operation returned.
 type backToBackClients struct {
-	all     bool
-	clients map[int]bool
+	allClients bool
+	clients    map[int]bool
 }
 
 func (t *backToBackClients) add(client int) {
@@ -62,19 +62,19 @@ func (t *backToBackClients) add(client int) {
 // A backToBackRun is a sequence of one client's operations on one key, each of which was called at the timestamp at
 // which the previous one returned.
 type backToBackRun struct {
-	at  int64
-	ops []int32
+	timestamp int64
+	ops       []int32
 }
 
 // findBackToBackRuns returns a key's sequences of operations that one client ran with no time in between, sorted by
 // time and then by client number. It returns nil if their order cannot affect the verdict.
 func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBackRun {
-	if !backToBack.all && len(backToBack.clients) == 0 {
+	if !backToBack.allClients && len(backToBack.clients) == 0 {
 		return nil
 	}
 	order := []int32{}
 	for i := range k.ops {
-		if backToBack.all || backToBack.clients[k.ops[i].Client] {
+		if backToBack.allClients || backToBack.clients[k.ops[i].Client] {
 			order = append(order, int32(i))
 		}
 	}
@@ -90,64 +90,64 @@ func findBackToBackRuns(k *keyHistory, backToBack backToBackClients) []backToBac
 		if a.Client != b.Client || a.Return != b.Call || !a.completed() {
 			continue
 		}
-		if t := len(out) - 1; t >= 0 && out[t].at == b.Call && out[t].ops[len(out[t].ops)-1] == order[n-1] {
+		if t := len(out) - 1; t >= 0 && out[t].timestamp == b.Call && out[t].ops[len(out[t].ops)-1] == order[n-1] {
 			out[t].ops = append(out[t].ops, order[n])
 		} else {
 			out = append(out, backToBackRun{b.Call, []int32{order[n-1], order[n]}})
 		}
 		// The order does not matter for a read that found the state that the previous operation left.
-		matters = matters || b.writes() || !b.observes() || a.Blind || a.Kind == history.Append ||
-			!equal(stateAfter(a), b.Result)
+		matters = matters || b.mayWrite() || !b.observesState() || a.Blind || a.Kind == history.Append ||
+			!equalValues(stateAfter(a), b.Result)
 	}
 	if !matters {
 		return nil
 	}
-	slices.SortStableFunc(out, func(a, b backToBackRun) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(out, func(a, b backToBackRun) int { return cmp.Compare(a.timestamp, b.timestamp) })
 	return out
 }
 
-// onFineClock returns a copy of a key's history on a finer clock, on which the operations of each given run do not
+// convertToFineClock returns a copy of a key's history on a finer clock, on which the operations of each given run do not
 // overlap.
-func onFineClock(k *keyHistory, runs []backToBackRun) (*keyHistory, *fineClock) {
-	c := &fineClock{ticks: 2}
+func convertToFineClock(k *keyHistory, runs []backToBackRun) (*keyHistory, *fineClock) {
+	c := &fineClock{ticksPerTimestamp: 2}
 	see := func(o *history.Op) { c.times = append(c.times, o.Call, o.Return) }
 	for i := range k.ops {
 		see(k.ops[i].Op)
 	}
-	for _, o := range k.failed {
+	for _, o := range k.failedOps {
 		see(o)
 	}
 	slices.Sort(c.times)
 	c.times = slices.Compact(c.times)
 	for _, t := range runs {
-		c.ticks = max(c.ticks, int64(len(t.ops)))
+		c.ticksPerTimestamp = max(c.ticksPerTimestamp, int64(len(t.ops)))
 	}
 	first := func(t int64) int64 {
 		n, _ := slices.BinarySearch(c.times, t)
-		return int64(n) * c.ticks
+		return int64(n) * c.ticksPerTimestamp
 	}
 	fine := func(o *history.Op) *history.Op {
 		f := *o
-		f.Call, f.Return = first(o.Call), first(o.Return)+c.ticks-1
+		f.Call, f.Return = first(o.Call), first(o.Return)+c.ticksPerTimestamp-1
 		return &f
 	}
 	out := *k
 	out.ops = make([]op, len(k.ops))
-	out.failed = make([]*history.Op, len(k.failed))
+	out.failedOps = make([]*history.Op, len(k.failedOps))
 	for i := range k.ops {
-		out.ops[i] = op{fine(k.ops[i].Op), never}
+		out.ops[i] = op{fine(k.ops[i].Op), timeNever}
 	}
-	for i, o := range k.failed {
-		out.failed[i] = fine(o)
+	for i, o := range k.failedOps {
+		out.failedOps[i] = fine(o)
 	}
 	for _, t := range runs {
 		for n, i := range t.ops {
 			o := out.ops[i]
 			if n > 0 {
-				o.Call = first(t.at) + int64(n)
+				o.Call = first(t.timestamp) + int64(n)
 			}
 			if n+1 < len(t.ops) {
-				o.Return = first(t.at) + int64(n)
+				o.Return = first(t.timestamp) + int64(n)
 			}
 		}
 	}
@@ -160,14 +160,14 @@ func onFineClock(k *keyHistory, runs []backToBackRun) (*keyHistory, *fineClock) 
 }
 
 // checkKey checks one key. In addition to the times, it enforces the order of each client's operations.
-func checkKey(k *keyHistory, l *budget, backToBack backToBackClients) keyResult {
+func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyResult {
 	all := findBackToBackRuns(k, backToBack)
 	if len(all) == 0 {
 		return checkKeyByTimes(k, l)
 	}
 	linearizable, known := decideWithClientOrder(k, all)
 	if !known { // the values are not unique
-		strict, _ := onFineClock(k, all)
+		strict, _ := convertToFineClock(k, all)
 		sortOps(strict.ops)
 		v, _, _ := decideSegment(segment{ops: strict.ops}, l, l.shortDeadline())
 		linearizable = v == OK
@@ -176,17 +176,17 @@ func checkKey(k *keyHistory, l *budget, backToBack backToBackClients) keyResult 
 		return checkKeyByTimes(k, l)
 	}
 	a := keyResult{verdict: OK}
-	for n := range maxClocks {
+	for n := range maxFineClocks {
 		var runs []backToBackRun // the nth sequence of back-to-back operations at each timestamp
 		for i := range all {
-			if i >= n && all[i-n].at == all[i].at && (i == n || all[i-n-1].at != all[i].at) {
+			if i >= n && all[i-n].timestamp == all[i].timestamp && (i == n || all[i-n-1].timestamp != all[i].timestamp) {
 				runs = append(runs, all[i])
 			}
 		}
 		if (n > 0 && len(runs) == 0) || l.ctx.Err() != nil {
 			break
 		}
-		fine, c := onFineClock(k, runs)
+		fine, c := convertToFineClock(k, runs)
 		a = checkKeyByTimes(fine, l.withClock(c))
 		if a.verdict == Illegal {
 			a.conflict.restoreTimes(k, c)
@@ -199,29 +199,29 @@ func checkKey(k *keyHistory, l *budget, backToBack backToBackClients) keyResult 
 		return a
 	}
 	a.verdict = Illegal
-	a.byBlocks = known
+	a.withoutSearch = known
 	a.conflict = l.clientOrderConflict(k, all)
 	return a
 }
 
 // shortDeadline returns the deadline for an optional search: 200 ms from now, or the end of the budget if that is
 // earlier.
-func (l *budget) shortDeadline() time.Time {
-	return earlier(time.Now().Add(200*time.Millisecond), l.deadline)
+func (l *checkBudget) shortDeadline() time.Time {
+	return earlierTime(time.Now().Add(200*time.Millisecond), l.deadline)
 }
 
 // violatesClientOrder reports whether subset, a part of a key's operations, is proven to have no linearization that
 // keeps the operations of each of the runs in order. The indexes in runs refer to the slice all.
-func (l *budget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
+func (l *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
 	at := make(map[*history.Op]int32, len(subset))
 	k := keyHistory{ops: subset}
 	for i := range subset {
 		at[subset[i].Op] = int32(i)
-		if subset[i].writes() {
+		if subset[i].mayWrite() {
 			k.numWrites++
 		}
 		k.hasAppends = k.hasAppends || subset[i].Kind == history.Append
-		k.hasBlindCAS = k.hasBlindCAS || subset[i].Blind
+		k.hasCASWithoutResult = k.hasCASWithoutResult || subset[i].Blind
 	}
 	var pairs []backToBackRun
 	before := make([]int32, len(subset))
@@ -233,7 +233,7 @@ func (l *budget) violatesClientOrder(all []op, runs []backToBackRun, subset []op
 			a, first := at[all[t.ops[n-1]].Op]
 			b, second := at[all[t.ops[n]].Op]
 			if first && second {
-				pairs = append(pairs, backToBackRun{t.at, []int32{a, b}})
+				pairs = append(pairs, backToBackRun{t.timestamp, []int32{a, b}})
 				before[b] = a
 			}
 		}
@@ -241,17 +241,17 @@ func (l *budget) violatesClientOrder(all []op, runs []backToBackRun, subset []op
 	if linearizable, known := decideWithClientOrder(&k, pairs); known {
 		return !linearizable
 	}
-	return searchInOrder(subset, before, l, l.shortDeadline()) == Illegal
+	return searchOrderedLinearization(subset, before, l, l.shortDeadline()) == Illegal
 }
 
 // clientOrderConflict describes a violation in which operations with equal timestamps cannot be ordered so that every
 // client's own order is kept. It shrinks the counterexample for up to 500 ms.
-func (l *budget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
-	stop := earlier(time.Now().Add(500*time.Millisecond), l.deadline)
+func (l *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
+	stop := earlierTime(time.Now().Add(500*time.Millisecond), l.deadline)
 	illegal := func(subset []op) bool { return len(subset) > 0 && l.violatesClientOrder(k.ops, runs, subset) }
 	ops := slices.Clone(k.ops)
 	sortOps(ops)
-	ops = minimize(ops, newValueIndex(ops), illegal,
+	ops = minimizeOps(ops, newValueIndex(ops), illegal,
 		func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
 	ops = ops[:min(len(ops), maxCounterexampleOps)]
 	c := Conflict{Key: k.key, Label: "not linearizable"}
@@ -274,7 +274,7 @@ func (x *Conflict) restoreTimes(k *keyHistory, c *fineClock) {
 	for i := range k.ops {
 		byID[k.ops[i].ID] = k.ops[i].Op
 	}
-	for _, o := range k.failed {
+	for _, o := range k.failedOps {
 		byID[o.ID] = o
 	}
 	for i := range x.Core {

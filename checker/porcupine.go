@@ -21,42 +21,42 @@ import (
 )
 
 // A checkBudget holds the time and memory limits that all searches of a check share.
-type budget struct {
-	formatter
+type checkBudget struct {
+	messageFormatter
 	ctx             context.Context
 	deadline        time.Time
-	baseHeap        uint64                 // the size of the heap objects at the start of the check, in bytes
+	baseHeapBytes   uint64                 // the size of the heap objects at the start of the check, in bytes
 	memoryLimit     func() memoryAllowance // returns the memory that the searches may add to baseHeap
 	explainTimeLeft *atomic.Int64          // the time that remains for explanations, in ns
 }
 
-func newBudget(ctx context.Context, opt Options) *budget {
-	l := &budget{
-		formatter: formatter{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx,
-		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeap: heapBytes(),
-		memoryLimit: sync.OnceValue(opt.memory),
+func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
+	l := &checkBudget{
+		messageFormatter: messageFormatter{timesAreLineNumbers: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx,
+		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeapBytes: heapBytes(),
+		memoryLimit: sync.OnceValue(opt.memoryLimit),
 	}
 	l.explainTimeLeft.Store(int64(opt.Explain))
 	return l
 }
 
 // withClock returns a budget that shares l's limits, for a key whose times have been converted to the ticks of clock c.
-func (l *budget) withClock(c *fineClock) *budget {
+func (l *checkBudget) withClock(c *fineClock) *checkBudget {
 	same := *l
 	same.clock = c
 	return &same
 }
 
 // exhausted reports whether the context has ended or the deadline has passed.
-func (l *budget) exhausted() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
+func (l *checkBudget) exhausted() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
 
 // explainByRules looks for a conflict in a key with [findBestConflict], within both the deadline and the time that is
 // left for explanations. It reduces the time for explanations only if the key is known to be illegal, or turns out to
 // be.
-func (l *budget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
+func (l *checkBudget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(l.explainTimeLeft.Load())
-	c, found := findBestConflict(k, ops, w, l.formatter,
+	c, found := findBestConflict(k, ops, w, l.messageFormatter,
 		func() bool { return l.exhausted() || time.Since(start) > left })
 	if illegal || found {
 		l.explainTimeLeft.Add(-int64(time.Since(start)))
@@ -75,23 +75,23 @@ func heapBytes() uint64 {
 // A modelOp is an operation as porcupine's model sees it. Its values are IDs from a [valueInterner], and 0 means
 // absent.
 type modelOp struct {
-	kind                 history.Kind
-	value, expect, found int32
-	swapped, unknown     bool
-	blind                bool
+	kind                    history.Kind
+	value, expect, found    int32
+	swapped, outcomeUnknown bool
+	rejectedWithoutResult   bool
 }
 
 // A valueInterner assigns an ID to each distinct value, so that states can be compared as integers.
 type valueInterner struct {
 	ids         map[string]int32
 	values      []string
-	boxed       []any // each ID as an interface value, allocated only once
+	boxedIDs    []any // each ID as an interface value, allocated only once
 	appendCache map[[2]int32]int32
 }
 
 func newValueInterner() *valueInterner {
 	return &valueInterner{
-		ids: map[string]int32{}, values: []string{""}, boxed: []any{int32(0)},
+		ids: map[string]int32{}, values: []string{""}, boxedIDs: []any{int32(0)},
 		appendCache: map[[2]int32]int32{},
 	}
 }
@@ -105,7 +105,7 @@ func (t *valueInterner) id(s *string) int32 {
 		id = int32(len(t.values))
 		t.ids[*s] = id
 		t.values = append(t.values, *s)
-		t.boxed = append(t.boxed, id)
+		t.boxedIDs = append(t.boxedIDs, id)
 	}
 	return id
 }
@@ -136,13 +136,13 @@ func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 	// For a cas, the state determines the effect, and the recorded result must agree with it.
 	match := state == s.expect
 	switch {
-	case s.unknown && match:
+	case s.outcomeUnknown && match:
 		return true, s.value
-	case s.unknown:
+	case s.outcomeUnknown:
 		return true, state
 	case s.swapped:
 		return match && s.found == state, s.value
-	case s.blind:
+	case s.rejectedWithoutResult:
 		return !match, state
 	}
 	return !match && s.found == state, state
@@ -151,31 +151,31 @@ func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 func (t *valueInterner) encodeOp(o *op) *modelOp {
 	return &modelOp{
 		kind: o.Kind, value: t.id(o.Value), expect: t.id(o.Expect), found: t.id(o.Result),
-		swapped: o.Swapped, unknown: !o.completed(), blind: o.Blind,
+		swapped: o.Swapped, outcomeUnknown: !o.completed(), rejectedWithoutResult: o.Blind,
 	}
 }
 
 // A searchMonitor stops a search that exceeds its budget. It is called from the model's step function, because
 // porcupine offers no other hook.
 type searchMonitor struct {
-	budget     *budget
-	deadline   time.Time
-	steps      uint64
-	entries    uint64 // the number of accepted steps, an upper bound on porcupine's cache entries
-	entrySize  uint64 // the estimated size of one cache entry, in bytes
-	stopReason string // "" until the search has to stop
+	budget          *checkBudget
+	deadline        time.Time
+	steps           uint64
+	cacheEntries    uint64 // the number of accepted steps, an upper bound on porcupine's cache entries
+	cacheEntryBytes uint64 // the estimated size of one cache entry, in bytes
+	stopReason      string // "" until the search has to stop
 
 	ranGC bool
 }
 
 // heapCheckThresholdBytes is the estimated size of porcupine's cache above which a search starts to check the real heap
 // size.
-const heapCheckThreshold = 4 << 20
+const heapCheckThresholdBytes = 4 << 20
 
 // exceedsMemoryLimit reports whether the searches exceed their memory limit. The first time that they appear to, it
 // runs the garbage collector and measures again.
-func (w *searchMonitor) overMemory() bool {
-	maxHeap := w.budget.baseHeap + uint64(w.budget.memoryLimit().bytes)
+func (w *searchMonitor) exceedsMemoryLimit() bool {
+	maxHeap := w.budget.baseHeapBytes + uint64(w.budget.memoryLimit().bytes)
 	if heapBytes() <= maxHeap {
 		return false
 	}
@@ -199,32 +199,34 @@ func (w *searchMonitor) shouldStop() bool {
 		w.stopReason = "interrupted"
 	case time.Now().After(w.deadline):
 		w.stopReason = "time budget exceeded"
-	case w.entries*w.entrySize > heapCheckThreshold && w.overMemory():
+	case w.cacheEntries*w.cacheEntryBytes > heapCheckThresholdBytes && w.exceedsMemoryLimit():
 		w.stopReason = fmt.Sprintf("out of memory (%v)", w.budget.memoryLimit())
 	}
 	return w.stopReason != ""
 }
 
-// search decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also returns the
+// searchLinearization decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also returns the
 // reason.
 //
 // porcupine keeps a bit set of all operations for each state that it accepts, so its memory grows with the square of
 // the segment's length. Once the monitor stops the search, the model refuses every step, and the search unwinds by
 // itself.
-func search(p segment, l *budget) (Verdict, string) { return searchUntil(p, l, l.deadline) }
+func searchLinearization(p segment, l *checkBudget) (Verdict, string) {
+	return searchLinearizationUntil(p, l, l.deadline)
+}
 
 // decideSegment decides whether a part of a key's history is linearizable. searched reports whether the result comes
 // from porcupine's search. That search is fast with few clients and few values, and a [readWriteMatcher] is fast with
 // many. So the two alternate, in time slices of increasing length.
-func decideSegment(p segment, l *budget, until time.Time) (v Verdict, why string, searched bool) {
+func decideSegment(p segment, l *checkBudget, until time.Time) (v Verdict, why string, searched bool) {
 	v = decideAppendOnly(p)
 	if v != Unknown {
 		return v, "", false
 	}
-	a, applicable := newAssignment(p)
+	a, applicable := newReadWriteMatcher(p)
 	for slice := 50 * time.Millisecond; ; slice *= 4 {
 		if applicable {
-			end := earlier(time.Now().Add(slice), until)
+			end := earlierTime(time.Now().Add(slice), until)
 			v, applicable = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) })
 			if v != Unknown {
 				return v, "", false
@@ -232,40 +234,40 @@ func decideSegment(p segment, l *budget, until time.Time) (v Verdict, why string
 		}
 		end := until
 		if applicable {
-			end = earlier(time.Now().Add(slice), until)
+			end = earlierTime(time.Now().Add(slice), until)
 		}
-		v, why = searchUntil(p, l, end)
+		v, why = searchLinearizationUntil(p, l, end)
 		if v != Unknown || !applicable || !time.Now().Before(until) || l.ctx.Err() != nil {
 			return v, why, true
 		}
 	}
 }
 
-func earlier(a, b time.Time) time.Time {
+func earlierTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a
 	}
 	return b
 }
 
-func searchUntil(p segment, l *budget, until time.Time) (Verdict, string) {
+func searchLinearizationUntil(p segment, l *checkBudget, until time.Time) (Verdict, string) {
 	t := newValueInterner()
-	init := t.id(p.init)
-	w := &searchMonitor{budget: l, deadline: until, entrySize: uint64(len(p.ops)/8 + 96)}
+	init := t.id(p.initialState)
+	w := &searchMonitor{budget: l, deadline: until, cacheEntryBytes: uint64(len(p.ops)/8 + 96)}
 	if l.ctx.Err() != nil || time.Now().After(until) {
 		return Unknown, "time budget exceeded"
 	}
 	model := porcupine.Model{
-		Init: func() any { return t.boxed[init] },
+		Init: func() any { return t.boxedIDs[init] },
 		Step: func(state, input, _ any) (bool, any) {
 			if w.shouldStop() {
 				return false, state
 			}
 			ok, next := t.apply(state.(int32), input.(*modelOp))
 			if ok {
-				w.entries++
+				w.cacheEntries++
 			}
-			return ok, t.boxed[next]
+			return ok, t.boxedIDs[next]
 		},
 		Equal: func(a, b any) bool { return a.(int32) == b.(int32) },
 		Hash:  func(s any) uint64 { return uint64(s.(int32)) * 0x9e3779b97f4a7c15 },
@@ -285,9 +287,9 @@ func searchUntil(p segment, l *budget, until time.Time) (Verdict, string) {
 	return Illegal, ""
 }
 
-// searchInOrder searches for a linearization in which operation before[i] precedes operation i, for each i with
+// searchOrderedLinearization searches for a linearization in which operation before[i] precedes operation i, for each i with
 // before[i] != -1.
-func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict {
+func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until time.Time) Verdict {
 	type ordered struct {
 		state int32
 		done  string // a bit set of the linearized operations that other operations must follow
@@ -296,7 +298,7 @@ func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict
 		*modelOp
 		// waitBit is the bit in done that must be set before this operation, and doneBit is the bit that this operation
 		// sets. Each is -1 if there is none.
-		waits, bit int
+		waitBit, bit int
 	}
 	t := newValueInterner()
 	bits := map[int32]int{}
@@ -305,20 +307,20 @@ func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict
 			bits[i] = len(bits)
 		}
 	}
-	w := &searchMonitor{budget: l, deadline: until, entrySize: uint64(len(ops)/8 + len(bits)/8 + 128)}
+	w := &searchMonitor{budget: l, deadline: until, cacheEntryBytes: uint64(len(ops)/8 + len(bits)/8 + 128)}
 	model := porcupine.Model{
 		Init: func() any { return ordered{done: string(make([]byte, len(bits)/8+1))} },
 		Step: func(s, in, _ any) (bool, any) {
 			now := s.(ordered)
 			o := in.(input)
-			if w.shouldStop() || (o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0) {
+			if w.shouldStop() || (o.waitBit >= 0 && now.done[o.waitBit/8]>>(o.waitBit%8)&1 == 0) {
 				return false, s
 			}
 			ok, next := t.apply(now.state, o.modelOp)
 			if !ok {
 				return false, s
 			}
-			w.entries++
+			w.cacheEntries++
 			done := now.done
 			if o.bit >= 0 {
 				b := []byte(done)
@@ -332,7 +334,7 @@ func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict
 	for i := range ops {
 		o := input{t.encodeOp(&ops[i]), -1, -1}
 		if before[i] >= 0 {
-			o.waits = bits[before[i]]
+			o.waitBit = bits[before[i]]
 		}
 		if bit, waited := bits[int32(i)]; waited {
 			o.bit = bit
@@ -493,7 +495,7 @@ func operationLabel(o *op) string {
 		b.WriteString(" (failed)")
 	case o.Blind:
 		b.WriteString(" refused")
-	case o.observes():
+	case o.observesState():
 		fmt.Fprintf(&b, " found %s", quoteValue(o.Result))
 	}
 	return b.String()

@@ -28,27 +28,27 @@ import (
 // no constraint. A bounded unknown cas did swap, so the same bound applies to the writes of the value that it expects.
 func pruneUnknownWrites(ops []op) (kept []op, w *valueIndex, pruned, bounded int) {
 	w = newValueIndex(ops)
-	if !slices.ContainsFunc(ops, func(o op) bool { return o.ret == never }) {
+	if !slices.ContainsFunc(ops, func(o op) bool { return o.ret == timeNever }) {
 		return ops, w, 0, 0
 	}
 	if w.hasEmptyValue { // the empty value is part of every value, so reads do not identify their writes
 		return ops, w, 0, 0
 	}
-	bound := observedBounds(ops, w)
-	blind := slices.ContainsFunc(ops, func(o op) bool { return o.Blind })
+	bound := observedValueDeadlines(ops, w)
+	hasCASWithoutResult := slices.ContainsFunc(ops, func(o op) bool { return o.Blind })
 	kept = make([]op, 0, len(ops))
 	for i := range ops {
 		o := ops[i]
-		if o.ret == never && o.Value != nil {
+		if o.ret == timeNever && o.Value != nil {
 			at, seen := bound[*o.Value]
 			switch {
-			case !seen && blind:
-				at = never
+			case !seen && hasCASWithoutResult:
+				at = timeNever
 			case !seen:
 				pruned++
 				continue
 			}
-			if _, only := w.soleWriter(*o.Value); only && at != never {
+			if _, only := w.soleWriter(*o.Value); only && at != timeNever {
 				// If the read returned before the write was called, the history is illegal. The new return time keeps
 				// it illegal, because the value has no other writer.
 				o.ret = max(at, o.Call)
@@ -65,13 +65,13 @@ func pruneUnknownWrites(ops []op) (kept []op, w *valueIndex, pruned, bounded int
 
 // observedValueDeadlines returns the written values that were observed. It maps each value to the earliest return time
 // of a read that its write certainly precedes, or to [timeNever] if there is no such read.
-func observedBounds(ops []op, w *valueIndex) map[string]int64 {
+func observedValueDeadlines(ops []op, w *valueIndex) map[string]int64 {
 	bound := map[string]int64{}
 	var worklist []string // the values whose time bound has changed, and must be propagated
 	see := func(found *string, ret int64) {
 		p := w.parse(found)
 		if p.parseCount != 1 {
-			ret = never
+			ret = timeNever
 		}
 		for _, v := range p.parts {
 			if old, ok := bound[v]; !ok || ret < old {
@@ -81,7 +81,7 @@ func observedBounds(ops []op, w *valueIndex) map[string]int64 {
 		}
 	}
 	for i := range ops {
-		if ops[i].observes() {
+		if ops[i].observesState() {
 			see(ops[i].Result, ops[i].Return)
 		}
 	}
@@ -92,7 +92,7 @@ func observedBounds(ops []op, w *valueIndex) map[string]int64 {
 			if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.Unknown {
 				at := bound[v]
 				if len(w.writers[v]) > 1 {
-					at = never
+					at = timeNever
 				}
 				see(o.Expect, at)
 			}

@@ -13,7 +13,7 @@ import (
 type readEvidence struct {
 	initialValue   *string // the initial value of the keys; nil means absent
 	count          int
-	restored       map[string]int64 // for each key, the return time of the first write that restored the initial state
+	restoredAt     map[string]int64 // for each key, the return time of the first write that restored the initial state
 	lastWriteError []byte           // the error text of the last write that had an error
 }
 
@@ -31,15 +31,15 @@ func (e *readEvidence) add(h *history.Op) {
 		e.lastWriteError = append(e.lastWriteError[:0], h.Error...)
 	}
 	o := op{Op: h}
-	at, restored := e.restored[h.Key]
-	if o.observes() && (!e.isInitial(h.Result) || h.Swapped || (restored && at <= h.Call)) {
+	at, restored := e.restoredAt[h.Key]
+	if o.observesState() && (!e.isInitial(h.Result) || h.Swapped || (restored && at <= h.Call)) {
 		e.count++
 	}
-	if !restored && o.completed() && o.writes() && e.isInitial(h.Value) {
-		if e.restored == nil {
-			e.restored = map[string]int64{}
+	if !restored && o.completed() && o.mayWrite() && e.isInitial(h.Value) {
+		if e.restoredAt == nil {
+			e.restoredAt = map[string]int64{}
 		}
-		e.restored[strings.Clone(h.Key)] = h.Return
+		e.restoredAt[strings.Clone(h.Key)] = h.Return
 	}
 }
 

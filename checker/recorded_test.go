@@ -65,7 +65,7 @@ func readKVLog(t *testing.T, path string) []history.Op {
 	return ops
 }
 
-func TestRecordedHistoriesGetTheirKnownVerdicts(t *testing.T) {
+func TestPorcupineSampleHistoriesGetTheirKnownVerdicts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -84,7 +84,7 @@ func TestRecordedHistoriesGetTheirKnownVerdicts(t *testing.T) {
 		t.Run(tt.file, func(t *testing.T) {
 			ops := readKVLog(t, filepath.Join(dir, tt.file))
 			start := time.Now()
-			res := check(t, ops, Options{Budget: 60 * time.Second})
+			res := mustCheck(t, ops, Options{Budget: 60 * time.Second})
 			t.Logf("%d operations, %d keys, %d pieces, the longest of %d, in %v: %s %v", res.Ops, res.Keys,
 				res.Counts.Pieces, res.Counts.Longest, time.Since(start).Round(time.Microsecond), res.Verdict,
 				countLabels(res))

@@ -16,7 +16,7 @@ import (
 
 // stateAfter returns the key's value after an operation: the value that it wrote, or else the value that it found.
 func stateAfter(o *op) *string {
-	if o.writes() {
+	if o.mayWrite() {
 		return o.Value
 	}
 	return o.Result
@@ -30,7 +30,7 @@ func (r *latestOps) add(o *op) {
 	switch {
 	case r.latest == nil:
 		r.latest = o
-	case equal(stateAfter(o), stateAfter(r.latest)):
+	case equalValues(stateAfter(o), stateAfter(r.latest)):
 		if o.Call > r.latest.Call {
 			r.latest = o
 		}
@@ -43,7 +43,7 @@ func (r *latestOps) add(o *op) {
 
 // latestExcept returns the last-called operation that left a state other than v, or nil.
 func (r *latestOps) latestExcept(v *string) *op {
-	if r.latest != nil && equal(stateAfter(r.latest), v) {
+	if r.latest != nil && equalValues(stateAfter(r.latest), v) {
 		return r.latestOther
 	}
 	return r.latest
@@ -51,20 +51,20 @@ func (r *latestOps) latestExcept(v *string) *op {
 
 // A valueWriters lists the writes of one value. all is in call order, and lastReturned[i] is the write in all[:i+1]
 // that returned last.
-type valueWriters struct{ all, lastReturned []*op }
+type valueWriters struct{ writes, lastReturned []*op }
 
 func (w *valueWriters) add(o *op) {
 	last := o
 	if n := len(w.lastReturned); n > 0 && w.lastReturned[n-1].ret > o.ret {
 		last = w.lastReturned[n-1]
 	}
-	w.all = append(w.all, o)
+	w.writes = append(w.writes, o)
 	w.lastReturned = append(w.lastReturned, last)
 }
 
 // findRepeatedValueConflicts finds reads of a repeatedly written value that none of its writes can explain.
 func (f *conflictFinder) findRepeatedValueConflicts() {
-	if len(f.values.elems) > 0 { // with appends, many sequences of writes can explain an observed value
+	if len(f.values.appendedElements) > 0 { // with appends, many sequences of writes can explain an observed value
 		f.findMissingRepeatedAppends()
 		return
 	}
@@ -77,8 +77,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 			done = append(done, o)
 		}
 		switch {
-		case !o.writes():
-		case o.isBareDelete():
+		case !o.mayWrite():
+		case o.isDeleteToAbsent():
 			deletes.add(o)
 		default:
 			if writersByValue[*o.Value] == nil {
@@ -90,17 +90,17 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	var puts, seen latestOps
 	// rejectedCAS maps an expected value to the last-called cas that was rejected without returning the value it found.
-	refused := map[string]*op{}
+	rejectedCAS := map[string]*op{}
 	for i := range f.ops {
-		z := &f.ops[i]
+		reader := &f.ops[i]
 		if f.outOfTime() {
 			return
 		}
-		for ; len(done) > 0 && done[0].ret < z.Call; done = done[1:] {
+		for ; len(done) > 0 && done[0].ret < reader.Call; done = done[1:] {
 			switch o := done[0]; {
 			case o.Blind && o.Expect != nil:
-				if r := refused[*o.Expect]; r == nil || o.Call > r.Call {
-					refused[*o.Expect] = o
+				if r := rejectedCAS[*o.Expect]; r == nil || o.Call > r.Call {
+					rejectedCAS[*o.Expect] = o
 				}
 			case o.Blind:
 			default:
@@ -110,36 +110,36 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 				}
 			}
 		}
-		if !z.observes() || (z.writes() && equal(z.Value, z.Result)) {
+		if !reader.observesState() || (reader.mayWrite() && equalValues(reader.Value, reader.Result)) {
 			continue
 		}
-		by := &deletes
+		writers := &deletes
 		lastWriter := (*op)(nil)
-		if z.Result != nil {
-			by = writersByValue[*z.Result]
+		if reader.Result != nil {
+			writers = writersByValue[*reader.Result]
 		}
 		// Skip a read whose value has at most one writer, because the rules for unique values cover it.
-		if by == nil || (len(by.all) < 2 && z.Result != nil) || len(by.all) == 0 {
+		if writers == nil || (len(writers.writes) < 2 && reader.Result != nil) || len(writers.writes) == 0 {
 			continue
 		}
-		n, _ := slices.BinarySearchFunc(by.all, z.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
-		if n == 0 && z.Result != nil {
-			if !f.countIfFull() {
+		n, _ := slices.BinarySearchFunc(writers.writes, reader.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
+		if n == 0 && reader.Result != nil {
+			if !f.omitIfFull() {
 				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s",
-					f.opName(z), f.formatFound(z.Result), f.opName(by.all[0])), by.all[0].Call, z, by.all[0])
+					f.opName(reader), f.formatFound(reader.Result), f.opName(writers.writes[0])), writers.writes[0].Call, reader, writers.writes[0])
 			}
 			continue
 		}
 		if n > 0 {
-			lastWriter = by.lastReturned[n-1]
+			lastWriter = writers.lastReturned[n-1]
 		}
-		intervening := []*op{puts.latestExcept(z.Result), seen.latestExcept(z.Result)}
-		if z.Result != nil {
-			intervening = append(intervening, refused[*z.Result])
+		intervening := []*op{puts.latestExcept(reader.Result), seen.latestExcept(reader.Result)}
+		if reader.Result != nil {
+			intervening = append(intervening, rejectedCAS[*reader.Result])
 		}
 		for _, b := range intervening {
-			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) && !f.countIfFull() {
-				f.reportOverwrittenValue(z, lastWriter, b, n)
+			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) && !f.omitIfFull() {
+				f.reportOverwrittenValue(reader, lastWriter, b, n)
 				break
 			}
 		}
@@ -148,7 +148,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 
 // reportOverwrittenValue reports that reader found a value after operation b had found or written a different value. n
 // writes of the value were called before reader returned, and lastWriter is the write among them that returned last.
-func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
+func (f *conflictFinder) reportOverwrittenValue(reader, lastWriter, b *op, n int) {
 	label := labelNonMonotonic
 	what := fmt.Sprintf("%s had found %s", f.opName(b), f.formatFound(stateAfter(b)))
 	switch {
@@ -156,18 +156,18 @@ func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
 		label = labelStale
 		what = fmt.Sprintf("%s had been rejected because the value was not %s", f.opName(b),
 			f.formatWritten(b.Expect))
-	case b.writes():
+	case b.mayWrite():
 		label = labelStale
 		what = f.nameWithValue(b) + " had been acknowledged"
-		if f.neverSeen(&block{writer: b, minReturn: b.ret}, z) {
-			label = lostLabel(b)
+		if f.isWriteNeverSeen(&keyVersion{writer: b, minReturn: b.ret}, reader) {
+			label = labelForLostWrite(b)
 		}
 	}
-	if z.writes() {
+	if reader.mayWrite() {
 		label = "lost update"
 	}
-	wrote, past := "wrote "+f.formatFound(z.Result), "written "+f.formatFound(z.Result)
-	if z.Result == nil {
+	wrote, past := "wrote "+f.formatFound(reader.Result), "written "+f.formatFound(reader.Result)
+	if reader.Result == nil {
 		wrote = "deleted the key"
 		past = "deleted the key"
 	}
@@ -180,14 +180,14 @@ func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
 		before = fmt.Sprintf("the %d operations that had %s by then all returned before that operation was called, "+
 			"the last, op %d, at %s", n, past, lastWriter.ID, f.formatTime(lastWriter.ret))
 	}
-	f.addConflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.opName(z), f.formatFound(z.Result),
-		f.formatGap(b.ret, z.Call), what, before), z.Return, z, lastWriter, b)
-	if !b.Blind && b.writes() {
-		f.markOvertaken(z, b)
+	f.addConflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.opName(reader), f.formatFound(reader.Result),
+		f.formatGap(b.ret, reader.Call), what, before), reader.Return, reader, lastWriter, b)
+	if !b.Blind && b.mayWrite() {
+		f.markMissedWrite(reader, b)
 	}
-	f.setArrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
-		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID,
-			f.formatTime(b.ret), f.formatTime(z.Call)))
+	f.setOrderingConstraints(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
+		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, reader.ID,
+			f.formatTime(b.ret), f.formatTime(reader.Call)))
 }
 
 // findMissingRepeatedAppends finds reads of a list that contain a repeated element fewer times than it had been
@@ -197,43 +197,43 @@ func (f *conflictFinder) findMissingRepeatedAppends() {
 	appends := map[string][]*op{}
 	for i := range f.ops {
 		switch o := &f.ops[i]; {
-		case !o.writes():
+		case !o.mayWrite():
 		case o.Kind != history.Append:
 			return
-		case o.ret != never && len(f.values.writers[*o.Value]) > 1:
+		case o.ret != timeNever && len(f.values.writers[*o.Value]) > 1:
 			appends[*o.Value] = append(appends[*o.Value], o)
 		}
 	}
-	for _, by := range appends {
-		slices.SortStableFunc(by, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
+	for _, writers := range appends {
+		slices.SortStableFunc(writers, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	}
 	for i := range f.ops {
-		z := &f.ops[i]
+		reader := &f.ops[i]
 		if len(appends) == 0 || f.outOfTime() {
 			return
 		}
-		p := f.values.parse(z.Result)
-		if !z.observes() || p.parseCount != 1 {
+		p := f.values.parse(reader.Result)
+		if !reader.observesState() || p.parseCount != 1 {
 			continue
 		}
 		has := map[string]int{}
 		for _, v := range p.parts {
 			has[v]++
 		}
-		for v, by := range appends {
-			n, _ := slices.BinarySearchFunc(by, z.Call, func(o *op, t int64) int { return cmp.Compare(o.ret, t) })
-			if n <= has[v] || f.countIfFull() {
+		for v, writers := range appends {
+			n, _ := slices.BinarySearchFunc(writers, reader.Call, func(o *op, t int64) int { return cmp.Compare(o.ret, t) })
+			if n <= has[v] || f.omitIfFull() {
 				continue
 			}
 			label := "lost append"
 			if slices.ContainsFunc(f.ops, func(o op) bool {
-				return o.observes() && o.Result != nil && strings.Count(*o.Result, v) > has[v]
+				return o.observesState() && o.Result != nil && strings.Count(*o.Result, v) > has[v]
 			}) {
 				label = labelStale
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which has %s %s, although it had been appended %s before, the last time by %s",
-				f.opName(z), f.formatFound(z.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n),
-				f.opName(by[n-1])), z.Return, append([]*op{z}, by[:n]...)...)
+				f.opName(reader), f.formatFound(reader.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n),
+				f.opName(writers[n-1])), reader.Return, append([]*op{reader}, writers[:n]...)...)
 		}
 	}
 }

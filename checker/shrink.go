@@ -14,8 +14,8 @@ import (
 // and Hildebrandt 2002): it removes operations as long as the rest stays illegal. Every step only relaxes constraints
 // (see [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
 // first.
-func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
-	stop := earlier(time.Now().Add(min(time.Duration(max(l.explainTimeLeft.Load(), 0)), time.Second)), l.deadline)
+func shrinkCounterexample(k *keyHistory, p segment, l *checkBudget) (c Conflict, done bool) {
+	stop := earlierTime(time.Now().Add(min(time.Duration(max(l.explainTimeLeft.Load(), 0)), time.Second)), l.deadline)
 	defer func(start time.Time) { l.explainTimeLeft.Add(-int64(time.Since(start))) }(time.Now())
 	illegal := func(ops []op) bool {
 		now := time.Now()
@@ -26,17 +26,17 @@ func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
 		if until.After(stop) {
 			until = stop
 		}
-		v, _, _ := decideSegment(segment{p.init, ops}, l, until)
+		v, _, _ := decideSegment(segment{p.initialState, ops}, l, until)
 		return v == Illegal
 	}
 	ops, at := shortestIllegalPrefix(p.ops, illegal)
 	known := ops
-	ops = minimize(ops, newValueIndex(k.ops), illegal,
+	ops = minimizeOps(ops, newValueIndex(k.ops), illegal,
 		func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
-	g := l.diagnose(p.init, known, at)
+	g := l.diagnose(p.initialState, known, at)
 	c = Conflict{
 		Key: k.key, Label: g.label, At: at,
-		Text: l.describeCounterexample(k.key, k.initialState(p.init), g, ops),
+		Text: l.describeCounterexample(k.key, k.initialState(p.initialState), g, ops),
 	}
 	for i := range ops {
 		c.Ops = append(c.Ops, ops[i].ID)
@@ -45,15 +45,15 @@ func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
 }
 
 // unshrunkConflict builds a conflict from the counterexample in r, without shrinking it.
-func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
+func (l *checkBudget) unshrunkConflict(k *keyHistory, r blockResult) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
 	for i := range k.ops {
 		byID[k.ops[i].ID] = k.ops[i].Op
 	}
-	ops := make([]op, len(r.core))
-	for i := range r.core {
-		ops[i] = r.core[i]
+	ops := make([]op, len(r.counterexample))
+	for i := range r.counterexample {
+		ops[i] = r.counterexample[i]
 		// use the original operation, since the counterexample may have turned it into a put
 		ops[i].Op = byID[ops[i].ID]
 		c.Ops = append(c.Ops, ops[i].ID)
@@ -68,7 +68,7 @@ func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
 // initialState returns the state to report as the start of a counterexample, for a segment that starts from init. The
 // key's initial value may come from a synthetic write, which the counterexample need not contain.
 func (k *keyHistory) initialState(init *string) *string {
-	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.isBareDelete() }) {
+	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.isDeleteToAbsent() }) {
 		return init
 	}
 	if at := slices.IndexFunc(k.ops, func(o op) bool { return o.Client < 0 }); at >= 0 {
@@ -77,7 +77,7 @@ func (k *keyHistory) initialState(init *string) *string {
 	return nil
 }
 
-func (t formatter) describeOp(o *op) string {
+func (t messageFormatter) describeOp(o *op) string {
 	var b strings.Builder
 	b.WriteString(t.opName(o))
 	if o.Kind == history.CAS {
@@ -85,7 +85,7 @@ func (t formatter) describeOp(o *op) string {
 	} else if o.Value != nil {
 		fmt.Fprintf(&b, " %s", t.formatWritten(o.Value))
 	}
-	if o.observes() {
+	if o.observesState() {
 		fmt.Fprintf(&b, " found %s", t.formatFound(o.Result))
 	}
 	if o.completed() && o.Kind == history.CAS && !o.Swapped {
@@ -106,7 +106,7 @@ func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 	}
 	slices.Sort(ends)
 	n, _ := slices.BinarySearchFunc(ends, true, func(t int64, _ bool) int {
-		if illegal(prefixAt(ops, t)) {
+		if illegal(historyPrefixAt(ops, t)) {
 			return 0
 		}
 		return -1
@@ -114,31 +114,31 @@ func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 	if n >= len(ends) { // no prefix was proven illegal, because the callback ran out of time
 		return ops, ends[len(ends)-1]
 	}
-	return prefixAt(ops, ends[n]), ends[n]
+	return historyPrefixAt(ops, ends[n]), ends[n]
 }
 
-// prefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
+// historyPrefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
 // reads that are in flight are left out.
-func prefixAt(ops []op, t int64) []op {
+func historyPrefixAt(ops []op, t int64) []op {
 	var out []op
 	for _, o := range ops {
 		switch {
 		case o.Call > t:
 		case o.Return <= t && o.completed():
 			out = append(out, o)
-		case o.writes():
+		case o.mayWrite():
 			open := *o.Op
 			open.Outcome = history.Unknown
 			open.Result = nil
 			open.Swapped = false
-			out = append(out, op{&open, never})
+			out = append(out, op{&open, timeNever})
 		}
 	}
 	return out
 }
 
-// minimize removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
-func minimize(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() bool) []op {
+// minimizeOps removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
+func minimizeOps(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() bool) []op {
 	for size := (len(ops) + 1) / 2; size > 0; {
 		smaller := false
 		for at := 0; at < len(ops) && !timedOut(); {
@@ -171,7 +171,7 @@ func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 	drop := make([]bool, len(ops))
 	take := func(i int) {
 		o := &ops[i]
-		if o.writes() {
+		if o.mayWrite() {
 			if w.hasEmptyValue || o.Value == nil {
 				return
 			}
@@ -189,7 +189,7 @@ func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 		changed = false
 		for i := range ops {
 			o := &ops[i]
-			if drop[i] || (!w.usesAny(o.Result, removed) && !w.usesAny(o.Expect, removed)) {
+			if drop[i] || (!w.containsAnyPart(o.Result, removed) && !w.containsAnyPart(o.Expect, removed)) {
 				continue
 			}
 			take(i)
@@ -205,7 +205,7 @@ func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 	return out
 }
 
-// usesAny reports whether value v may contain a part that is in removed.
-func (w *valueIndex) usesAny(v *string, removed map[string]bool) bool {
+// containsAnyPart reports whether value v may contain a part that is in removed.
+func (w *valueIndex) containsAnyPart(v *string, removed map[string]bool) bool {
 	return slices.ContainsFunc(w.parse(v).parts, func(part string) bool { return removed[part] })
 }

@@ -18,31 +18,31 @@ func opIDs(ops []op) (ids []int64) {
 }
 
 // Removing a write must remove the operations that depend on it, and no others.
-func TestRemoveWithDependents(t *testing.T) {
+func TestRemovingAWriteAlsoRemovesTheOperationsThatDependOnIt(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
-		h        *script
+		hist     *testHistory
 		from, to int
 		left     []int64
 	}{
-		{"a read", newScript().put("a", 0, 1).get("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 3}},
-		{"a write and who read it", newScript().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
-		{"all of them", newScript().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
-		{"none of them", newScript().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
-		{"what was swapped for it, and who read that", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
-		{"a swap of unknown outcome that expects it", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().put("c", 6, 7), 0, 1, []int64{3}},
-		{"who expected it and found another", newScript().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
-		{"an element and who found it", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
-		{"what elements were put after", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and who found that", newScript().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and another", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
-		{"a delete that leaves nothing stays", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"where a value is empty all writes stay", newScript().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"what was swapped for it, and who read that of another", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
-		{"who was told what was not there goes with any write", newScript().put("a", 0, 1).put("b", 2, 3).blindCAS("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
-		{"and stays without one", newScript().put("a", 0, 1).get("a", 2, 3).blindCAS("q", 4, 5), 1, 2, []int64{1, 3}},
+		{"a read", newTestHistory().put("a", 0, 1).get("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 3}},
+		{"a write and who read it", newTestHistory().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
+		{"all of them", newTestHistory().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
+		{"none of them", newTestHistory().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
+		{"what was swapped for it, and who read that", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
+		{"a swap of unknown outcome that expects it", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().put("c", 6, 7), 0, 1, []int64{3}},
+		{"who expected it and found another", newTestHistory().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
+		{"an element and who found it", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
+		{"what elements were put after", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
+		{"one of two that wrote the same, and who found that", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
+		{"one of two that wrote the same, and another", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
+		{"a delete that leaves nothing stays", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"where a value is empty all writes stay", newTestHistory().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"what was swapped for it, and who read that of another", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
+		{"who was told what was not there goes with any write", newTestHistory().put("a", 0, 1).put("b", 2, 3).rejectedCAS("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
+		{"and stays without one", newTestHistory().put("a", 0, 1).get("a", 2, 3).rejectedCAS("q", 4, 5), 1, 2, []int64{1, 3}},
 	} {
-		k := splitByKey(tt.h.ops)[0]
+		k := splitByKey(tt.hist.ops)[0]
 		if got := opIDs(removeWithDependents(k.ops, tt.from, tt.to, newValueIndex(k.ops))); !slices.Equal(got,
 			tt.left) {
 			t.Errorf("%s: %v are left, want %v", tt.name, got, tt.left)
@@ -72,12 +72,12 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 		}, []int64{1}},
 		{"alone", 1, all(1), []int64{1}},
 	} {
-		h := newScript()
+		h := newTestHistory()
 		for i := range tt.n {
 			h.get("-", tt.n-i, tt.n+10) // call times descend as the IDs ascend
 		}
 		ops, asked := splitByKey(h.ops)[0].ops, 0
-		got := minimize(ops, newValueIndex(ops), func(rest []op) bool {
+		got := minimizeOps(ops, newValueIndex(ops), func(rest []op) bool {
 			asked++
 			return tt.illegal(opIDs(rest))
 		}, func() bool { return false })
@@ -94,11 +94,11 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 
 // Two operations wrote the value that a stale read found. The writer that the conflict does not name must be dropped,
 // whether it is the first or the second.
-func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
-	ops := splitByKey(newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
+func TestDroppingDuplicateWritesKeepsTheWriteThatTheViolationCites(t *testing.T) {
+	ops := splitByKey(newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
 	for _, named := range []int64{1, 2} {
 		got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4},
-			newBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
+			newCheckBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
 		if want := []int64{named, 3, 4}; !slices.Equal(got, want) {
 			t.Errorf("of a core that names %d are left %v, want %v", named, got, want)
 		}
@@ -106,10 +106,10 @@ func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
 }
 
 // The times in this test are in ms.
-func TestPrefixAt(t *testing.T) {
-	ops := splitByKey(newScript().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
-		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
-		7).unknown().ops)[0].ops
+func TestHistoryPrefixMakesInFlightWritesUnknownAndDropsInFlightReads(t *testing.T) {
+	ops := splitByKey(newTestHistory().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
+		put("e", 4, 6).asUnknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
+		7).asUnknown().ops)[0].ops
 	for _, tt := range []struct {
 		at   int64
 		want map[int64]history.Outcome
@@ -120,7 +120,7 @@ func TestPrefixAt(t *testing.T) {
 		{8, map[int64]history.Outcome{1: history.OK, 3: history.Unknown, 4: history.Unknown, 6: history.Unknown, 8: history.OK, 9: history.Unknown, 10: history.Unknown}},
 		{9, map[int64]history.Outcome{1: history.OK, 2: history.OK, 3: history.OK, 4: history.OK, 5: history.OK, 6: history.Unknown, 7: history.Unknown, 8: history.OK, 9: history.OK, 10: history.Unknown}},
 	} {
-		got := prefixAt(ops, tt.at*1e6)
+		got := historyPrefixAt(ops, tt.at*1e6)
 		if len(got) != len(tt.want) {
 			t.Errorf("at %d ms: %v are known, want %v", tt.at, opIDs(got), tt.want)
 		}
@@ -129,7 +129,7 @@ func TestPrefixAt(t *testing.T) {
 			if want, there := tt.want[o.ID]; !there || o.Outcome != want {
 				t.Errorf("at %d ms: operation %d is %v, want %v", tt.at, o.ID, o.Outcome, want)
 			}
-			if open := o.Outcome == history.Unknown; open && (o.Result != nil || o.Swapped || o.ret != never) {
+			if open := o.Outcome == history.Unknown; open && (o.Result != nil || o.Swapped || o.ret != timeNever) {
 				t.Errorf("at %d ms: operation %d is open and has %s, swapped %t, until %d", tt.at, o.ID,
 					quoteValue(o.Result), o.Swapped, o.ret)
 			}
@@ -137,8 +137,8 @@ func TestPrefixAt(t *testing.T) {
 	}
 }
 
-func TestShortestIllegalPrefix(t *testing.T) {
-	ops := splitByKey(newScript().put("a", 0, 1).put("b", 2, 3).get("b", 4, 5).get("a", 6, 7).get("b", 8, 9).put("u", 8, 9).unknown().ops)[0].ops
+func TestShortestIllegalPrefixEndsAtTheFirstViolation(t *testing.T) {
+	ops := splitByKey(newTestHistory().put("a", 0, 1).put("b", 2, 3).get("b", 4, 5).get("a", 6, 7).get("b", 8, 9).put("u", 8, 9).asUnknown().ops)[0].ops
 	from := func(n int64) func([]op) bool {
 		return func(some []op) bool { return slices.Contains(opIDs(some), n) }
 	}
@@ -161,7 +161,7 @@ func TestShortestIllegalPrefix(t *testing.T) {
 
 // Even with no time for explanations, Check must return a verdict, with the operations of an unshrunk counterexample.
 func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
-	h, list := newScript(), ""
+	h, list := newTestHistory(), ""
 	for i := range int64(400) {
 		v := fmt.Sprintf("+%d", i)
 		h.append(v, 10*i, 10*i+5)
@@ -169,7 +169,7 @@ func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
 	}
 	h.get(strings.Replace(list, "+5+6+", "+6+5+", 1), 5000, 5001)
 	for _, opt := range []Options{{Explain: 1}, {Budget: 1}} {
-		res := check(t, h.ops, opt)
+		res := mustCheck(t, h.ops, opt)
 		if res.Verdict != Illegal || len(res.Conflicts) != 1 || len(res.Conflicts[0].Ops) == 0 ||
 			!strings.Contains(res.Conflicts[0].Text, "client ") {
 			t.Errorf("%+v: %s (%s) %+v", opt, res.Verdict, res.Why, res.Conflicts)
@@ -177,37 +177,37 @@ func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
 	}
 }
 
-func TestDescribeOp(t *testing.T) {
+func TestDescribeOpPrintsWrittenExpectedAndFoundValues(t *testing.T) {
 	for _, tt := range []struct {
-		h    *script
+		hist *testHistory
 		want string
 	}{
-		{newScript().put("a", 0, 1), ` "a"`},
-		{newScript().get("a", 0, 1), ` found "a"`},
-		{newScript().get("-", 0, 1), " found " + quoteValue(nil)},
-		{newScript().get("a", 0, 1).unknown(), ""},
-		{newScript().cas("a", "b", "a", 0, 1), ` "a"→"b" found "a"`},
-		{newScript().cas("a", "b", "c", 0, 1), ` "a"→"b" found "c", not swapped`},
-		{newScript().cas("a", "b", "c", 0, 1).unknown(), ` "a"→"b"`},
-		{newScript().add(history.Delete, 0, 1, noValue), ""},
+		{newTestHistory().put("a", 0, 1), ` "a"`},
+		{newTestHistory().get("a", 0, 1), ` found "a"`},
+		{newTestHistory().get("-", 0, 1), " found " + quoteValue(nil)},
+		{newTestHistory().get("a", 0, 1).asUnknown(), ""},
+		{newTestHistory().cas("a", "b", "a", 0, 1), ` "a"→"b" found "a"`},
+		{newTestHistory().cas("a", "b", "c", 0, 1), ` "a"→"b" found "c", not swapped`},
+		{newTestHistory().cas("a", "b", "c", 0, 1).asUnknown(), ` "a"→"b"`},
+		{newTestHistory().add(history.Delete, 0, 1, noValue), ""},
 	} {
-		o := op{&tt.h.ops[0], never}
-		who := formatter{}.opName(&o)
-		if got := (formatter{}).describeOp(&o); got != who+tt.want {
-			t.Errorf("told: %q, want %q", got, who+tt.want)
+		o := op{&tt.hist.ops[0], timeNever}
+		name := messageFormatter{}.opName(&o)
+		if got := (messageFormatter{}).describeOp(&o); got != name+tt.want {
+			t.Errorf("told: %q, want %q", got, name+tt.want)
 		}
 	}
 }
 
 // A violation that only a search can prove must be reported with few operations. If many remain, the text only needs to
 // name the read that found an impossible value.
-func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
-	few := newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
+func TestShrunkCounterexampleMessageListsFewOperations(t *testing.T) {
+	few := newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
 	for i := range int64(20) {
 		few.get("b", 10+2*i, 11+2*i)
 	}
 	few.get("a", 60, 61)
-	many := newScript() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
+	many := newTestHistory() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
 	for range 12 {
 		many.put("a", 0, 100)
 	}
@@ -216,13 +216,13 @@ func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		h      *script
+		hist   *testHistory
 		maxOps int
 		list   bool
 	}{{"few", few, 5, true}, {"many", many, 40, false}} {
-		c := splitByKey(tt.h.ops)[0]
+		c := splitByKey(tt.hist.ops)[0]
 		sortOps(c.ops)
-		got, _ := shrink(&c, segment{ops: c.ops}, newBudget(t.Context(), Options{}.withDefaults()))
+		got, _ := shrinkCounterexample(&c, segment{ops: c.ops}, newCheckBudget(t.Context(), Options{}.withDefaults()))
 		if len(got.Ops) == 0 || len(got.Ops) > tt.maxOps {
 			t.Errorf("%s: %d operations are told of, want 1..%d: %s", tt.name, len(got.Ops), tt.maxOps, got.Text)
 		}

@@ -17,7 +17,7 @@ import (
 type Survey struct {
 	store        history.Store
 	res          Result
-	validator    *validator
+	validator    *fastValidator
 	mayBeInvalid bool // set once the validator has rejected an operation
 
 	batchSize      int // the number of operations that are checked at a time
@@ -32,7 +32,7 @@ type Survey struct {
 // NewSurvey returns a streaming checker without operations. The caller must close it.
 func NewSurvey() *Survey {
 	return &Survey{
-		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newValidator(nil), batchSize: 1 << 14,
+		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newFastValidator(nil), batchSize: 1 << 14,
 		maxWholeKeyOps: 200_000,
 		distantWrites:  map[string][]history.Op{},
 	}
@@ -61,11 +61,11 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 			return Result{}, cmp.Or(s.store.Err(), err)
 		}
 		s.durability.addAll(ctx, ops)
-		s.durability.relabel(res.Conflicts)
+		s.durability.relabelConflicts(res.Conflicts)
 		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
 	opt = opt.withDefaults()
-	all, l := resultBuilder{res: s.res, maxConflicts: opt.Keys}, newBudget(ctx, opt)
+	all, l := resultBuilder{res: s.res, maxConflicts: opt.Keys}, newCheckBudget(ctx, opt)
 	start := time.Now()
 	// The budget is for searches and explanations. Time spent in the linear-time steps extends the deadline.
 	endStep := func(linear bool) {
@@ -89,15 +89,15 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		endStep(len(needsLossCheck) == 0)
 	}
 	s.forEachBatch(ctx, checkBatch, func(p *history.Part) {
-		w := window{
-			size: s.batchSize, backToBack: s.validator.backToBack,
+		w := slidingWindow{
+			minStepOps: s.batchSize, backToBack: s.validator.backToBack,
 			writes: writeCounter{crashes: s.durability.crashes},
 		}
 		a := w.slide(ctx, p)
-		a.busy = time.Since(start)
+		a.busyTime = time.Since(start)
 		endStep(true)
 		if a.verdict == Illegal && p.Len() > s.maxWholeKeyOps {
-			e := w.excerpt(p)
+			e := w.buildExcerpt(p)
 			endStep(true)
 			a = e.explain(l, w.backToBack)
 			if a.verdict == Illegal {
@@ -117,7 +117,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		return Result{}, err
 	}
 	res := all.result()
-	s.durability.relabel(res.Conflicts)
+	s.durability.relabelConflicts(res.Conflicts)
 	return res, nil
 }
 
@@ -135,7 +135,7 @@ func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]L
 			return
 		}
 		distant := s.distantWrites[p.Key()]
-		for ops := range chunks(p, 4*s.batchSize) {
+		for ops := range iterateChunks(p, 4*s.batchSize) {
 			for _, o := range distant {
 				if !slices.ContainsFunc(ops, func(x history.Op) bool { return x.ID == o.ID }) {
 					ops = append(ops, o)
@@ -182,7 +182,7 @@ func appendOps(ops []history.Op, p *history.Part) []history.Op {
 }
 
 // iterateChunks yields the operations in p, n at a time. Each chunk overwrites the previous chunk.
-func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
+func iterateChunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 	return func(yield func([]history.Op) bool) {
 		ops := make([]history.Op, 0, n)
 		left := p.Len()

@@ -14,7 +14,7 @@ import (
 )
 
 // checkStreamed checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
-func runSurvey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
+func checkStreamed(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
 	t.Helper()
 	s := NewSurvey()
 	t.Cleanup(s.Close)
@@ -34,16 +34,16 @@ func runSurvey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Resul
 // add a bug. It returns nil if the bug applies to no operation.
 func randomHistory(seed uint64, ops, keys int) []history.Op {
 	rng := rand.New(rand.NewPCG(seed, 9))
-	c := genConfig{
+	c := generatorConfig{
 		ops: ops, clients: 1 + rng.IntN(6), keys: keys, maxDuration: 100, maxPause: 1 + rng.Int64N(100),
-		finalReads: true,
-		appends:    rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, unknown: 0.1 * float64(rng.IntN(3)), fail: 0.05,
+		finalReads:  true,
+		withAppends: rng.IntN(2) == 0, withDeletes: rng.IntN(2) == 0, unknownRate: 0.1 * float64(rng.IntN(3)), failRate: 0.05,
 	}
 	b := noBug
 	if seed%2 == 1 {
-		b = bugs[rng.IntN(len(bugs))]
+		b = allBugs[rng.IntN(len(allBugs))]
 	}
-	all, ok := generate(rng, c, b)
+	all, ok := generateHistory(rng, c, b)
 	if !ok {
 		return nil
 	}
@@ -51,7 +51,7 @@ func randomHistory(seed uint64, ops, keys int) []history.Op {
 	return all
 }
 
-func TestSurveyGivesTheSameResultsAsCheck(t *testing.T) {
+func TestStreamingCheckGivesTheSameResultsAsInMemoryCheck(t *testing.T) {
 	t.Parallel()
 	illegal := 0
 	all := func(*history.Op) string { return "all" }
@@ -66,8 +66,8 @@ func TestSurveyGivesTheSameResultsAsCheck(t *testing.T) {
 		}
 		var whole durabilityCheck
 		whole.addAll(t.Context(), ops)
-		whole.relabel(want.Conflicts)
-		s, got := runSurvey(t, ops, 60, len(ops))
+		whole.relabelConflicts(want.Conflicts)
+		s, got := checkStreamed(t, ops, 60, len(ops))
 		levels, err := s.Levels(t.Context(), all)
 		if d := cmp.Diff([]any{want, Durability(ops), Levels(ops, all)}, []any{got, s.Durability(), levels}); d != "" {
 			t.Fatalf("seed %d: %v (-whole +survey):\n%s", seed, err, d)
@@ -107,7 +107,7 @@ func swapHeavyHistory(rng *rand.Rand, n int) (ops []history.Op) {
 
 // perturbHistory makes one change that may or may not break a history: it changes a read's value, or adds a put that is
 // never read.
-func perturb(rng *rand.Rand, ops []history.Op) []history.Op {
+func perturbHistory(rng *rand.Rand, ops []history.Op) []history.Op {
 	i := rng.IntN(len(ops))
 	o, near := &ops[i], &ops[max(0, i-rng.IntN(1<<rng.IntN(8)))]
 	switch {
@@ -127,7 +127,7 @@ func perturb(rng *rand.Rand, ops []history.Op) []history.Op {
 func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 	t.Parallel()
 	illegal, slid := 0, 0
-	for seed := range uint64(*windowSeeds) {
+	for seed := range uint64(*windowTestSeeds) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		ops := swapHeavyHistory(rng, 200)
 		if seed%3 != 0 {
@@ -137,15 +137,15 @@ func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 			continue
 		}
 		if seed%2 == 0 {
-			ops = perturb(rng, ops)
+			ops = perturbHistory(rng, ops)
 		}
 		slices.SortStableFunc(ops, func(a, b history.Op) int { return int(a.Call - b.Call) })
 		want, err := Check(t.Context(), ops, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, got := runSurvey(t, ops, 1+rng.IntN(12), 0)
-		w := window{size: s.batchSize, backToBack: s.validator.backToBack}
+		s, got := checkStreamed(t, ops, 1+rng.IntN(12), 0)
+		w := slidingWindow{minStepOps: s.batchSize, backToBack: s.validator.backToBack}
 		if v := w.slide(t.Context(), s.store.Parts(1)[0]).verdict; got.Verdict != want.Verdict || v != want.Verdict {
 			t.Fatalf("seed %d: verdict %s, of the window %s; want %s", seed, got.Verdict, v, want.Verdict)
 		}
@@ -171,14 +171,14 @@ func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 			}
 		}
 	}
-	if illegal < *windowSeeds/5 || slid < *windowSeeds/4 {
-		t.Errorf("of %d histories, %d were illegal and %d left the window short", *windowSeeds, illegal, slid)
+	if illegal < *windowTestSeeds/5 || slid < *windowTestSeeds/4 {
+		t.Errorf("of %d histories, %d were illegal and %d left the window short", *windowTestSeeds, illegal, slid)
 	}
 }
 
-var windowSeeds = flag.Int("window-seeds", 300, "number of histories in TestTheWindowIsExact")
+var windowTestSeeds = flag.Int("window-seeds", 300, "number of histories in TestTheWindowIsExact")
 
-func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
+func TestDurabilityDoesNotRequireAFinalReadOfPreloadedKeys(t *testing.T) {
 	put := func(id int64, key, phase string, at int64) history.Op {
 		return history.Op{
 			ID: id, Key: key, Kind: history.Put, Value: ptr("v"), Outcome: history.OK, Call: at, Return: at + 1,
@@ -194,23 +194,23 @@ func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
 		last history.Op
 		want Verdict
 	}{{"kept", kept, OK}, {"lost", read, Lost}, {"written by the load", put(3, "c", "", 7), Unknown}} {
-		if s, _ := runSurvey(t, append(ops[:2:2], tt.last), 10, 10); s.Durability().Verdict != tt.want {
+		if s, _ := checkStreamed(t, append(ops[:2:2], tt.last), 10, 10); s.Durability().Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, s.Durability(), tt.want)
 		}
 	}
 }
 
-func TestLostWritesBeyondTheListAreCounted(t *testing.T) {
+func TestLostWritesBeyondTheListLimitAreStillCounted(t *testing.T) {
 	t.Parallel()
 	var d durabilityCheck
-	lost := make([]*op, maxLost+7)
+	lost := make([]*op, maxListedLostWrites+7)
 	for _, key := range []string{"b", "a", "c"} {
 		for i := range lost {
 			lost[i] = &op{Op: &history.Op{ID: int64(i), Key: key, Kind: history.Delete}}
 		}
 		d.recordLosses(lost, lost[0], parsedValue{}, map[int64]bool{})
 	}
-	if res := d.result(); len(res.Lost) != maxLost || res.Unlisted != 2*maxLost+21 || res.Lost[maxLost-1].Key != "a" {
+	if res := d.result(); len(res.Lost) != maxListedLostWrites || res.Unlisted != 2*maxListedLostWrites+21 || res.Lost[maxListedLostWrites-1].Key != "a" {
 		t.Errorf("%d listed up to key %s, %d unlisted", len(res.Lost), res.Lost[len(res.Lost)-1].Key, res.Unlisted)
 	}
 }

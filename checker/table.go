@@ -14,7 +14,7 @@ type versionTable struct {
 
 // lookupBatchSize is the number of values that are looked up together. The cost of a lookup is memory latency, and the
 // loads of a batch can overlap.
-const lookupBatch = 128
+const lookupBatchSize = 128
 
 // newVersionTable returns a table with capacity for the versions 1 to n-1.
 func newVersionTable(n int) *versionTable {

@@ -5,15 +5,15 @@ import "slices"
 // A valueIndex indexes the values written to a key. It parses an observed value into parts, one for each write: a base
 // (put, cas or tombstone) followed by appended elements.
 type valueIndex struct {
-	writers       map[string][]int // for each value, the indexes of the operations that wrote or appended it
-	bases         map[string]bool
-	elems         map[string]bool
-	elemLens      []int // the distinct lengths of the appended elements
-	baseLens      []int // the distinct lengths of the base values
-	hasBareDelete bool  // set if some delete leaves the key absent
-	hasEmptyValue bool  // set if some written value is "", which makes every parse ambiguous
-	cache         map[string]parsedValue
-	engine        *blockEngine // if not nil, the engine's hash table is used instead of the maps above
+	writers           map[string][]int // for each value, the indexes of the operations that wrote or appended it
+	baseValues        map[string]bool
+	appendedElements  map[string]bool
+	elementLengths    []int // the distinct lengths of the appended elements
+	baseValueLengths  []int // the distinct lengths of the base values
+	hasDeleteToAbsent bool  // set if some delete leaves the key absent
+	hasEmptyValue     bool  // set if some written value is "", which makes every parse ambiguous
+	cache             map[string]parsedValue
+	engine            *blockEngine // if not nil, the engine's hash table is used instead of the maps above
 }
 
 // A parsedValue is an observed value, split into the written values that it consists of.
@@ -26,27 +26,27 @@ type parsedValue struct {
 
 func newValueIndex(ops []op) *valueIndex {
 	w := &valueIndex{
-		writers: map[string][]int{}, bases: map[string]bool{}, elems: map[string]bool{},
+		writers: map[string][]int{}, baseValues: map[string]bool{}, appendedElements: map[string]bool{},
 		cache: map[string]parsedValue{},
 	}
 	for i := range ops {
 		o := &ops[i]
-		if !o.writes() {
+		if !o.mayWrite() {
 			continue
 		}
 		if o.Value == nil {
-			w.hasBareDelete = true
+			w.hasDeleteToAbsent = true
 			continue
 		}
 		v := *o.Value
 		w.hasEmptyValue = w.hasEmptyValue || v == ""
 		w.writers[v] = append(w.writers[v], i)
 		if o.Kind == "append" {
-			w.elems[v] = true
-			w.elemLens = addDistinctLen(w.elemLens, len(v))
+			w.appendedElements[v] = true
+			w.elementLengths = addDistinctLen(w.elementLengths, len(v))
 		} else {
-			w.bases[v] = true
-			w.baseLens = addDistinctLen(w.baseLens, len(v))
+			w.baseValues[v] = true
+			w.baseValueLengths = addDistinctLen(w.baseValueLengths, len(v))
 		}
 	}
 	return w
@@ -57,11 +57,11 @@ func newValueIndex(ops []op) *valueIndex {
 func newEngineValueIndex(e *blockEngine) *valueIndex {
 	w := &valueIndex{engine: e}
 	for _, v := range e.versions[1:] {
-		if o := &e.ops[v.writer]; e.packed[v.writer].appends {
-			w.elemLens = addDistinctLen(w.elemLens, len(*o.Value))
-			e.elemFirstBytes[(*o.Value)[0]] = true
+		if o := &e.ops[v.writer]; e.packedOps[v.writer].isAppend {
+			w.elementLengths = addDistinctLen(w.elementLengths, len(*o.Value))
+			e.elementFirstBytes[(*o.Value)[0]] = true
 		} else {
-			w.baseLens = addDistinctLen(w.baseLens, len(*o.Value))
+			w.baseValueLengths = addDistinctLen(w.baseValueLengths, len(*o.Value))
 		}
 	}
 	return w
@@ -73,17 +73,17 @@ func (w *valueIndex) wasWritten(v string, base bool) bool {
 	switch e := w.engine; {
 	case e != nil:
 		id := e.table.version(&v)
-		return id != 0 && e.packed[e.versions[id].writer].appends != base
+		return id != 0 && e.packedOps[e.versions[id].writer].isAppend != base
 	case base:
-		return w.bases[v]
+		return w.baseValues[v]
 	}
-	return w.elems[v]
+	return w.appendedElements[v]
 }
 
 // allowingEmptyValue returns an index that parses values even though an empty value was written. That is only possible
 // for a key without appends. In all other cases it returns w.
 func (w *valueIndex) allowingEmptyValue() *valueIndex {
-	if !w.hasEmptyValue || len(w.elems) > 0 {
+	if !w.hasEmptyValue || len(w.appendedElements) > 0 {
 		return w
 	}
 	clone := *w
@@ -128,12 +128,12 @@ func (w *valueIndex) parse(v *string) parsedValue {
 
 // A partRange is an occurrence of a written value at the bytes [from, to) of the text being parsed.
 type partRange struct {
-	from, to int
-	base     bool
+	from, to    int
+	isBaseValue bool
 }
 
 func (w *valueIndex) parseText(v string) parsedValue {
-	if len(w.elemLens) == 0 {
+	if len(w.elementLengths) == 0 {
 		if w.wasWritten(v, true) {
 			return parsedValue{parseCount: 1, parts: []string{v}, hasBase: true}
 		}
@@ -151,14 +151,14 @@ func (w *valueIndex) parseText(v string) parsedValue {
 			continue
 		}
 		if at == 0 {
-			for _, n := range w.baseLens {
+			for _, n := range w.baseValueLengths {
 				if n <= len(v) && w.wasWritten(v[:n], true) {
 					edges = append(edges, partRange{0, n, true})
 					reach[n] = true
 				}
 			}
 		}
-		for _, n := range w.elemLens {
+		for _, n := range w.elementLengths {
 			if at+n <= len(v) && w.wasWritten(v[at:at+n], false) {
 				edges = append(edges, partRange{at, at + n, false})
 				reach[at+n] = true
@@ -176,7 +176,7 @@ func (w *valueIndex) parseText(v string) parsedValue {
 	for _, e := range edges { // keep the ranges that lead to the end; for a single parse, they are in order
 		if ways[e.to] > 0 {
 			p.parts = append(p.parts, v[e.from:e.to])
-			p.hasBase = p.hasBase || e.base
+			p.hasBase = p.hasBase || e.isBaseValue
 		}
 	}
 	return p

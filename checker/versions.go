@@ -14,16 +14,16 @@ import (
 //
 // (These versions are the zones of Gibbons and Korach 1997 and of Golab, Li and Shah 2011, except that a version is
 // identified by its write instead of its value.)
-type block struct {
+type keyVersion struct {
 	writer                 *op // the write that created the version; nil for the initial version
 	minReturnOp, maxCallOp *op // nil for an initial version that no read observed
 	minReturn, maxCall     int64
 	ops                    []*op       // the write and all reads of the version
 	successors             []*op       // the writes that are known to follow this version directly
-	proof                  map[*op]*op // for each successor, the read that proves that it follows; a cas needs no proof
+	successorProof         map[*op]*op // for each successor, the read that proves that it follows; a cas needs no proof
 }
 
-func (b *block) add(o *op) {
+func (b *keyVersion) add(o *op) {
 	if o.ret < b.minReturn || (b.minReturnOp == nil && b.minReturn != math.MinInt64) {
 		b.minReturn = o.ret
 		b.minReturnOp = o
@@ -37,7 +37,7 @@ func (b *block) add(o *op) {
 
 // firstCalledAfter returns the version's first operation that was called after t, ignoring except. It returns nil if
 // there is none.
-func (b *block) firstCalledAfter(t int64, except *op) *op {
+func (b *keyVersion) firstCalledAfter(t int64, except *op) *op {
 	var first *op
 	for _, o := range b.ops {
 		if o != except && o.Call > t && (first == nil || o.Call < first.Call) {
@@ -48,17 +48,17 @@ func (b *block) firstCalledAfter(t int64, except *op) *op {
 }
 
 // buildVersions creates a keyVersion for each write, and records each version's readers and direct successors.
-func (f *conflictFinder) buildBlocks() {
-	add := func(b *block) {
-		f.blocks[b.writer] = b
-		f.blockOrder = append(f.blockOrder, b)
+func (f *conflictFinder) buildVersions() {
+	add := func(b *keyVersion) {
+		f.versionByWriter[b.writer] = b
+		f.versions = append(f.versions, b)
 	}
-	if !f.values.hasBareDelete { // after such a delete, the absent state would not be a unique version
-		add(&block{minReturn: math.MinInt64, maxCall: math.MinInt64})
+	if !f.values.hasDeleteToAbsent { // after such a delete, the absent state would not be a unique version
+		add(&keyVersion{minReturn: math.MinInt64, maxCall: math.MinInt64})
 	}
 	for i := range f.ops {
-		if o := &f.ops[i]; o.writes() && o.ret != never {
-			add(&block{writer: o, minReturn: never, maxCall: math.MinInt64})
+		if o := &f.ops[i]; o.mayWrite() && o.ret != timeNever {
+			add(&keyVersion{writer: o, minReturn: timeNever, maxCall: math.MinInt64})
 		}
 	}
 	parsed := map[string]bool{}
@@ -67,19 +67,19 @@ func (f *conflictFinder) buildBlocks() {
 		if f.outOfTime() {
 			return
 		}
-		if o.observes() {
-			if b := f.blockOf(o.Result); b != nil {
+		if o.observesState() {
+			if b := f.versionOfValue(o.Result); b != nil {
 				b.add(o)
 			}
 			f.linkAppends(o, parsed)
 		}
-		if o.Kind == history.CAS && o.writes() && o.ret != never {
-			if b := f.blockOf(o.Expect); b != nil {
+		if o.Kind == history.CAS && o.mayWrite() && o.ret != timeNever {
+			if b := f.versionOfValue(o.Expect); b != nil {
 				b.successors = append(b.successors, o)
 			}
 		}
 	}
-	for _, b := range f.blockOrder { // add the writers last, so that a read is cited if its times tie with the write's
+	for _, b := range f.versions { // add the writers last, so that a read is cited if its times tie with the write's
 		if b.writer != nil {
 			b.add(b.writer)
 		}
@@ -90,7 +90,7 @@ func (f *conflictFinder) buildBlocks() {
 // values that were already processed.
 func (f *conflictFinder) linkAppends(reader *op, done map[string]bool) {
 	found := reader.Result
-	if found == nil || len(f.values.elems) == 0 || done[*found] {
+	if found == nil || len(f.values.appendedElements) == 0 || done[*found] {
 		return
 	}
 	done[*found] = true
@@ -98,7 +98,7 @@ func (f *conflictFinder) linkAppends(reader *op, done map[string]bool) {
 	if p.parseCount != 1 {
 		return
 	}
-	at := f.blocks[nil]
+	at := f.versionByWriter[nil]
 	for n, v := range p.parts {
 		i, only := f.values.soleWriter(v)
 		if !only {
@@ -107,12 +107,12 @@ func (f *conflictFinder) linkAppends(reader *op, done map[string]bool) {
 		o := &f.ops[i]
 		if (n > 0 || !p.hasBase) && at != nil && !slices.Contains(at.successors, o) {
 			at.successors = append(at.successors, o)
-			if at.proof == nil {
-				at.proof = map[*op]*op{}
+			if at.successorProof == nil {
+				at.successorProof = map[*op]*op{}
 			}
-			at.proof[o] = reader
+			at.successorProof[o] = reader
 		}
-		at = f.blocks[o]
+		at = f.versionByWriter[o]
 		if at == nil {
 			return
 		}

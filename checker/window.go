@@ -26,8 +26,8 @@ import (
 // observed, since they may take effect at any time. They are the only part of the window that grows.
 
 // A slidingWindow holds those operations of a long key that may still affect its verdict.
-type window struct {
-	size int // the minimum number of operations that are added between two checks of the window
+type slidingWindow struct {
+	minStepOps int // the minimum number of operations that are added between two checks of the window
 	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.
 	backToBack backToBackClients
 
@@ -36,7 +36,7 @@ type window struct {
 	// whose start has left the window.
 	chainMinReturn map[int64]int64
 	// the call time of the write before which versions were last removed; they all existed by then
-	lastAnchor int64
+	lastRemovalTime int64
 	// horizon is a lower bound on the call times of the operations that are not loaded yet.
 	horizon int64
 	writes  writeCounter
@@ -44,19 +44,19 @@ type window struct {
 
 // slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
 // beyond the violation. Unknown means that a [blockEngine] cannot decide the key, or that ctx has ended.
-func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
-	a := keyResult{verdict: OK, byBlocks: true, uniqueValues: true, segments: 1}
+func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
+	a := keyResult{verdict: OK, withoutSearch: true, uniqueValues: true, numSegments: 1}
 	w.chainMinReturn = map[int64]int64{}
-	w.ops = make([]history.Op, 0, w.size+w.size/4)
-	full := w.size
+	w.ops = make([]history.Op, 0, w.minStepOps+w.minStepOps/4)
+	full := w.minStepOps
 	for o, horizon := range p.Ops() {
 		if o.Outcome == history.OK || (o.Outcome == history.Unknown && o.Kind != history.Get) {
 			w.ops = append(w.ops, *o)
 			w.writes.add(&op{Op: o})
-			a.longestSegment++
+			a.longestSegmentOps++
 		}
 		w.horizon = horizon
-		if len(w.ops) < full && horizon != never {
+		if len(w.ops) < full && horizon != timeNever {
 			continue
 		}
 		if a.verdict == Illegal {
@@ -80,27 +80,27 @@ func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
 		case a.verdict == Unknown || ctx.Err() != nil:
 			return keyResult{verdict: Unknown}
 		case a.verdict == Illegal:
-		case horizon == never:
-			a.pruned = r.dropped
-			a.bounded += r.bounded
+		case horizon == timeNever:
+			a.prunedWrites = r.droppedUnknownWrites
+			a.boundedWrites += r.appliedUnknownWrites
 		default:
-			a.bounded += w.advance(e, held)
+			a.boundedWrites += w.advance(e, held)
 		}
-		full = len(w.ops) + max(w.size, len(w.ops)/2)
+		full = len(w.ops) + max(w.minStepOps, len(w.ops)/2)
 	}
 	return a
 }
 
 // decidableOps returns the window's operations, except for reads that may have found a write that is not loaded yet.
 // held is a lower bound on the call times of those reads and of the operations that are not loaded yet.
-func (w *window) decidableOps() (k *keyHistory, held int64) {
+func (w *slidingWindow) decidableOps() (k *keyHistory, held int64) {
 	k = &keyHistory{ops: make([]op, 0, len(w.ops))}
 	held = w.horizon
 	for i := range w.ops {
 		o := op{&w.ops[i], w.ops[i].Return}
-		if o.observes() && o.Return >= w.horizon && w.horizon != never {
+		if o.observesState() && o.Return >= w.horizon && w.horizon != timeNever {
 			held = min(held, o.Call)
-			if !o.writes() {
+			if !o.mayWrite() {
 				continue
 			}
 			open := *o.Op
@@ -118,11 +118,11 @@ func (w *window) decidableOps() (k *keyHistory, held int64) {
 func (k *keyHistory) add(h *history.Op) {
 	o := op{h, h.Return}
 	if !o.completed() {
-		o.ret = never
+		o.ret = timeNever
 	}
 	k.key = h.Key
 	k.ops = append(k.ops, o)
-	if o.writes() {
+	if o.mayWrite() {
 		k.numWrites++
 	}
 	k.hasAppends = k.hasAppends || h.Kind == history.Append
@@ -149,20 +149,20 @@ func restoreSwap(o history.Op) history.Op {
 // advance removes the overwritten versions from a window that e found linearizable. These are the versions before the
 // anchor: the last-called acknowledged put, delete or cas that returned before the time held. advance returns the
 // number of removed writes that had an unknown outcome.
-func (w *window) advance(e *blockEngine, held int64) (unknown int) {
+func (w *slidingWindow) advance(e *blockEngine, held int64) (unknown int) {
 	anchor := minTime // the call time of the latest write that overwrites the versions before it
 	for i := range e.ops {
-		if o := &e.ops[i]; o.completed() && o.writes() && o.Kind != history.Append && o.Return < held {
+		if o := &e.ops[i]; o.completed() && o.mayWrite() && o.Kind != history.Append && o.Return < held {
 			anchor = max(anchor, o.Call)
 		}
 	}
-	gone, fronts := e.removableVersions(anchor)
-	for i, since := range fronts {
+	removable, chainStarts := e.removableVersions(anchor)
+	for i, since := range chainStarts {
 		relaxToPut(e.ops[i].Op)
 		w.chainMinReturn[e.ops[i].ID] = since
 	}
-	for i := range e.packed {
-		if o := e.ops[i]; gone[e.packed[i].version()] {
+	for i := range e.packedOps {
+		if o := e.ops[i]; removable[e.packedOps[i].version()] {
 			if !o.completed() {
 				unknown++
 			}
@@ -173,21 +173,21 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 		}
 	}
 	w.ops = slices.DeleteFunc(w.ops, func(o history.Op) bool { return o.Outcome == history.Fail })
-	w.lastAnchor = anchor
+	w.lastRemovalTime = anchor
 	return unknown
 }
 
 // removableVersions marks the versions that can leave the window, given a write that was called at t and overwrites
 // them. Where only the start of a chain of versions leaves, chainStarts maps the cas that then starts the chain to the
 // chain's earliest return.
-func (e *blockEngine) removableVersions(t int64) (gone []bool, fronts map[int32]int64) {
-	gone = make([]bool, len(e.versions))
-	fronts = map[int32]int64{}
+func (e *blockEngine) removableVersions(t int64) (removable []bool, chainStarts map[int32]int64) {
+	removable = make([]bool, len(e.versions))
+	chainStarts = map[int32]int64{}
 	for root := range int32(len(e.versions)) {
-		if x := &e.versions[root]; !x.effective { // no operation observed this version
-			gone[root] = e.packed[x.writer].ret < t
+		if x := &e.versions[root]; !x.existed { // no operation observed this version
+			removable[root] = e.packedOps[x.writer].ret < t
 			continue
-		} else if x.linked {
+		} else if x.hasPred {
 			continue
 		}
 		first := int64(math.MaxInt64)
@@ -202,18 +202,18 @@ func (e *blockEngine) removableVersions(t int64) (gone []bool, fronts map[int32]
 			minReturn := int64(math.MaxInt64)
 			maxCall := minTime
 			if x.writer >= 0 {
-				minReturn = e.packed[x.writer].ret
-				maxCall = e.packed[x.writer].call
+				minReturn = e.packedOps[x.writer].ret
+				maxCall = e.packedOps[x.writer].call
 			}
 			if x.firstReader >= 0 {
-				minReturn = min(minReturn, e.packed[x.firstReader].ret)
-				maxCall = max(maxCall, e.packed[x.lastReader].call)
+				minReturn = min(minReturn, e.packedOps[x.firstReader].ret)
+				maxCall = max(maxCall, e.packedOps[x.lastReader].call)
 			}
 			if maxCall >= t {
 				break
 			}
 			first = min(first, minReturn)
-			if x.writer >= 0 && v != root && e.packed[x.writer].swapped {
+			if x.writer >= 0 && v != root && e.packedOps[x.writer].swapped {
 				swap = v
 			}
 			if minReturn < t {
@@ -230,37 +230,37 @@ func (e *blockEngine) removableVersions(t int64) (gone []bool, fronts map[int32]
 		case front == 0:
 			continue
 		default:
-			fronts[e.versions[front].writer] = first
+			chainStarts[e.versions[front].writer] = first
 		}
 		for v, more := root, true; more; more = v != front {
-			gone[v] = true
+			removable[v] = true
 			v = e.versions[v].succ
 		}
 	}
-	return gone, fronts
+	return removable, chainStarts
 }
 
-// maxDistantValues limits the values whose writers are looked for outside the window.
-const maxDistantValues = 16
+// maxValuesOutsideWindow limits the values whose writers are looked for outside the window.
+const maxValuesOutsideWindow = 16
 
 // A violationExcerpt is a part of a long key's history that shows a violation.
 type violationExcerpt struct {
 	keyHist       *keyHistory
 	distantWrites []history.Op // writes outside the window whose values were read inside it
-	omitted       int          // the number of operations dropped or relaxed because of maxDistantValues
+	omittedOps    int          // the number of operations dropped or relaxed because of maxValuesOutsideWindow
 }
 
 // buildExcerpt returns the operations of a window that is not linearizable, plus the writes outside the window whose
 // values they found or expected.
-func (w *window) excerpt(p *history.Part) violationExcerpt {
+func (w *slidingWindow) buildExcerpt(p *history.Part) violationExcerpt {
 	k, _ := w.decidableOps()
 	// unresolved returns the value that o found or expected if the indexed writes cannot produce it, and nil otherwise.
 	unresolved := func(o *op, values *valueIndex) *string {
 		v := o.Result
-		if !o.observes() {
+		if !o.observesState() {
 			v = o.Expect
 		}
-		if (o.observes() || o.Kind == history.CAS) && values.parse(v).parseCount == 0 {
+		if (o.observesState() || o.Kind == history.CAS) && values.parse(v).parseCount == 0 {
 			return v
 		}
 		return nil
@@ -273,13 +273,13 @@ func (w *window) excerpt(p *history.Part) violationExcerpt {
 		o := &kept[i]
 		switch v := unresolved(o, values); {
 		case v == nil || slices.Contains(wanted, *v):
-		case len(wanted) < maxDistantValues:
+		case len(wanted) < maxValuesOutsideWindow:
 			wanted = append(wanted, *v)
-		case o.writes():
+		case o.mayWrite():
 			relaxToPut(o.Op)
-			e.omitted++
+			e.omittedOps++
 		default:
-			e.omitted++
+			e.omittedOps++
 			continue
 		}
 		e.keyHist.add(o.Op)
@@ -294,8 +294,8 @@ func (w *window) excerpt(p *history.Part) violationExcerpt {
 			continue
 		}
 		distant := *o
-		if o.Outcome == history.Fail || !(&op{Op: o}).writes() {
-			e.keyHist.failed = append(e.keyHist.failed, &distant)
+		if o.Outcome == history.Fail || !(&op{Op: o}).mayWrite() {
+			e.keyHist.failedOps = append(e.keyHist.failedOps, &distant)
 			continue
 		}
 		if distant.Kind == history.CAS {
@@ -305,8 +305,8 @@ func (w *window) excerpt(p *history.Part) violationExcerpt {
 		e.distantWrites = append(e.distantWrites, distant)
 		left := !slices.ContainsFunc(w.ops, func(x history.Op) bool { return x.ID == o.ID })
 		// A write with an unknown outcome leaves the window only after it was observed, so it had taken effect.
-		if o.Outcome == history.Unknown && o.Call < w.lastAnchor && left {
-			e.keyHist.ops[len(e.keyHist.ops)-1].ret = w.lastAnchor - 1
+		if o.Outcome == history.Unknown && o.Call < w.lastRemovalTime && left {
+			e.keyHist.ops[len(e.keyHist.ops)-1].ret = w.lastRemovalTime - 1
 		}
 	}
 	return e
@@ -321,9 +321,9 @@ func mayBePartOf(o *history.Op, value string) bool {
 }
 
 // explain checks the excerpt as if it were a whole key, to obtain a conflict.
-func (e violationExcerpt) explain(l *budget, backToBack backToBackClients) keyResult {
+func (e violationExcerpt) explain(l *checkBudget, backToBack backToBackClients) keyResult {
 	a := checkKey(e.keyHist, l, backToBack)
-	a.conflict.More += e.omitted
+	a.conflict.More += e.omittedOps
 	for i := range a.conflict.Core {
 		a.conflict.Core[i] = restoreSwap(a.conflict.Core[i])
 	}
