@@ -13,10 +13,10 @@ var repeatedValueConfigs = []struct {
 	config generatorConfig
 }{
 	{"registers", generatorConfig{ops: 12, clients: 5, keys: 1, maxDuration: 9, maxPause: 2, unknownRate: 0.1, failRate: 0.05, alphabet: []string{"a", "b", "c", ""}}},
-	{"one value mostly", generatorConfig{ops: 12, clients: 4, keys: 1, maxDuration: 6, maxPause: 2, unknownRate: 0.2, withDeletes: true, alphabet: []string{"a", "a", "a", "b", "c", "d"}}},
+	{"mostly the same value", generatorConfig{ops: 12, clients: 4, keys: 1, maxDuration: 6, maxPause: 2, unknownRate: 0.2, withDeletes: true, alphabet: []string{"a", "a", "a", "b", "c", "d"}}},
 	{"bare deletes", generatorConfig{ops: 12, clients: 5, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.15, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b", "c"}}},
 	{"appends", generatorConfig{ops: 10, clients: 4, keys: 1, maxDuration: 6, maxPause: 2, unknownRate: 0.15, withAppends: true, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b", "ab", "c"}}},
-	{"appends that can be told apart", generatorConfig{ops: 10, clients: 4, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.15, withAppends: true, withDeletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
+	{"appends of unambiguous elements", generatorConfig{ops: 10, clients: 4, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.15, withAppends: true, withDeletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
 }
 
 // hideCASResults removes the value that was found from about half of the rejected cas operations.

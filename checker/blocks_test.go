@@ -66,11 +66,11 @@ func TestUniqueValueVerdictsAgreeWithPorcupine(t *testing.T) {
 		struct {
 			name   string
 			config generatorConfig
-		}{"many swaps", generatorConfig{ops: 10, clients: 5, keys: 1, maxDuration: 4, maxPause: 1, unknownRate: 0.3}},
+		}{"many cas operations", generatorConfig{ops: 10, clients: 5, keys: 1, maxDuration: 4, maxPause: 1, unknownRate: 0.3}},
 		struct {
 			name   string
 			config generatorConfig
-		}{"crowded, with appends", generatorConfig{ops: 9, clients: 6, keys: 1, maxDuration: 10, maxPause: 1, unknownRate: 0.25, withAppends: true, withDeletes: true}},
+		}{"many concurrent clients with appends", generatorConfig{ops: 9, clients: 6, keys: 1, maxDuration: 10, maxPause: 1, unknownRate: 0.25, withAppends: true, withDeletes: true}},
 	)
 	judged := 0
 	for f, fam := range all {
@@ -168,27 +168,27 @@ func TestUniqueValueCheckReturnsUnknownForAmbiguousHistories(t *testing.T) {
 		ops  []history.Op
 		why  string
 	}{
-		{"a value twice", []history.Op{
+		{"value written twice", []history.Op{
 			{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("a"), Outcome: history.OK, Return: 1},
 			{ID: 2, Client: 2, Key: "k", Kind: history.Put, Value: ptr("a"), Outcome: history.OK, Return: 1},
 		}, "written twice"},
 		{"a bare delete", []history.Op{{ID: 1, Key: "k", Kind: history.Delete, Outcome: history.OK}}, "tombstone"},
 		{"an empty value", []history.Op{{ID: 1, Key: "k", Kind: history.Put, Value: ptr(""), Outcome: history.OK}}, "empty"},
-		{"a blind refusal", []history.Op{{ID: 1, Key: "k", Kind: history.CAS, Value: ptr("a"), Expect: ptr("b"), Blind: true, Outcome: history.OK}}, "did not say"},
-		{"two ways to read", []history.Op{
+		{"rejected cas without a result", []history.Op{{ID: 1, Key: "k", Kind: history.CAS, Value: ptr("a"), Expect: ptr("b"), Blind: true, Outcome: history.OK}}, "did not say"},
+		{"read value has two parses", []history.Op{
 			{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("a"), Outcome: history.OK, Return: 1},
 			{ID: 2, Client: 2, Key: "k", Kind: history.Append, Value: ptr("aa"), Outcome: history.OK, Return: 1},
 			{ID: 3, Client: 3, Key: "k", Kind: history.Append, Value: ptr("aaa"), Outcome: history.OK, Return: 1},
 			{ID: 4, Client: 4, Key: "k", Kind: history.Get, Result: ptr("aaaaaa"), Outcome: history.OK, Return: 1},
 		}, "two ways"},
-		{"two ways to read, after what nobody wrote", []history.Op{
+		{"read value has two parses, after a read of an unwritten value", []history.Op{
 			{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("a"), Outcome: history.OK, Return: 1},
 			{ID: 2, Client: 2, Key: "k", Kind: history.Append, Value: ptr("aa"), Outcome: history.OK, Return: 1},
 			{ID: 3, Client: 3, Key: "k", Kind: history.Append, Value: ptr("aaa"), Outcome: history.OK, Return: 1},
 			{ID: 4, Client: 4, Key: "k", Kind: history.Get, Result: ptr("b"), Outcome: history.OK, Return: 1},
 			{ID: 5, Client: 5, Key: "k", Kind: history.Get, Result: ptr("aaaaaa"), Outcome: history.OK, Return: 1},
 		}, "two ways"},
-		{"two ways to expect", []history.Op{
+		{"expected value has two parses", []history.Op{
 			{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("a"), Outcome: history.OK, Return: 1},
 			{ID: 2, Client: 2, Key: "k", Kind: history.Append, Value: ptr("aa"), Outcome: history.OK, Return: 1},
 			{ID: 3, Client: 3, Key: "k", Kind: history.Append, Value: ptr("aaa"), Outcome: history.OK, Return: 1},

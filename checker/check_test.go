@@ -126,12 +126,12 @@ var randomHistoryConfigs = []struct {
 	{"registers", generatorConfig{ops: 12, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.15, failRate: 0.1}},
 	{"registers with tombstones and appends", generatorConfig{ops: 11, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.2, failRate: 0.1, withAppends: true, withDeletes: true, finalReads: true}},
 	{"bare deletes", generatorConfig{ops: 11, clients: 3, keys: 1, maxDuration: 8, maxPause: 3, unknownRate: 0.15, withAppends: true, withDeletes: true, deletesToAbsent: true, finalReads: true}},
-	{"two keys, mostly unknown", generatorConfig{ops: 14, clients: 4, keys: 2, maxDuration: 6, maxPause: 4, unknownRate: 0.5, withAppends: true, finalReads: true}},
-	{"values that repeat and cannot be told apart", generatorConfig{ops: 10, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.2, failRate: 0.1, withAppends: true, withDeletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, finalReads: true}},
+	{"two keys with many unknown outcomes", generatorConfig{ops: 14, clients: 4, keys: 2, maxDuration: 6, maxPause: 4, unknownRate: 0.5, withAppends: true, finalReads: true}},
+	{"repeated values with ambiguous parses", generatorConfig{ops: 10, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.2, failRate: 0.1, withAppends: true, withDeletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, finalReads: true}},
 	{"registers whose values repeat", generatorConfig{ops: 11, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.1, failRate: 0.1, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b", "c", ""}, finalReads: true}},
 	{"values that repeat, with empty ones", generatorConfig{ops: 9, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknownRate: 0.2, withAppends: true, alphabet: []string{"", "a", "b"}, finalReads: true}},
-	{"unique values made of each other", generatorConfig{ops: 9, clients: 3, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.3, withAppends: true, withDeletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
-	{"long ones with quiet moments", generatorConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknownRate: 0.01, withAppends: true, withDeletes: true}},
+	{"values that are substrings of each other", generatorConfig{ops: 9, clients: 3, keys: 1, maxDuration: 8, maxPause: 2, unknownRate: 0.3, withAppends: true, withDeletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
+	{"long histories with idle periods", generatorConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknownRate: 0.01, withAppends: true, withDeletes: true}},
 }
 
 // TestCheckAgreesWithPlainPorcupine is the checker's main correctness test. The checker's shortcuts (pruning writes
@@ -244,27 +244,27 @@ func TestCheckRejectsMalformedHistories(t *testing.T) {
 		ops  []history.Op
 		want string
 	}{
-		{"nothing is a history", nil, ""},
-		{"a client may go on at the instant of its answer", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 5, 6, history.OK)}, ""},
-		{"the order of the lines does not matter", []history.Op{put(2, 1, 5, 6, history.OK), put(1, 1, 0, 5, history.OK)}, ""},
-		{"a client may end with unknown", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 5, 6, history.Unknown)}, ""},
-		{"of two at one instant, the unknown one is the last", []history.Op{put(2, 1, 5, 5, history.Unknown), put(1, 1, 5, 5, history.OK), put(3, 1, 5, 5, history.Fail)}, ""},
-		{"but not of two that are unknown", []history.Op{
+		{"empty history is valid", nil, ""},
+		{"client calls at the instant of its previous return", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 5, 6, history.OK)}, ""},
+		{"operations listed out of order", []history.Op{put(2, 1, 5, 6, history.OK), put(1, 1, 0, 5, history.OK)}, ""},
+		{"last operation of a client has an unknown outcome", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 5, 6, history.Unknown)}, ""},
+		{"unknown outcome counts as last among equal timestamps", []history.Op{put(2, 1, 5, 5, history.Unknown), put(1, 1, 5, 5, history.OK), put(3, 1, 5, 5, history.Fail)}, ""},
+		{"two unknown outcomes of one client at equal timestamps", []history.Op{
 			put(2, 1, 5, 5, history.Unknown),
 			put(1, 1, 5, 5, history.Unknown),
 		}, "continues after its operation 2 had an unknown outcome"},
 		{
-			"a number twice",
+			"duplicate operation ID",
 			[]history.Op{put(1, 1, 0, 5, history.OK), put(1, 2, 5, 6, history.OK)},
 			"operation 1 (position 2): duplicate id",
 		},
 		{
-			"two at once of one client",
+			"overlapping operations of one client",
 			[]history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 4, 6, history.OK)},
 			"client 1 called it while its operation 1 was in flight",
 		},
 		{
-			"going on after unknown",
+			"client continues after an unknown outcome",
 			[]history.Op{put(1, 1, 0, 5, history.Unknown), put(2, 1, 9, 10, history.OK)},
 			"continues after its operation 1 had an unknown outcome",
 		},
@@ -373,12 +373,12 @@ func TestCheckResultReportsOperationCountsAndAlgorithmUsed(t *testing.T) {
 		engine  string
 		verdict Verdict
 	}{
-		{"values are unique", newTestHistory().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
-		{"unique, and a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
-		{"one is written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
-		{"nothing is appended", newTestHistory().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
-		{"written twice, and a stale read", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
-		{"one of two keys", &testHistory{append(newTestHistory().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
+		{"unique values", newTestHistory().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
+		{"unique values with a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
+		{"one value written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
+		{"append of an empty value", newTestHistory().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
+		{"repeated values with a stale read", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
+		{"one of two keys needs the search", &testHistory{append(newTestHistory().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
 	} {
 		if res := mustCheck(t, tt.hist.ops, Options{}); res.Engine != tt.engine || res.Verdict != tt.verdict {
 			t.Errorf("%s: %v by %s, want %v by %s", tt.name, res.Verdict, res.Engine, tt.verdict, tt.engine)
@@ -425,20 +425,20 @@ func TestLinearizationSearchAppliesCASAppendAndDeleteSemantics(t *testing.T) {
 		hist *testHistory
 		want Verdict
 	}{
-		{"a swap says what it found", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
-		{"a swap that found something else", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"successful cas returns the current value", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
+		{"successful cas returns a wrong value", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("a"), ptr("b"), ptr("z"), true
 		}), Illegal},
 		{"no swap on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("a", 4, 5), OK},
 		{"no swap on a match", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 		}), Illegal},
-		{"an unknown swap may have happened", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("b", 4, 5), OK},
-		{"or not", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("a", 4, 5), OK},
-		{"but not on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "z", 2, 3).asUnknown().get("b", 4, 5), Illegal},
+		{"cas with unknown outcome took effect", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("b", 4, 5), OK},
+		{"cas with unknown outcome did not take effect", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().get("a", 4, 5), OK},
+		{"cas with unknown outcome cannot take effect on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "z", 2, 3).asUnknown().get("b", 4, 5), Illegal},
 		{"absent counts as empty for an append", newTestHistory().append("a", 0, 1).get("a", 2, 3), OK},
 		{"a bare delete", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), OK},
-		{"a tombstone is a value", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
+		{"tombstone is read like a value", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var p segment

@@ -21,16 +21,16 @@ func TestDurabilityCountsOnlyWritesThatWereReadBack(t *testing.T) {
 		label                string
 	}{
 		{"overwritten unread", twoPuts(), 1, 0, 0, ""},
-		{"read first", twoPuts().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
-		{"read twice", twoPuts().get("b", 4, 5).inAuditPhase().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"write is read back before being overwritten", twoPuts().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"write is read back before and after the crash", twoPuts().get("b", 4, 5).inAuditPhase().get("b", 11, 12).inAuditPhase(), 2, 1, 0, ""},
 		{"read before the crash", twoPuts().get("b", 4, 5).inAuditPhase(), 2, 0, 0, ""},
 		{"appends", twoPuts().append("+c", 4, 5).get("b+c", 11, 12).inAuditPhase(), 3, 2, 0, ""},
 		{"a delete", twoPuts().add("delete", 4, 5, noValue).get("-", 11, 12).inAuditPhase(), 2, 1, 0, ""},
 		{"lost", twoPuts().get("a", 11, 12).inAuditPhase(), 1, 0, 1, "lost acknowledged write"},
-		{"only stale", twoPuts().get("a", 11, 12).inAuditPhase().get("b", 13, 14), 1, 0, 0, labelStale},
-		{"unknown and unseen", twoPuts().asUnknown().get("a", 11, 12).inAuditPhase(), 2, 1, 0, ""},
-		{"unknown and read back", twoPuts().asUnknown().get("b", 11, 12).inAuditPhase(), 1, 1, 0, ""},
-		{"unknown and seen", twoPuts().asUnknown().get("b", 4, 5).get("a", 11, 12).inAuditPhase(), 2, 1, 1, labelNonMonotonic},
+		{"read after the crash is only stale", twoPuts().get("a", 11, 12).inAuditPhase().get("b", 13, 14), 1, 0, 0, labelStale},
+		{"write with unknown outcome is never read", twoPuts().asUnknown().get("a", 11, 12).inAuditPhase(), 2, 1, 0, ""},
+		{"write with unknown outcome is read back after the crash", twoPuts().asUnknown().get("b", 11, 12).inAuditPhase(), 1, 1, 0, ""},
+		{"write with unknown outcome is read and then lost", twoPuts().asUnknown().get("b", 4, 5).get("a", 11, 12).inAuditPhase(), 2, 1, 1, labelNonMonotonic},
 	} {
 		s := NewSurvey()
 		defer s.Close()
@@ -63,11 +63,11 @@ func TestKeyValueVerdictsAccountForCrashesAndAllowedStaleReads(t *testing.T) {
 		want        [2]Verdict // the verdicts for linearizability and durability
 	}{
 		{"overwritten unread", crash, "b", "b", [2]Verdict{OK, NotChecked}},
-		{"in an older run", func(k *KeyValue) { crash(k); k.Unaudited = true }, "b", "b", [2]Verdict{OK, OK}},
+		{"workload sent no reads after the crash", func(k *KeyValue) { crash(k); k.Unaudited = true }, "b", "b", [2]Verdict{OK, OK}},
 		{"undeclared stale read", func(*KeyValue) {}, "a", "b", [2]Verdict{Illegal, OK}},
 		{"declared stale read", stale, "a", "b", [2]Verdict{NotChecked, OK}},
-		{"never converged", stale, "a", "a", [2]Verdict{NotChecked, Illegal}},
-		{"invented value", stale, "x", "b", [2]Verdict{Illegal, OK}},
+		{"final read is stale", stale, "a", "a", [2]Verdict{NotChecked, Illegal}},
+		{"read of an unwritten value with stale reads allowed", stale, "x", "b", [2]Verdict{Illegal, OK}},
 	} {
 		k := NewKeyValue()
 		defer k.Close()

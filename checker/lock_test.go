@@ -20,29 +20,29 @@ func TestLockViolationMessagesNameTheLockHolders(t *testing.T) {
 		ops   []int64
 		text  string
 	}{
-		{"held and released in turn", begin().acquire(1, 0, 1).release(1, 2, 3).acquire(2, 2, 5).release(2, 6, 7), "", nil, ""},
+		{"clients acquire and release in turn", begin().acquire(1, 0, 1).release(1, 2, 3).acquire(2, 2, 5).release(2, 6, 7), "", nil, ""},
 		{
-			"two at once", begin().acquire(1, 0, 1).acquire(2, 2, 3),
+			"two clients hold the lock", begin().acquire(1, 0, 1).acquire(2, 2, 3),
 			"lock held twice",
 			[]int64{2, 3},
 			"client 2's cas (op 3, 0.002000 to 0.003000 s) acquired the lock although it was held: client 1's cas " +
 				"(op 2, 0.000000000 to 0.001000 s) had acquired it, with no release since",
 		},
 		{
-			"two at once, and a release after it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5, 6),
+			"two clients hold the lock before one releases it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5, 6),
 			"lock held twice",
 			[]int64{2, 3},
 			"client 1's cas",
 		},
 		{
-			"one more than there were releases", begin().acquire(1, 1, 7).acquire(4, 2, 4).acquire(2, 3, 8).release(4,
+			"three acquisitions with one release", begin().acquire(1, 1, 7).acquire(4, 2, 4).acquire(2, 3, 8).release(4,
 				5, 6),
 			"lock held twice",
 			[]int64{2, 4},
 			"client 2's cas (op 4, 0.003000 to 0.008000 s) acquired the lock although it was held: client 1's cas",
 		},
 		{
-			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).asUnknown().acquire(2, 4,
+			"two acquisitions after a release with unknown outcome", begin().acquire(1, 0, 1).release(1, 2, 3).asUnknown().acquire(2, 4,
 				5).acquire(3, 6, 7),
 			"lock held twice",
 			[]int64{4, 5},

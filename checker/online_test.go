@@ -63,16 +63,16 @@ func TestOnlineCheckerDetectsStaleReadsDuplicateAppendsAndWrongCAS(t *testing.T)
 		{"an old version after an append", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 6, 7), true},
 		{"absent after a write", newTestHistory().put("a", 0, 1).get("-", 2, 3), true},
 		{"absent after a delete that left a tombstone", newTestHistory().put("a", 0, 1).del("t", 2, 3).get("-", 4, 5), true},
-		{"absent after a bare delete", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), false},
-		{"an append that is there twice", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
-		{"an append whose name begins with another's", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).append("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
-		{"the same the other way round", newTestHistory().put("v1", 0, 1).append("+a25", 2, 3).append("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
+		{"absent after a delete without a tombstone", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), false},
+		{"duplicated append", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
+		{"element starts with an earlier element", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).append("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
+		{"element is a prefix of an earlier element", newTestHistory().put("v1", 0, 1).append("+a25", 2, 3).append("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
 		{"a swap on a mismatch", newTestHistory().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("z"), ptr("b"), ptr("a"), true
 		}), true},
 		{"a swap on a match", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3), false},
 		{"no swap on a mismatch", newTestHistory().put("a", 0, 1).cas("z", "b", "a", 2, 3), false},
-		{"unknown, seen, then unseen", newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().get("b", 4, 5).get("a", 8, 9), true},
+		{"write with unknown outcome is read and then missing", newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().get("b", 4, 5).get("a", 8, 9), true},
 	} {
 		if got := onlineFindsViolation(tt.hist.ops); got != tt.want {
 			t.Errorf("%s: found %v, want %v", tt.name, got, tt.want)
@@ -169,16 +169,16 @@ func TestOnlineCheckerAcceptsOperationsInAnyOrder(t *testing.T) {
 		hist *testHistory
 		want []string // substrings of the violation's text; nil if no violation is expected
 	}{
-		{"absent, and then who wrote before that", newTestHistory().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
-		{"the same with a bare delete between", newTestHistory().get("-", 20, 25).add(history.Delete, 12, 14, noValue).put("a", 0, 10), nil},
-		{"absent after a bare delete that failed", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).asFailed().get("-", 4, 5), []string{"absent", `"a"`}},
-		{"stale after a bare delete of later", newTestHistory().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, noValue).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
+		{"read of an absent key arrives before an earlier put", newTestHistory().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
+		{"read of an absent key arrives before an earlier put and delete", newTestHistory().get("-", 20, 25).add(history.Delete, 12, 14, noValue).put("a", 0, 10), nil},
+		{"absent after a failed delete", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).asFailed().get("-", 4, 5), []string{"absent", `"a"`}},
+		{"stale read after a delete without a tombstone", newTestHistory().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, noValue).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
 		{
-			"a swap to what was visible before, from what was not",
+			"cas writes a value that was read before another put",
 			newTestHistory().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
 			[]string{`"x"`, `"c"`},
 		},
-		{"a write of unknown outcome contradicts nobody", newTestHistory().put("u", 0, 1).asUnknown().put("a", 2, 3).put("b", 4, 5), nil},
+		{"unread write with unknown outcome causes no violation", newTestHistory().put("u", 0, 1).asUnknown().put("a", 2, 3).put("b", 4, 5), nil},
 	} {
 		c, reported := NewOnline(), ""
 		for i := range tt.hist.ops {

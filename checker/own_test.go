@@ -20,22 +20,22 @@ func TestCheckEnforcesEachClientsOperationOrderAtEqualTimestamps(t *testing.T) {
 		text string
 	}{
 		{
-			"its own write is not there", newTestHistory().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(1,
+			"client misses its own write at the same timestamp", newTestHistory().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(1,
 				""), Illegal,
 			"client 1's get (op 2, 0.005000 to 0.009000 s) found absent after client 1's put (op 1, 0.000000000 to 0.005000 s) of \"a\" had been acknowledged",
 		},
-		{"another's may be late", newTestHistory().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(2, ""), OK, ""},
-		{"its own write is there", newTestHistory().put("a", 0, 5).byClient(1, "").get("a", 5, 9).byClient(1, ""), OK, ""},
-		{"a write of another at that time", newTestHistory().put("a", 0, 5).byClient(1, "").put("b", 5, 6).byClient(2, "").get("b", 5, 9).byClient(1, ""), OK, ""},
-		{"all in no time", newTestHistory().put("a", 5, 5).byClient(1, "").put("b", 5, 5).byClient(1, "").get("a", 5, 5).byClient(1, ""), Illegal, "found \"a\" after client 1's put (op 2"},
-		{"an unknown write comes last", newTestHistory().get("-", 5, 5).byClient(1, "").put("b", 5, 5).asUnknown().byClient(1, "").get("b", 5, 6).byClient(2, ""), OK, ""},
-		{"two that each overlook the other, one after the other", newTestHistory().put("a", 0, 5).byClient(1, "").get("b", 5, 9).byClient(1, "").put("b", 0, 5).byClient(2, "").get("b", 5, 9).byClient(2, ""), OK, ""},
+		{"client may miss another client's write at the same timestamp", newTestHistory().put("a", 0, 5).byClient(1, "").get("-", 5, 9).byClient(2, ""), OK, ""},
+		{"client reads its own write", newTestHistory().put("a", 0, 5).byClient(1, "").get("a", 5, 9).byClient(1, ""), OK, ""},
+		{"client reads another client's concurrent write", newTestHistory().put("a", 0, 5).byClient(1, "").put("b", 5, 6).byClient(2, "").get("b", 5, 9).byClient(1, ""), OK, ""},
+		{"all operations have the same timestamp", newTestHistory().put("a", 5, 5).byClient(1, "").put("b", 5, 5).byClient(1, "").get("a", 5, 5).byClient(1, ""), Illegal, "found \"a\" after client 1's put (op 2"},
+		{"write with unknown outcome is ordered last", newTestHistory().get("-", 5, 5).byClient(1, "").put("b", 5, 5).asUnknown().byClient(1, "").get("b", 5, 6).byClient(2, ""), OK, ""},
+		{"two clients read the same one of their concurrent writes", newTestHistory().put("a", 0, 5).byClient(1, "").get("b", 5, 9).byClient(1, "").put("b", 0, 5).byClient(2, "").get("b", 5, 9).byClient(2, ""), OK, ""},
 		{
-			"two that cannot both be in order",
+			"two clients each read the other's write",
 			newTestHistory().put("a", 0, 5).byClient(1, "").get("b", 5, 5).byClient(1, "").put("b", 0,
 				5).byClient(2, "").get("a", 5, 5).byClient(2, ""), Illegal, "have equal timestamps",
 		},
-		{"five that cannot", fiveClients, Illegal, "have equal timestamps"},
+		{"five clients each read the next client's write", fiveClients, Illegal, "have equal timestamps"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})

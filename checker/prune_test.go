@@ -16,23 +16,23 @@ func TestIndeterminateWritesAreDroppedIfUnreadAndGetADeadlineIfRead(t *testing.T
 		dropped int
 		bounded int
 	}{
-		{"nobody saw it", newTestHistory().put("a", 0, 1).put("u", 2, 3).asUnknown().get("a", 4, 5), []int64{1, 3}, []int64{1, 5}, 1, 0},
-		{"two saw it: the earlier counts, whatever stands first", newTestHistory().put("u", 0, 1).asUnknown().get("u", 2, 9).get("u", 2, 5), []int64{1, 2, 3}, []int64{5, 9, 5}, 0, 1},
+		{"unread write is dropped", newTestHistory().put("a", 0, 1).put("u", 2, 3).asUnknown().get("a", 4, 5), []int64{1, 3}, []int64{1, 5}, 1, 0},
+		{"earliest read return bounds the write", newTestHistory().put("u", 0, 1).asUnknown().get("u", 2, 9).get("u", 2, 5), []int64{1, 2, 3}, []int64{5, 9, 5}, 0, 1},
 		{
-			"what a swap expects was visible before it was seen",
+			"bound propagates to the value that a cas expected",
 			newTestHistory().put("x", 0, 1).asUnknown().cas("x", "y", "x", 2,
 				3).asUnknown().get("y", 4, 6),
 			[]int64{1, 2, 3},
 			[]int64{6, 6, 6},
 			0, 2,
 		},
-		{"one of two who wrote it", newTestHistory().put("u", 0, 1).asUnknown().put("u", 0, 2).get("u", 4, 6), []int64{1, 2, 3}, []int64{timeNever, 2, 6}, 0, 0},
-		{"what one of two swaps expected, nobody knows", newTestHistory().put("x", 0, 1).asUnknown().cas("x", "y", "x", 2, 3).asUnknown().put("y", 2, 3).get("y", 4, 6), []int64{1, 2, 3, 4}, []int64{timeNever, timeNever, 3, 6}, 0, 0},
-		{"seen by who returned before it was called: kept as a conflict", newTestHistory().get("u", 0, 1).put("u", 4, 5).asUnknown(), []int64{1, 2}, []int64{1, 4}, 0, 1},
-		{"found in a value that can be taken apart in two ways", newTestHistory().append("a", 0, 1).append("b", 0, 1).put("ab", 0, 1).put("u", 0, 1).asUnknown().append("v", 0, 1).asUnknown().get("ab", 4, 6), []int64{1, 2, 3, 6}, []int64{1, 1, 1, 6}, 2, 0},
-		{"someone was told only what was not there: nobody is dropped", newTestHistory().put("u", 0, 1).asUnknown().put("w", 0, 1).asUnknown().rejectedCAS("q", 2, 3).get("w", 4, 6), []int64{1, 2, 3, 4}, []int64{timeNever, 6, 3, 6}, 0, 1},
-		{"an empty value is everywhere", newTestHistory().put("", 0, 1).put("u", 2, 3).asUnknown(), []int64{1, 2}, []int64{1, timeNever}, 0, 0},
-		{"all is known", newTestHistory().put("a", 0, 1).get("a", 2, 3), []int64{1, 2}, []int64{1, 3}, 0, 0},
+		{"value with two writers is not bounded", newTestHistory().put("u", 0, 1).asUnknown().put("u", 0, 2).get("u", 4, 6), []int64{1, 2, 3}, []int64{timeNever, 2, 6}, 0, 0},
+		{"bound does not propagate through a value with two writers", newTestHistory().put("x", 0, 1).asUnknown().cas("x", "y", "x", 2, 3).asUnknown().put("y", 2, 3).get("y", 4, 6), []int64{1, 2, 3, 4}, []int64{timeNever, timeNever, 3, 6}, 0, 0},
+		{"write called after its read returned is kept", newTestHistory().get("u", 0, 1).put("u", 4, 5).asUnknown(), []int64{1, 2}, []int64{1, 4}, 0, 1},
+		{"unread writes are dropped despite an ambiguous value", newTestHistory().append("a", 0, 1).append("b", 0, 1).put("ab", 0, 1).put("u", 0, 1).asUnknown().append("v", 0, 1).asUnknown().get("ab", 4, 6), []int64{1, 2, 3, 6}, []int64{1, 1, 1, 6}, 2, 0},
+		{"rejected cas without a result prevents dropping", newTestHistory().put("u", 0, 1).asUnknown().put("w", 0, 1).asUnknown().rejectedCAS("q", 2, 3).get("w", 4, 6), []int64{1, 2, 3, 4}, []int64{timeNever, 6, 3, 6}, 0, 1},
+		{"empty value prevents pruning", newTestHistory().put("", 0, 1).put("u", 2, 3).asUnknown(), []int64{1, 2}, []int64{1, timeNever}, 0, 0},
+		{"no unknown outcomes", newTestHistory().put("a", 0, 1).get("a", 2, 3), []int64{1, 2}, []int64{1, 3}, 0, 0},
 	} {
 		kept, w, dropped, bounded := pruneUnknownWrites(splitByKey(tt.hist.ops)[0].ops)
 		var ids, rets []int64

@@ -26,21 +26,21 @@ func TestRemovingAWriteAlsoRemovesTheOperationsThatDependOnIt(t *testing.T) {
 		left     []int64
 	}{
 		{"a read", newTestHistory().put("a", 0, 1).get("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 3}},
-		{"a write and who read it", newTestHistory().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
-		{"all of them", newTestHistory().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
-		{"none of them", newTestHistory().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
-		{"what was swapped for it, and who read that", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
-		{"a swap of unknown outcome that expects it", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().put("c", 6, 7), 0, 1, []int64{3}},
-		{"who expected it and found another", newTestHistory().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
-		{"an element and who found it", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
-		{"what elements were put after", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and who found that", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and another", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
-		{"a delete that leaves nothing stays", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"where a value is empty all writes stay", newTestHistory().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"what was swapped for it, and who read that of another", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
-		{"who was told what was not there goes with any write", newTestHistory().put("a", 0, 1).put("b", 2, 3).rejectedCAS("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
-		{"and stays without one", newTestHistory().put("a", 0, 1).get("a", 2, 3).rejectedCAS("q", 4, 5), 1, 2, []int64{1, 3}},
+		{"write and its reader", newTestHistory().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
+		{"all operations", newTestHistory().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
+		{"no operations", newTestHistory().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
+		{"write, the cas that replaced it, and the reader of the cas", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
+		{"write and a cas with unknown outcome that expects it", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).asUnknown().put("c", 6, 7), 0, 1, []int64{3}},
+		{"write and a rejected cas that expected it", newTestHistory().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
+		{"append and its reader", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
+		{"put and the reader of an append on top of it", newTestHistory().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
+		{"one of two writes of a value, and its reader", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
+		{"one of two writes of a value, and another write with its reader", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
+		{"delete without a tombstone is kept", newTestHistory().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"writes are kept if a value is empty", newTestHistory().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"reader of a removed cas value is removed despite a second writer", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
+		{"rejected cas without a result is removed with any write", newTestHistory().put("a", 0, 1).put("b", 2, 3).rejectedCAS("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
+		{"rejected cas without a result is kept if no write is removed", newTestHistory().put("a", 0, 1).get("a", 2, 3).rejectedCAS("q", 4, 5), 1, 2, []int64{1, 3}},
 	} {
 		k := splitByKey(tt.hist.ops)[0]
 		if got := opIDs(removeWithDependents(k.ops, tt.from, tt.to, newValueIndex(k.ops))); !slices.Equal(got,
@@ -63,14 +63,14 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 		illegal func(have []int64) bool
 		want    []int64
 	}{
-		{"the first", 40, all(1), []int64{1}},
+		{"only the first operation is required", 40, all(1), []int64{1}},
 		{"the last", 40, all(40), []int64{40}},
-		{"three that lie apart", 41, all(3, 20, 41), []int64{3, 20, 41}},
+		{"three distant operations are required", 41, all(3, 20, 41), []int64{3, 20, 41}},
 		{"all", 7, all(1, 2, 3, 4, 5, 6, 7), []int64{1, 2, 3, 4, 5, 6, 7}},
-		{"one at a time from the end", 20, func(have []int64) bool {
+		{"operations can be removed only from the end", 20, func(have []int64) bool {
 			return len(have) > 0 && have[0] == 1 && have[len(have)-1] == int64(len(have))
 		}, []int64{1}},
-		{"alone", 1, all(1), []int64{1}},
+		{"single operation", 1, all(1), []int64{1}},
 	} {
 		h := newTestHistory()
 		for i := range tt.n {
@@ -148,10 +148,10 @@ func TestShortestIllegalPrefixEndsAtTheFirstViolation(t *testing.T) {
 		want    []int64
 		at      int64
 	}{
-		{"from the first return on", func([]op) bool { return true }, []int64{1}, 1},
-		{"from the fourth on", from(4), []int64{1, 2, 3, 4}, 7},
-		{"by the last", from(5), []int64{1, 2, 3, 4, 5, 6}, 9},
-		{"the oracle had no time", func([]op) bool { return false }, []int64{1, 2, 3, 4, 5, 6}, 9},
+		{"illegal from the first return", func([]op) bool { return true }, []int64{1}, 1},
+		{"illegal from the fourth operation", from(4), []int64{1, 2, 3, 4}, 7},
+		{"illegal only at the last return", from(5), []int64{1, 2, 3, 4, 5, 6}, 9},
+		{"no prefix is proven illegal", func([]op) bool { return false }, []int64{1, 2, 3, 4, 5, 6}, 9},
 	} {
 		if got, at := shortestIllegalPrefix(ops, tt.illegal); !slices.Equal(opIDs(got), tt.want) || at != tt.at*1e6 {
 			t.Errorf("%s: %v until %d ns, want %v until %d ms", tt.name, opIDs(got), at, tt.want, tt.at)

@@ -193,7 +193,7 @@ func TestDurabilityDoesNotRequireAFinalReadOfPreloadedKeys(t *testing.T) {
 		name string
 		last history.Op
 		want Verdict
-	}{{"kept", kept, OK}, {"lost", read, Lost}, {"written by the load", put(3, "c", "", 7), Unknown}} {
+	}{{"kept", kept, OK}, {"lost", read, Lost}, {"key written by the workload has no final read", put(3, "c", "", 7), Unknown}} {
 		if s, _ := checkStreamed(t, append(ops[:2:2], tt.last), 10, 10); s.Durability().Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, s.Durability(), tt.want)
 		}

@@ -9,10 +9,10 @@ import (
 func TestVersionTableHandlesHashCollisions(t *testing.T) {
 	const n = 50
 	for name, hash := range map[string]func(i int) uint64{
-		"their own": nil,
-		"one":       func(int) uint64 { return 1<<40 + 3 },
-		"one place": func(i int) uint64 { return uint64(i)<<32 + 3 },
-		"the last":  func(int) uint64 { return 1<<64 - 1 },
+		"real hashes":                       nil,
+		"identical hashes":                  func(int) uint64 { return 1<<40 + 3 },
+		"different hashes in the same slot": func(i int) uint64 { return uint64(i)<<32 + 3 },
+		"the last":                          func(int) uint64 { return 1<<64 - 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			tb := newVersionTable(n + 1)
