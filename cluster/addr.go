@@ -19,8 +19,8 @@ func IP6(i int) netip.Addr {
 	return netip.AddrFrom16(a)
 }
 
-// portPrefixes returns the addresses of a switch port. The first is its main IPv4 address, and the second its main IPv6
-// address.
+// portPrefixes returns the addresses of a switch port with their subnet lengths: the main IPv4 address, the main IPv6
+// address, and then any further static addresses.
 func portPrefixes(index int, static Instance) []netip.Prefix {
 	all := []netip.Prefix{netip.PrefixFrom(IP4(index), 24), netip.PrefixFrom(IP6(index), 64)}
 	for _, p := range static.Addresses {
@@ -50,6 +50,7 @@ func HostsFile(nodes []*Node) []byte {
 	return b
 }
 
+// appendHost appends the hosts file lines for one machine to b.
 func appendHost(b []byte, ip4, ip6 netip.Addr, names ...string) []byte {
 	for _, h := range hostLines(ip4, ip6, names) {
 		b = fmt.Appendf(b, "%s %s\n", h.Addr, strings.Join(h.Names, " "))

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/sys/link"
 )
 
-// prefixes returns the addresses of a port that this host supports.
+// prefixes returns a port's current addresses with their subnet lengths. It omits the IPv6 addresses if the host has no
+// IPv6.
 func (s *Switch) prefixes(p *port) []netip.Prefix {
 	all := slices.Clone(p.newAddrs)
 	if all == nil {

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// BenchmarkUpDown reports the median duration of each stage of Up, in ms. The target is this test binary, which holds
-// no election, so the times are the testbed's own overhead.
+// BenchmarkUpDown reports the median duration of each stage of a cluster's start, in ms. The nodes run this test
+// binary, which holds no leader election, so the times are brownout's own overhead.
 func BenchmarkUpDown(b *testing.B) {
 	needs.Host(b, needs.Root)
 	for _, nodes := range []int{3, 5} {

@@ -27,7 +27,7 @@ type blockDevice struct {
 
 const (
 	blockFile    = "bo-disk.img"
-	blockBytes   = 256 << 20 // size of blockFile, which is sparse
+	blockBytes   = 256 << 20 // size of the file that backs a block device; the file is sparse
 	blockSectors = blockBytes / 512
 )
 
@@ -37,7 +37,8 @@ type BlockFault struct {
 	FailWrites  bool          // fail every write and flush; overrides the delays
 }
 
-// ProbeBlock returns an error unless nodes can have block devices with these device-mapper targets.
+// ProbeBlock returns an error unless the host can give nodes block devices that use the given device-mapper targets,
+// such as "delay" or "flakey".
 func ProbeBlock(targets ...string) error {
 	if err := dm.Probe(append(targets, "linear")...); err != nil {
 		return err
@@ -162,7 +163,8 @@ func (n *Node) BlockTarget() (string, error) {
 	return t.Target, err
 }
 
-// Block returns the file system on the node's block device, or "" if it has none.
+// Block returns the kind of file system on the node's block device, [BlockExt4] or [BlockBare]. It returns "" if the
+// node has no block device.
 func (n *Node) Block() string {
 	if n.sandbox.block == nil {
 		return ""

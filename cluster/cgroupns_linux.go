@@ -17,8 +17,8 @@ func (s *sandboxSpec) needsCgroupNamespace() bool {
 	return len(s.Cgroups) > 0 && len(s.Cgroups[0].Controllers) == 0 && s.UID != 0
 }
 
-// newCgroupNamespace returns a namespace whose root is the node's cgroup. Only a member of that cgroup can create such
-// a namespace, so the function starts a launcher there and kills it afterwards.
+// newCgroupNamespace returns a cgroup namespace whose root is the node's cgroup. Only a member of that cgroup can
+// create such a namespace, so the function starts an idle helper process there and kills it afterwards.
 func newCgroupNamespace() (*os.File, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -34,7 +34,8 @@ func newCgroupNamespace() (*os.File, error) {
 	}
 	defer func() {
 		_ = syscall.Kill(pid, syscall.SIGKILL) // cannot fail for a child that has not been reaped
-		_, _ = syscall.Wait4(pid, nil, 0, nil) // if the wait is interrupted, initProcess.reap collects the child
+		// if the wait is interrupted, initProcess.reapChildren collects the child
+		_, _ = syscall.Wait4(pid, nil, 0, nil)
 	}()
 	return os.Open(fmt.Sprintf("/proc/%d/ns/cgroup", pid))
 }

@@ -27,11 +27,12 @@ import (
 // Its methods are safe for concurrent use, and it calls Config.Emit for one event at a time.
 type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
-	layerKind    atomic.Pointer[layerKind] // see [Cluster.containerLayer]
+	// how the containers' writable layers are stored; nil until a container has started
+	layerKind atomic.Pointer[layerKind]
 
 	cfg         Config
 	owner       undo.Owner
-	nodes       []*Node       // the nodes of the serving groups, including non-members
+	nodes       []*Node       // the store's replicas, including those that are not members at present
 	all         []*Node       // the nodes of all groups
 	runCgroup   *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
 	sw          *Switch
@@ -39,8 +40,9 @@ type Cluster struct {
 	parent      *parentThread
 	reaper      *reaper
 	audit       *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
-	journalMark int           // journal position when Up began; Down reverts all later records
-	stages      []stage
+	journalMark int           // position in the undo journal when Up began; Down reverts all later records
+	// stages holds the duration of each step of Up, for benchmarks.
+	stages []stage
 
 	placement   run.Placement
 	nameService nameService
@@ -55,8 +57,8 @@ type Cluster struct {
 
 	mu         sync.Mutex    // guards the fields below
 	testbedErr error         // the first failure of the testbed itself; nil if there was none
-	leaders    []leaderState // one entry for each replica group
-	// mechanisms holds the result of [Cluster.Mechanisms].
+	leaders    []leaderState // the last observed leadership of each replica group (one shard of one replica set)
+	// mechanisms maps a feature, such as "disk" or "cgroup", to a description of how this host provides it.
 	mechanisms map[string]string
 }
 
@@ -106,7 +108,8 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
 	}
-	// Check this first, or the journal and the reaper would clean up the other cluster's resources.
+	// Check for a cluster with the same ID before creating anything. Otherwise the cleanup after the failure would
+	// remove the other cluster's resources.
 	if c.owner.InUse() {
 		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
 	}
@@ -143,7 +146,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	endStage("ready")
 	c.markUp()
 	for _, n := range c.all {
-		if !n.Serves() && n.name != CacheName { // the diagnosis recognizes the cache by its name
+		if !n.Serves() && n.name != CacheName { // the cache needs no event: the diagnosis recognizes it by its name
 			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
 		}
 	}
@@ -158,7 +161,7 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	for _, n := range c.all {
 		n.sandbox.c = c
 	}
-	c.placeOnCPUs() // must precede all child processes, which inherit the CPU affinity
+	c.placeOnCPUs() // do this before starting any child process, because children inherit the CPU affinity
 	c.parent = newParentThread()
 	parentCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
@@ -195,7 +198,7 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return fmt.Errorf("make the nodes' directories: %w", err)
 	}
 	endStage("dirs")
-	// Start the reaper before creating the resources that it removes.
+	// Start the reaper, the process that cleans up after a crash, before creating the resources that it removes.
 	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
 		return fmt.Errorf("start reaper: %w", err)
 	}
@@ -238,8 +241,8 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	return nil
 }
 
-// connectAndStart plugs a node's sandbox into the switch, waits until the sandbox is built, and starts the target once
-// its dependencies are met.
+// connectAndStart plugs a node's sandbox into the switch and waits until the sandbox is built. It starts the node's
+// program once the groups that the node depends on have started or are ready.
 func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
@@ -267,8 +270,8 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 	return c.startAfterDependencies(ctx, n, started)
 }
 
-// stageTimer returns a function that records a stage. The stage lasts from the previous call, or from the timer's
-// creation.
+// newStageTimer returns a function that records the duration of a named step of Up. The step lasts from the previous
+// call, or from the timer's creation.
 func (c *Cluster) stageTimer() func(stage string) {
 	last := time.Now()
 	return func(name string) {
@@ -278,7 +281,8 @@ func (c *Cluster) stageTimer() func(stage string) {
 	}
 }
 
-// Target returns the program of the first serving group. For a particular node, use [Node.Target].
+// Target returns the program that the first group of the store's replicas runs. For a particular node, use
+// [Node.Target].
 func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 
 // Nodes returns the store's current members in order.
@@ -288,10 +292,12 @@ func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
 // after kill -9.
 func (c *Cluster) Group() *cgroup.Group { return c.runCgroup }
 
-// Owner identifies the run on this host. Helper processes carry it in [undo.RunEnv], so that orphans can be found.
+// Owner returns the name that identifies the run on this host. Helper processes carry it in the environment variable
+// [undo.RunEnv], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
-// Boxes returns the nodes of all groups in order, including auxiliary nodes and non-members.
+// Boxes returns all nodes that have a sandbox, in order. Unlike [Cluster.Nodes], it includes auxiliary nodes, such as
+// proxies, and replicas that are not members of the store.
 func (c *Cluster) Boxes() []*Node { return c.all }
 
 // Node returns the node called name, of any group.
@@ -316,7 +322,8 @@ func (c *Cluster) Index(name string) (int, bool) {
 	return n.index, true
 }
 
-// Mechanisms returns the host mechanisms that the cluster uses, for the manifest.
+// Mechanisms maps each feature that the cluster uses, such as "disk" or "cgroup", to a description of how this host
+// provides it. The run's manifest records the result.
 func (c *Cluster) Mechanisms() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -330,8 +337,8 @@ func (c *Cluster) setMechanism(feature, how string) {
 	c.mechanisms[feature] = how
 }
 
-// Statuses queries the members concurrently, for at most 500 ms. The result is in node order; a failed query sets
-// Err.
+// Statuses queries the store's members concurrently, for at most 500 ms. The result is in node order. A failed query
+// sets the Err field of its status.
 func (c *Cluster) Statuses(ctx context.Context) []Status {
 	nodes := c.Nodes()
 	sts := make([]Status, len(nodes))
@@ -349,17 +356,18 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 	return sts
 }
 
-// AllStatuses returns [Cluster.Statuses] followed by the auxiliary nodes, which are named but not queried.
-// With it, [Select] can resolve the name of any group.
+// AllStatuses returns the result of [Cluster.Statuses], followed by an entry for each node that is not a member of the
+// store. Those nodes are not queried. With this result, [Select] can resolve the name of any group.
 func (c *Cluster) AllStatuses(ctx context.Context) []Status {
 	return append(c.Statuses(ctx), c.auxiliaryStatuses()...)
 }
 
+// auxiliaryStatuses returns a status for each node that is not a member of the store, without querying the node.
 func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
-		} else if !n.IsMember() { // with no group in its status, a non-member is selected only by name
+		} else if !n.IsMember() { // the status has no group, so a selector matches this node only by its name
 			sts = append(sts, Status{Node: n.name, Auxiliary: true})
 		}
 	}
@@ -388,7 +396,7 @@ func (c *Cluster) firstFailure() error {
 	return c.testbedErr
 }
 
-// goingDown reports whether Down has begun.
+// isGoingDown reports whether Down has begun.
 func (c *Cluster) goingDown() bool {
 	select {
 	case <-c.downStarted:

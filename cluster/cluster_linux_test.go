@@ -31,7 +31,7 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// inspect returns what the node's target sees of its sandbox. The target also tries to read forbiddenPaths.
+// inspectNode returns what the node's program sees of its sandbox. The program also tries to read forbiddenPaths.
 func inspect(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...string) sandboxView {
 	t.Helper()
 	answer, err := askTarget(ctx, n, "inspect "+strings.Join(forbiddenPaths, " "))
@@ -45,8 +45,7 @@ func inspect(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...strin
 	return view
 }
 
-// TestEachNodeHasAWorldOfItsOwn checks that each node has its own user, namespaces, disk and cgroup, and that nodes
-// reach each other only through the switch.
+// The test also checks that nodes reach each other only through the switch.
 func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
@@ -302,7 +301,7 @@ func (missingProgramTarget) Command(*Node) Command {
 	return Command{Argv: []string{"/usr/bin/no-such-program"}}
 }
 
-// leftovers returns the host resources that belong to the run id, whether or not that run is still alive.
+// resourcesOfRun returns the host resources that belong to the run id, whether or not that run is still alive.
 func leftovers(t *testing.T, id string) []undo.Record {
 	t.Helper()
 	found, err := undo.Find(t.Context(), true)

@@ -25,10 +25,11 @@ type Config struct {
 	// Groups are started in order: a group's programs are executed after those of the groups before it, unless
 	// [Group.After] specifies another order.
 	Groups []Group
-	Setup  []Step // steps that run in order once all nodes are ready, before the wait for a leader
-	Nodes  int    // with Target, a shorthand for Groups: the size of one serving group, 1..25
-	Target Target // with Nodes, a shorthand for Groups: the program of that serving group
-	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
+	Setup  []Step // commands that run in order once all nodes are ready, before Up waits for a leader
+	// Nodes and Target are a shorthand for Groups. They describe a single group of replicas, with 1 to 25 nodes.
+	Nodes  int
+	Target Target // the program that the replicas run if Groups is empty
+	Cache  bool   // adds a node called cache, which runs Target but is not a replica; only if Groups is empty
 
 	Exe string // path of this binary, which nodes call /bin/brownout; default /proc/self/exe
 	// Disk selects what backs /data: [DiskSlowFS] (the default), which supports disk faults; [DiskPlain]; or [DiskAny],
@@ -42,10 +43,11 @@ type Config struct {
 	// [Node.SetBlock]. slowfs may run on top of it.
 	Block string
 	Loop  bool // give each node an ext4 on a loop device, for [Node.ShutdownDisk]; Disk must be plain
-	// Keep makes slowfs track unsynced changes from the first start on, so that a power loss can drop what a node wrote
-	// during startup. If Keep is nil, tracking begins with [Node.KeepForLoss].
+	// Keep selects the kinds of unsynced changes that slowfs tracks from the node's first start on, so that a power
+	// loss can drop what the node wrote during startup. If Keep is nil, tracking begins with [Node.KeepForLoss].
 	Keep *faultfs.Keep
-	// WatchFiles enables [Node.HoldFileOp] and [Node.FileOps] on slowfs. Passthrough would hide reads and writes.
+	// WatchFiles makes slowfs observe the nodes' file operations, which [Node.HoldFileOp] and [Node.FileOps] need. With
+	// Passthrough, slowfs would not see reads and writes.
 	WatchFiles bool
 	// LeanDisk makes slowfs cheaper for runs that measure no latency: it syncs nothing to the host's disk, and caches
 	// more. A power loss still drops the same data. LeanDisk is ignored if Block is set.
@@ -53,17 +55,19 @@ type Config struct {
 	// ResetClients resets the clients' connections to a node when its power returns, so that the clients need not wait
 	// for their timeouts.
 	ResetClients bool
-	// Parallel gives all nodes together the CPU weight of one process, so that several clusters do not starve their
-	// supervisor.
+	// Parallel is set if several clusters run at the same time. It gives all nodes of this cluster together the CPU
+	// weight of one process, so that the clusters do not starve the process that runs them.
 	Parallel bool
-	// LayersOnDisk puts a container's writable layer on slowfs, except for programs and system directories. It also
-	// moves each shared volume that only one serving node writes to that node's disk. WatchFiles implies LayersOnDisk.
+	// LayersOnDisk lets disk faults reach a container's writable layer, by putting that layer on slowfs, except for
+	// programs and system directories. It also moves each shared volume that only one replica writes to that replica's
+	// disk. WatchFiles implies LayersOnDisk.
 	LayersOnDisk bool
 
-	Resources plan.ResourceMap // limits that nodes have from their start; a disk limit selects slowfs
+	Resources plan.ResourceMap // resource limits that apply from the nodes' start; a disk limit implies slowfs
 	// Place gives each node dedicated CPUs and moves this process to the remaining CPUs until [Cluster.Down], if the
-	// host has enough. A non-empty Unplaced turns placement off and is recorded as the reason; see [Cluster.Placement].
-	Place    bool
+	// host has enough CPUs. See [Cluster.Placement].
+	Place bool
+	// Unplaced, if it is not empty, overrides Place: the nodes share all CPUs, and the text is recorded as the reason.
 	Unplaced string
 
 	Journal    *undo.Journal   // undo journal; records every change to the host before it is made
@@ -71,10 +75,12 @@ type Config struct {
 	Seed       uint64          // random seed of network impairments
 	MTU        int             // MTU of all links; default 1500
 	Congestion string          // TCP congestion control; default cubic, or reno if the kernel lacks it
-	Ready      time.Duration   // timeout for init, readiness, setup and election; default 30s, more above 9 nodes
+	// Ready is the timeout for [Up] as a whole: init commands, readiness, setup steps and the leader election. The
+	// default is 30s, plus 2s for each node beyond the ninth.
+	Ready time.Duration
 
 	DNS          bool // nodes resolve each other's names with a DNS server instead of /etc/hosts
-	NewAddresses bool // enables [Node.ChangeAddress]
+	NewAddresses bool // reserves spare IP addresses for each node, which [Node.ChangeAddress] needs
 
 	// DisksFrom is the Dir of an earlier [SaveDisks] call with the same groups. Each node starts with a durable copy of
 	// the disk that was saved there. DisksFrom cannot be combined with Block or Loop.
@@ -87,12 +93,13 @@ type Config struct {
 // A Step is a command that [Up] runs once, on each selected node in turn.
 type Step struct {
 	Name  string
-	On    string // selector, see [Select]; default: the first serving node
+	On    string // selector of the nodes that run the command (see [Select]); default: the first replica
 	Argv  func(*Node) []string
 	Retry bool // repeat the command until it succeeds or [Config.Ready] has passed
 }
 
-// A Disk holds the fields of [Config] that decide, before the nodes start, which disk faults are possible.
+// A Disk holds the fields of [Config] that decide, before the nodes start, which disk faults are possible. Each field
+// has the same meaning as the field of Config with the same name.
 type Disk struct {
 	Disk        string
 	Passthrough bool
@@ -103,8 +110,8 @@ type Disk struct {
 	WatchFiles  bool
 }
 
-// Watched returns d with WatchFiles and the settings that it needs. It returns d unchanged if d uses a loop device, on
-// which files cannot be watched.
+// Watched returns a copy of d that observes file operations: it sets WatchFiles, selects slowfs and turns Passthrough
+// off. It returns d unchanged if d uses a loop device, on which file operations cannot be observed.
 func (d Disk) Watched() Disk {
 	if !d.Loop {
 		d.Disk = DiskSlowFS
@@ -123,8 +130,10 @@ const (
 
 // Values of [Config.Block].
 const (
-	BlockExt4 = "ext4"                 // every fsync flushes the device's cache, once
-	BlockBare = "ext4 without journal" // stays writable after failed writes; a journal would make it read-only
+	BlockExt4 = "ext4" // ext4 with a journal; every fsync flushes the device's cache once
+	// BlockBare is ext4 without a journal. It stays writable after failed writes, which would make a file system with a
+	// journal read-only.
+	BlockBare = "ext4 without journal"
 )
 
 var validID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]{1,32}$`) })
@@ -172,7 +181,7 @@ func (c Config) withDefaults() (Config, error) {
 	for _, g := range c.Groups {
 		nodes += g.Count
 	}
-	// A new etcd member may wait 1 s for each of its peers.
+	// The default grows with the cluster, because a new etcd member may wait 1 s for each of its peers.
 	c.Ready = cmp.Or(c.Ready, 30*time.Second+time.Duration(max(nodes-9, 0))*2*time.Second)
 	if c.Emit == nil {
 		c.Emit = func(run.Event) {}

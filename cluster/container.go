@@ -23,6 +23,7 @@ type Container struct {
 	// Root is the unpacked image, with owners shifted by [ContainerIDBase]. Nodes share it and never change it.
 	Root     string
 	UID, GID int // user and group of the commands, inside the container
+	// Groups holds the supplementary group IDs of the commands.
 	Groups   []int
 	Dir      string // working directory, created if missing; default /
 	Mounts   []Mount
@@ -30,7 +31,7 @@ type Container struct {
 	Ulimits  map[string][2]int64 // soft and hard limit by name, such as nofile; -1 is unlimited
 
 	Instances []Instance // names and static addresses of the group's nodes, in order; optional
-	Omit      []string   // host paths that the copies of bind mounts leave out
+	Omit      []string   // host paths that are skipped when the source of a bind mount is copied
 }
 
 // An Instance holds the name and the static addresses of one node of a [Container].
@@ -57,7 +58,7 @@ type Mount struct {
 	Content  []byte      // content of a [MountFile]
 	Mode     fs.FileMode // permissions of a file (default 0444) or a tmpfs (default 1777)
 	Subpath  string      // the part of a volume or bind mount to mount; created as a directory if missing
-	Shared   bool        // all nodes with this bind mount's Source use one copy, as with [MountShared]
+	Shared   bool        // for a bind mount: all nodes with the same Source use one copy, as with [MountShared]
 }
 
 // A MountKind specifies what backs a [Mount].
@@ -77,7 +78,8 @@ const (
 	MountFile   MountKind = "file"
 )
 
-// Limits are a node's resource limits without faults; 0 is no limit. A fault can only lower them.
+// Limits are the resource limits that a node has while no fault is active; 0 means no limit. A fault can only lower
+// them.
 type Limits struct {
 	CPUs        float64
 	MemoryBytes int64
@@ -106,8 +108,8 @@ const (
 	RestartAlways    RestartPolicy = "always"
 )
 
-// sandboxOptions returns the mounts, names and limits that the node's target requests for its sandbox. ok is false if
-// the target is not [Furnished].
+// sandboxOptions returns the mounts, host names and limits that the node's target requests for its sandbox. ok is false
+// if the target requests none, because it does not implement [Furnished].
 func (n *Node) sandboxOptions() (f Furniture, ok bool) {
 	t, ok := n.Target().(Furnished)
 	if ok {
@@ -118,7 +120,7 @@ func (n *Node) sandboxOptions() (f Furniture, ok bool) {
 
 // hostNames returns the names that resolve to the node.
 func (n *Node) hostNames() []string {
-	if n.isSpare() { // the service's names must not resolve to a spare, which does not run yet
+	if n.isSpare() { // a spare node does not run yet, so the service's names must not resolve to it
 		return []string{n.name}
 	}
 	f, _ := n.sandboxOptions()

@@ -18,10 +18,12 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A container node has the same sandbox as any other, so init and the probes find /data, /run and this binary in
-// the usual places. The container is assembled from containerDir for each command; see [containerSpec.enter].
+// A node that runs a container has the same sandbox as any other node, so its init process and the fault probes find
+// /data, /run and this binary in the usual places. For each command, the container's file system is assembled from
+// containerDir; see [containerSpec.enter].
 const (
-	// subdirectory of the node's directory with the writable layer and the copies of bind mounts
+	// layerDir is the subdirectory of the node's directory that holds the container's writable layer and the copies of
+	// its bind mounts.
 	layerDir      = "layer"
 	containerDir  = "/container" // where layerDir is mounted in the sandbox
 	containerRoot = containerDir + "/root"
@@ -37,17 +39,17 @@ type containerSpec struct {
 	RootOnDisk bool        // the container's root is on the node's disk; see splitRoot
 }
 
-// A mountSpec is a [Mount] with the path of its content in the sandbox, From. Kind is empty if the sandbox already
-// provides the content, as for /proc.
+// A mountSpec is a [Mount] together with From, the path of its content in the sandbox. Kind is empty if the sandbox
+// already provides the content, as for /proc.
 type mountSpec struct {
 	Mount
 	From string
 	Host string // for a shared mount, the host path that is mounted at From
 
-	soleWriter bool // the shared directory is to be moved to this node's disk; see moveSharedToOwners
+	soleWriter bool // set if only this node writes the shared directory, which is then moved to this node's disk
 }
 
-// onDisk reports whether the mount is on the node's disk.
+// isOnDisk reports whether the mount is on the node's disk.
 func (m mountSpec) onDisk() bool { return strings.HasPrefix(m.From, "/data/") }
 
 // probeContainers returns an unsupported error unless this host can create a container's user namespace.
@@ -226,7 +228,7 @@ const (
 	imageCopy       layerKind = "copy of the image"
 )
 
-// A rootLayer describes the writable layer of a container.
+// A rootLayer describes how the writable layer of a container's root file system is stored.
 type rootLayer struct {
 	Kind     layerKind `json:"kind"`
 	Fallback string    `json:"fallback,omitempty"` // why an overlay on disk was not possible

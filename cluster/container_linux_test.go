@@ -24,7 +24,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A shellTarget is a target that runs the shell script main. It is ready once the script ready succeeds.
+// A shellTarget is a target that runs the shell script mainScript. It is ready once readyScript succeeds.
 type shellTarget struct {
 	main, ready string
 	cmd         Command
@@ -46,7 +46,8 @@ func (s shellTarget) Status(ctx context.Context, n *Node) (Status, error) {
 	return Status{Ready: err == nil}, err
 }
 
-// testImage builds an image from a few of the host's programs. Its /var/lib/db holds a file that user 999 owns.
+// buildTestImage builds a container image from a few of the host's programs. Its /var/lib/db holds a file that user 999
+// owns.
 func testImage(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Program("setpriv"), needs.Program("ldd"))
@@ -317,7 +318,8 @@ func TestCopierSkipsRunDirectoriesAndLimitsSize(t *testing.T) {
 	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
 		t.Errorf("the copy of a run has %v, %v", entries, err)
 	}
-	shared := filepath.Join(from, "runs/2", sharedBindsDir) // a run creates this directory before those of its nodes
+	// a run creates this directory before it creates its nodes' directories
+	shared := filepath.Join(from, "runs/2", sharedBindsDir)
 	must(t, os.MkdirAll(shared, 0o755))
 	must(t, (&copier{bounded: true}).copy(from, shared+"/copy"))
 	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))
@@ -352,7 +354,8 @@ func TestPowerLossReachesLayerAndSharedVolume(t *testing.T) {
 	must(t, n.KeepForLoss(ctx, *cfg.Keep))
 	const files = "/new/f /var/lib/f /one/f"
 	wantOutput(t, n, "for f in "+files+"; do echo kept > $f; sync $f; echo lost >> $f; done", "")
-	wantOutput(t, n, "sleep 0.02; echo x > /both/f; echo x > /lib/f; sleep 0.02", "") // file times are coarse
+	// the sleeps are needed because file modification times have a coarse resolution
+	wantOutput(t, n, "sleep 0.02; echo x > /both/f; echo x > /lib/f; sleep 0.02", "")
 	must(t, n.Kill(ctx, syscall.SIGKILL))
 	_, err := n.LoseDisk(ctx, -1)
 	must(t, errors.Join(err, n.Start(ctx), n.WaitReady(ctx)))

@@ -24,8 +24,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// imageEnv is the environment variable with the path of an image. If it is set, the supervisor's clusters include a
-// container.
+// imageEnv is the environment variable that holds the path of a container image. If it is set, the clusters that
+// supervisorMain starts include a container.
 const imageEnv = "TEST_IMAGE"
 
 // supervisorMain starts and stops clusters below a directory until it is killed. With the argument "stuck" it calls
@@ -114,7 +114,7 @@ func holdStuckCluster(dir string) error {
 			break
 		}
 	}
-	// Block the supervisor on the hung disk too, as a disk probe would.
+	// Make this process block on the hung disk too, as it would while it verifies a disk fault.
 	go func() { _ = probeFile.Sync() }()
 	for {
 		if st, err := n[0].DiskStats(ctx); err != nil || st.Waiting > 1 {
@@ -135,7 +135,7 @@ func holdStuckCluster(dir string) error {
 	return ctx.Err()
 }
 
-// A supervisorProcess is a supervisor in a child process, which the test kills.
+// A supervisorProcess is a child process that runs clusters (see supervisorMain) until the test kills it.
 type supervisorProcess struct {
 	cmd *exec.Cmd
 	out *bufio.Reader
@@ -156,7 +156,7 @@ func startSupervisor(t *testing.T, mode string) *supervisorProcess {
 	return &supervisorProcess{cmd: cmd, out: bufio.NewReader(out)}
 }
 
-// expect fails the test unless the supervisor's next line of output is want.
+// expectLine fails the test unless the supervisor's next line of output is want.
 func (v *supervisorProcess) expect(t *testing.T, want string) {
 	t.Helper()
 	line, err := v.out.ReadString('\n')
@@ -185,7 +185,8 @@ func supervisorLeftovers(pid int) []string {
 			found = append(found, fmt.Sprintf("process %s %q", d.Name(), cmd))
 		}
 	}
-	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} { // the layouts of cgroup v2 and v1
+	// the first pattern matches the layout of cgroup v2, the second that of v1
+	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} {
 		groups, _ := filepath.Glob(fmt.Sprintf("%s/bo-crash-%d-*", at, pid))
 		found = append(found, groups...)
 	}
@@ -282,7 +283,7 @@ func TestSupervisorKilledDuringFaultsLeavesNothing(t *testing.T) {
 	t.Logf("all traces gone after %v", time.Since(killed))
 }
 
-// TestDownEndsAProcessBlockedOnAHungDisk takes the cluster down without healing the disk first.
+// The test takes the cluster down without healing the disk first.
 func TestDownEndsAProcessBlockedOnAHungDisk(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
@@ -335,7 +336,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 		v.expect(t, "begin")
 		<-time.After(30*time.Millisecond + time.Duration(rng.Uint64()%uint64(60*time.Millisecond)))
 		pid := v.cmd.Process.Pid
-		_ = syscall.Kill(pid, syscall.SIGSTOP) // stop the supervisor so that it cannot start another reaper
+		_ = syscall.Kill(pid, syscall.SIGSTOP) // suspend the supervisor so that it cannot start another cleanup process
 		if reaper := reaperOf(pid); reaper != 0 {
 			_ = syscall.Kill(reaper, syscall.SIGKILL)
 		}
@@ -359,7 +360,8 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 	t.Logf("%d of %d kills left cgroups; all swept", swept, rounds)
 }
 
-// reaperOf returns the PID of the reaper of the supervisor with this PID, or 0.
+// findReaperPID returns the PID of the cleanup process that belongs to the supervisor with the given PID, or 0 if there
+// is none.
 func reaperOf(pid int) int {
 	dirs, _ := os.ReadDir("/proc")
 	for _, d := range dirs {

@@ -14,16 +14,18 @@ import (
 // errPlainDisk means that a node's disk does not support fault injection.
 var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
-// A disk is init's slowfs server for /data. The supervisor sends no rules, arm or stats requests for a plain disk.
+// A diskServer manages the slowfs file system that a sandbox's init process serves at /data. On a plain disk, init
+// receives no requests to set fault rules, track unsynced changes or return statistics.
 type disk struct {
-	// server is nil without slowfs. It is atomic because the seccomp trap also reads it.
+	// server is nil if the node's disk is not slowfs. It is atomic because the handler of intercepted system calls also
+	// reads it.
 	server              atomic.Pointer[faultfs.Server]
 	backing, mountPoint string
 	paths               diskPaths
 	options             faultfs.Options
 	rules               faultfs.Rules // the active fault rules
 	keep                faultfs.Keep  // the kinds of unsynced changes that the server tracks
-	// ended receives the server's error if it exits for a reason other than a power loss.
+	// exitErr receives the server's error if the server exits for a reason other than a power loss.
 	ended chan error
 }
 
@@ -40,7 +42,8 @@ func (d diskPaths) contains(path string) bool {
 	return false
 }
 
-// isProbe reports whether path is a probe's file. Probes see the disk at /data even if the node is a container.
+// isProbeFile reports whether path is a file that brownout uses to verify a disk fault. Such probes see the disk at
+// /data even if the node is a container.
 func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
 // mount serves the directory backing with slowfs at mountPoint.
@@ -67,7 +70,8 @@ func (d *disk) startServer() error {
 	return nil
 }
 
-// arm starts tracking unsynced changes for a power loss. k adds to the kinds that are already tracked.
+// trackUnsynced starts tracking the unsynced changes that a power loss drops. k adds to the kinds of changes that are
+// already tracked. While provisioning is set, data written through a shell redirection is durable at once.
 func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 	d.server.Load().Provision(provisioning)
 	d.keep.Torn = d.keep.Torn || k.Torn
@@ -138,15 +142,17 @@ func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error
 	return *r.Stats, nil
 }
 
-// ArmDisk starts tracking the unsynced data that a power loss drops; torn allows partial writes. No file may be open
-// with passthrough. Call it once the cluster is ready: it ends the provisioning phase of [Config.Keep] (see
-// [faultfs.Server.Provision]).
+// ArmDisk starts tracking the unsynced data that a power loss drops. If torn is true, a power loss may keep a part of a
+// write. No file may be open with passthrough.
+//
+// Call ArmDisk once the cluster is ready. It ends the provisioning phase that [Config.Keep] begins, during which files
+// written through a shell redirection are durable at once (see [faultfs.Server.Provision]).
 func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }
 
-// KeepForLoss is like [Node.ArmDisk], but k selects all kinds of unsynced changes to track, including directory
-// entries.
+// KeepForLoss starts tracking the unsynced changes that a power loss drops, like [Node.ArmDisk]. k selects the kinds of
+// changes to track, which may include directory entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
@@ -158,11 +164,13 @@ func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	return n.sendRequest(ctx, "arm disk", req)
 }
 
-// Remounts returns a counter that [Node.LoseDisk] and [Node.ShutdownDisk] advance; it is odd during a remount.
+// Remounts returns a counter that is incremented when a remount of the node's disk begins and when it ends, so it is
+// odd during a remount. [Node.LoseDisk] and [Node.ShutdownDisk] remount the disk.
 func (n *Node) Remounts() int64 { return n.sandbox.remounts.Load() }
 
 // LoseDisk drops all unsynced data, as a power loss does, and remounts the disk, which invalidates open files. If torn
-// >= 0, that fraction of each file's last write survives. The disk must be armed and the target stopped.
+// >= 0, that fraction of each file's last write survives. The disk must be tracking unsynced data (see [Node.ArmDisk]),
+// and the node's program must be stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
 	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn)})
 }
@@ -178,7 +186,8 @@ func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (fault
 	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn), Names: names, Zeros: true})
 }
 
-// tornFraction returns the value for request.Torn: nil if torn is negative, which means no torn writes.
+// tornFraction returns a pointer to the fraction of a file's last write that survives a power loss. It returns nil if
+// torn is negative, which means that no write survives in part.
 func tornFraction(torn float64) *float64 {
 	if torn < 0 {
 		return nil

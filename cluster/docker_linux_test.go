@@ -101,8 +101,8 @@ type targetWithDefaultOptions struct{ testTarget }
 
 func (targetWithDefaultOptions) Furniture() Furniture { return Furniture{} }
 
-// TestNodeFindsItsCgroup checks the paths at which a JVM looks for its cgroup. n2 has a limit on open files, so it is
-// started through a launcher.
+// The test checks the paths at which a JVM looks for its cgroup. n2 has a limit on open files, so its program is
+// started through a launcher process, which sets that limit.
 func TestNodeFindsItsCgroup(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

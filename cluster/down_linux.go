@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// downTimeout is the maximum duration of Down.
+// downTimeout is the maximum duration of [Cluster.Down].
 const downTimeout = 10 * time.Second
 
 // Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is

@@ -10,7 +10,7 @@ import (
 	"brownout/cluster"
 )
 
-// sleeper is a target whose nodes only sleep. It cannot be queried, so a node is ready while it runs.
+// sleepTarget is a target whose nodes only sleep. It cannot be queried, so a node is ready while it runs.
 type sleeper struct{}
 
 func (sleeper) Command(*cluster.Node) cluster.Command {

@@ -21,7 +21,7 @@ type StepError struct {
 	Node   string
 	Argv   []string
 	Result ExecResult
-	Err    error // why the command has no exit code; nil if it has one
+	Err    error // the reason why the command has no exit code; nil if it has one
 }
 
 func (e *StepError) Error() string {

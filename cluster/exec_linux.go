@@ -15,17 +15,20 @@ func (n *Node) Exec(ctx context.Context, argv ...string) (ExecResult, error) {
 	return n.exec(ctx, verbExec, argv)
 }
 
-// Poll is [Node.Exec] outside the node's cgroup, for commands that repeat during faults, such as health checks.
+// Poll is like [Node.Exec], but runs the command outside the node's cgroup. It is meant for commands that are repeated
+// during faults, such as health checks.
 func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
 	return n.exec(ctx, verbPoll, argv)
 }
 
-// ProbeCPU returns the CPU time of the finished commands that ran outside the node's cgroup, such as [Node.Poll]'s.
+// ProbeCPU returns the total CPU time of the finished commands that ran outside the node's cgroup, such as those of
+// [Node.Poll].
 func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPU.Load()) }
 
 func cpuTimeOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }
 
-// Step is [Node.Exec] for a command that must succeed. Any failure is a [*StepError] that names the step.
+// Step is like [Node.Exec], for a command that must succeed. It returns any failure as a [*StepError] with the given
+// step name.
 func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
 	r, err := n.Exec(ctx, argv...)
 	if err != nil || r.Code != 0 {
@@ -34,8 +37,8 @@ func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
 	return nil
 }
 
-// Run is [Node.Poll] for a command that must succeed, and returns its stdout. An error includes the last line of
-// its output.
+// Run is like [Node.Poll], for a command that must succeed, and returns the command's stdout. An error includes the
+// last line of the command's output.
 func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	r, err := n.Poll(ctx, argv...)
 	switch {
@@ -66,7 +69,8 @@ func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, err
 	return n.runJob(ctx, v, cmd)
 }
 
-// runJob asks init to run a one-off command and waits for the result. If ctx ends, it kills the command.
+// runJob asks the sandbox's init process to run a one-off command, and waits for the result. If ctx ends, it kills the
+// command.
 func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, error) {
 	b := &n.sandbox
 	id := b.lastJobID.Add(1)
@@ -83,7 +87,7 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 	return *r.Result, err
 }
 
-// A job is init's record of a running one-off command.
+// A job is a running one-off command, as recorded by the sandbox's init process.
 type job struct {
 	id             int64
 	seq            int  // sequence number of the request, which is answered when the command exits
@@ -92,7 +96,7 @@ type job struct {
 	stdout, stderr *outputPipe
 }
 
-// errDeferred means that the response to a request is sent later.
+// errResponseDeferred is returned by a request handler that sends its response later.
 var errDeferred = errors.New("deferred")
 
 // startJob starts a one-off command. [initProcess.reap] sends the response when the command exits.

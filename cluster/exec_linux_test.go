@@ -88,7 +88,7 @@ func TestOneOffCommands(t *testing.T) {
 		t.Errorf("a step that does not finish: %v", err)
 	}
 
-	// A command in a frozen node blocks, but init keeps serving requests.
+	// A command in a frozen node blocks, but the sandbox's init process keeps serving requests.
 	freezer, err := n.Group().Freezer(1)
 	if err != nil {
 		freezer, err = n.Group().Freezer(2)

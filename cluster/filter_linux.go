@@ -11,30 +11,35 @@ import (
 
 // packetFilters holds a switch's impairments that apply only to packets that match a filter. Switch.mu guards it.
 type packetFilters struct {
-	prog        *bpf.Filters // nil until the first filter is needed
+	prog *bpf.Filters // the eBPF filter program; nil until the first filter is needed
+	// attachedPorts holds the ports to which prog is attached.
 	attached    map[*port]bool
 	pairs       map[[2]int]*filteredPair
 	deviceCount int // number of netem devices created so far
 }
 
-// A filteredPair holds the filters of one directed pair of ports.
+// A filteredPair holds the packet filters for the traffic from one port to another.
 type filteredPair struct {
-	slots      filterSlots
-	classes    map[uint8]*netemDevice // netem devices, keyed by the bit mask of the slots that their packets match
-	matched    map[wire.Filter]uint64 // packets that matched each filter, up to the reading in lastCounts
+	slots filterSlots
+	// netemDevices has a device for each combination of filters that a packet can match. The key is a bit mask of slot
+	// indexes.
+	classes map[uint8]*netemDevice
+	matched map[wire.Filter]uint64 // total packets that matched each filter, as of the last call of updateCounts
+	// lastCounts holds the eBPF program's packet counter for each slot, as of the last call of updateCounts.
 	lastCounts [bpf.Slots]uint64
 }
 
-// A filterSlot holds the combination of all impairments that have the same filter and the same provider (netem or the
-// link emulator). The zero value is a free slot.
+// A filterSlot holds one packet filter and the impairment for the packets that match it. The impairment combines all
+// those that have this filter and are applied by the same mechanism, netem or the link emulator. The zero value is a
+// free slot.
 type filterSlot struct {
 	match wire.Filter
 	netem bool
 	imp   wire.Impairment
 }
 
-// filterSlots holds the slots of one pair. A slot keeps its index while it is in use, because frames in flight refer to
-// that index.
+// filterSlots holds the filters for the traffic from one port to another. A filter keeps its index while it is in use,
+// because frames in flight refer to that index.
 type filterSlots [wire.MaxFilters]filterSlot
 
 // action returns what the eBPF filter does with a packet that matches the slot.
@@ -58,7 +63,7 @@ func (s filterSlot) wireImpairment() wire.Impairment {
 	return s.imp
 }
 
-// mask returns the bit mask of the slots whose action is action.
+// maskOf returns a bit mask of the indexes of the slots that have the given action.
 func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 	for i, s := range all {
 		if s.action() == action {
@@ -68,7 +73,8 @@ func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 	return mask
 }
 
-// replace returns the slots with one provider's impairments replaced by imps.
+// withImpairments returns a copy of the slots in which imps replace the impairments that netem applies or, if netem is
+// false, those that the link emulator applies.
 func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots, error) {
 	byFilter := map[wire.Filter][]wire.Impairment{}
 	for _, imp := range imps {
@@ -95,7 +101,7 @@ func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots,
 	return all, nil
 }
 
-// uses reports whether any filter of the pair has the given action.
+// usesAction reports whether any filter of the pair of ports has the given action.
 func (f *packetFilters) uses(pair [2]int, action bpf.Rule) bool {
 	return f.pairs[pair] != nil && f.pairs[pair].slots.mask(action) != 0
 }
@@ -131,7 +137,8 @@ func (s *Switch) ImpairMatching(ctx context.Context, src, dst int, imps []wire.I
 	return s.impairFiltered(ctx, [2]int{src, dst}, imps, false)
 }
 
-// EmulateMatching is [Switch.ImpairMatching] with netem. Call it again after each [Switch.Emulate] of the pair.
+// EmulateMatching is like [Switch.ImpairMatching], but uses the kernel's netem instead of the link emulator. Call it
+// again after each call of [Switch.Emulate] for the same ports.
 func (s *Switch) EmulateMatching(ctx context.Context, src, dst int, imps []wire.Impairment) error {
 	return s.impairFiltered(ctx, [2]int{src, dst}, imps, true)
 }
@@ -165,8 +172,8 @@ func (s *Switch) impairFiltered(ctx context.Context, pair [2]int, imps []wire.Im
 	return nil
 }
 
-// setFilters configures the link emulator or netem for the slots, and then makes the source port send matching packets
-// there.
+// setFilters configures the link emulator or netem with the impairments in slots, and then makes the source port send
+// matching packets there.
 func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots) error {
 	pairSlot := filterSlot{imp: s.active[pair]}
 	wired := pairSlot.action() == bpf.Wire || slots.mask(bpf.Wire) != 0
@@ -183,7 +190,8 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	for i, slot := range slots {
 		if imp := slot.wireImpairment(); imp != p.slots[i].wireImpairment() {
 			err := s.wire.SetStage(ctx, pair[0], pair[1], i+1, imp)
-			if err != nil && slot.action() == bpf.Wire { // an error of the link emulator must not prevent a heal
+			// an error of the link emulator must not prevent the removal of a fault
+			if err != nil && slot.action() == bpf.Wire {
 				return err
 			}
 		}
@@ -203,11 +211,14 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	return err
 }
 
-// updateCounts adds the packets that matched since its last call to the totals of the filters now in the pair's slots.
+// updateCounts reads the eBPF program's packet counters for a pair of ports, and adds their increase since the last
+// call to the totals of the pair's current filters.
 func (f *packetFilters) updateCounts(pair [2]int) {
 	p := f.pairs[pair]
 	now := f.prog.Matched(pair[0], pair[1])
-	packets := map[wire.Filter]uint64{} // take the maximum, because two providers may have the same filter
+	// Take the maximum of a filter's slots, because netem and the link emulator may each have a slot for the same
+	// filter.
+	packets := map[wire.Filter]uint64{}
 	for i, slot := range p.slots {
 		packets[slot.match] = max(packets[slot.match], now[i]-p.lastCounts[i])
 	}
@@ -217,8 +228,8 @@ func (f *packetFilters) updateCounts(pair [2]int) {
 	p.lastCounts = now
 }
 
-// Matched returns how many packets from port src to port dst have matched a filter while it was active. Link probes do
-// not count.
+// Matched returns how many packets from port src to port dst have matched a filter while it was active. The packets
+// with which brownout verifies network faults are not counted.
 func (s *Switch) Matched(src, dst int, f wire.Filter) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

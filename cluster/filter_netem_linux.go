@@ -9,13 +9,13 @@ import (
 	"brownout/internal/wire"
 )
 
-// firstClassIndex is the base of the interface indexes of the netem devices for filtered packets. It lies above the
-// indexes of the devices for whole pairs.
+// firstFilterNetemIndex is the base of the interface indexes of the netem devices for filtered packets. It lies above
+// the indexes of the devices that impair all traffic between two ports.
 const firstClassIndex = 20_000
 
-// classesOf returns the impairment for each class, which is a set of netem slots that one packet can match together. A
-// packet passes through only one netem, so each class also includes pairImp, the impairment of all of the pair's
-// packets.
+// impairmentsByClass returns the combined impairment for each class of packets. A class is a set of netem filters that
+// one packet can match together, written as a bit mask of slot indexes. A packet passes through only one netem device,
+// so each class also includes pairImp, the impairment of all packets between the two ports.
 func classesOf(slots filterSlots, pairImp wire.Impairment) (map[uint8]wire.Impairment, error) {
 	classes := map[uint8]wire.Impairment{}
 	all := slots.mask(bpf.Device)
@@ -47,7 +47,8 @@ sets:
 	return classes, nil
 }
 
-// emulateClasses configures a netem for each class of a pair's packets, and returns the device for each set of slots.
+// configureFilterNetems configures a netem device for each combination of filters that a packet between a pair of ports
+// can match. It returns the device's interface index for each bit mask of slots.
 func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, error) {
 	var pairImp wire.Impairment
 	if e := s.netem.pairs[pair]; e != nil {
@@ -82,7 +83,8 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 	all := slots.mask(bpf.Device)
 	for set := all; set != 0; set = (set - 1) & all {
 		class := set
-		// Only a packet from one filter's port to another's matches this set. Apply the first filter.
+		// The filters in this set do not overlap, so a packet matches them all only if its source port matches one
+		// filter and its destination port another. Apply the first filter to such a packet.
 		if _, ok := classes[set]; !ok {
 			class = set & -set
 		}
@@ -91,7 +93,7 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 	return devices, s.updateGSO(pair[0])
 }
 
-// activeNetems returns the active netem devices of a pair.
+// activeNetems returns the netem devices that currently impair the traffic from one port to another.
 func (s *Switch) activeNetems(pair [2]int) (all []*netemDevice) {
 	if s.netem.active(pair) {
 		all = append(all, s.netem.pairs[pair])

@@ -14,7 +14,7 @@ type Flow = bpf.Flow
 // droppedFlows holds the flows that a switch drops, regardless of the impairments of their links.
 type droppedFlows struct {
 	mu         sync.Mutex
-	prog       *bpf.Flows   // nil until the first flow is cut
+	prog       *bpf.Flows   // the eBPF program that drops the flows; nil until the first flow is dropped
 	ports      map[int]bool // the ports to which prog is attached
 	portByFlow map[Flow]int // the port at which each flow is dropped
 }
@@ -55,7 +55,8 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 	return nil
 }
 
-// HealFlow undoes [Switch.CutFlow]. A flow that was not cut is not an error.
+// HealFlow stops dropping the packets of a flow; it undoes [Switch.CutFlow]. It does nothing if the flow is not being
+// dropped.
 func (s *Switch) HealFlow(f Flow) error {
 	c := &s.flows
 	c.mu.Lock()
@@ -80,7 +81,7 @@ func (s *Switch) HealFlow(f Flow) error {
 	return nil
 }
 
-// FlowDropped returns how many packets of a flow were dropped since it was cut.
+// FlowDropped returns how many packets of a flow have been dropped since the call of [Switch.CutFlow].
 func (s *Switch) FlowDropped(f Flow) (n uint64, ok bool) {
 	c := &s.flows
 	c.mu.Lock()
@@ -91,7 +92,7 @@ func (s *Switch) FlowDropped(f Flow) (n uint64, ok bool) {
 	return c.prog.Dropped(f)
 }
 
-// Flows returns how many flows are cut.
+// Flows returns the number of flows whose packets are being dropped; see [Switch.CutFlow].
 func (s *Switch) Flows() int {
 	s.flows.mu.Lock()
 	defer s.flows.mu.Unlock()

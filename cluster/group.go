@@ -13,13 +13,14 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A Group is a set of nodes that run the same program. Its name is a selector; see [Select].
+// A Group is a set of nodes that run the same program. Its name can be used to select those nodes; see [Select].
 type Group struct {
 	Name   string
 	Count  int
 	Target Target
-	// Serves is true for replicas of the store. Clients, role and quorum selectors, and replica checks consider only
-	// these nodes. Other nodes, such as a proxy or a cache, are auxiliary.
+	// Serves is true if the group's nodes are replicas of the store under test. Clients, the selectors for roles and
+	// quorums, and comparisons of replicas consider only these nodes. Other nodes, such as a proxy or a cache, are
+	// called auxiliary.
 	Serves bool
 	// Hostname is the name of the group's node, or the prefix of NAME-1, NAME-2, ... if there are several. If it is
 	// empty, nodes are numbered across all groups: n1, n2, ...
@@ -28,12 +29,15 @@ type Group struct {
 	// the other nodes.
 	Spares int
 
-	// Set names the replica set of a serving group. Each set has its own members, leaders, quorum and data.
+	// Set is the name of the replica set to which the group's replicas belong. Each replica set has its own members,
+	// leaders, quorum and data.
 	Set     string
-	Leaders Leadership // number of leaders in each shard of the set; default one
+	Leaders Leadership // how many leaders each shard of the replica set has; default [OneLeader]
 
-	After        []After       // groups to wait for, in place of the order of [Config.Groups]
-	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]
+	After []After // the groups that must start or be ready first; replaces the order of [Config.Groups]
+	// Job marks a group whose nodes run to completion. Such a node is ready when it has exited with code 0; see
+	// [Command.OneShot].
+	Job          bool
 	StartTimeout time.Duration // optional timeout from a node's start to its readiness; extends [Config.Ready]
 
 	Restart *plan.Restart  // replaces the restart policy of the target's [Command]; optional
@@ -43,8 +47,8 @@ type Group struct {
 // An After delays a group's start until all nodes of another group are ready (the default) or have started.
 type After = plan.After
 
-// dependencies returns the conditions for g's start. A group without After waits for the start of each earlier group
-// that has no After either.
+// startDependencies returns the conditions for g's start. A group whose After field is empty waits for the start of
+// each earlier group whose After field is also empty.
 func dependencies(groups []Group, g Group) (all []After) {
 	if len(g.After) > 0 {
 		return g.After
@@ -63,7 +67,7 @@ func dependencies(groups []Group, g Group) (all []After) {
 // CacheName is the name of the group, and of its only node, that [Config.Cache] adds.
 const CacheName = plan.CacheGroup
 
-// shorthandGroups returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
+// groupsFromShorthand returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
 func shorthandGroups(nodes int, t Target, cache bool) []Group {
 	groups := []Group{{Name: plan.StoreGroup, Count: nodes, Target: t, Serves: true}}
 	if cache {
@@ -119,8 +123,8 @@ func planTarget(groups []Group) (t plan.Target) {
 	return t
 }
 
-// countNumberedNodes returns the number of nodes that are called n1, n2, ... That number is also the client's switch
-// port.
+// countNumberedNodes returns the number of nodes that are called n1, n2, ... That number is also the index of the
+// clients' switch port.
 func countNumberedNodes(groups []Group) (n int) {
 	for _, g := range groups {
 		if g.Hostname == "" {
@@ -162,7 +166,7 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 	return all
 }
 
-// All returns the nodes of all groups in order, n included.
+// All returns all nodes of n's cluster in order, including n and the nodes of other groups.
 func (n *Node) All() []*Node { return n.all }
 
 // NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.

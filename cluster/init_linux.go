@@ -16,8 +16,9 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// InitMain is PID 1 of a sandbox ("brownout _init"). It builds the sandbox, serves its disk, starts the target on
-// request, and reaps child processes. It exits when the supervisor does, which kills every process in the sandbox.
+// InitMain is the main function of a sandbox's PID 1 ("brownout _init"). It builds the sandbox, serves its disk, starts
+// the node's program on request, and reaps child processes. It exits when the supervisor (the process that called [Up])
+// exits, which kills every process in the sandbox.
 func InitMain(args []string) int {
 	unix.Umask(0o022)
 	if len(args) > 0 {
@@ -50,10 +51,11 @@ func InitMain(args []string) int {
 	return 0
 }
 
-// closeOnExec keeps the target from inheriting init's files. With the cgroup files, the target could escape its limits.
+// setCloseOnExec keeps the node's program from inheriting the files of the init process. With the cgroup files, the
+// program could escape its limits.
 func closeOnExec() error {
 	err := unix.CloseRange(fdControl, ^uint(0), unix.CLOSE_RANGE_CLOEXEC)
-	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // before Linux 5.11
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // close_range(2) with this flag needs Linux 5.11
 		for fd := fdControl; fd < fdFirstTasks+64; fd++ {
 			unix.CloseOnExec(fd)
 		}
@@ -68,20 +70,20 @@ type initProcess struct {
 	out  *json.Encoder
 	spec *sandboxSpec
 	disk disk
-	trap *trap // intercepts the target's system calls; nil if none are intercepted
-	// sidecars holds the PIDs of the programs of [Node.StartBeside].
+	trap *trap // intercepts the target's system calls with seccomp; nil if none are intercepted
+	// sidecars holds the PIDs of the extra programs that [Node.StartBeside] has started.
 	sidecars  map[int]bool
 	jobs      map[int]*job // running one-off commands by PID
 	targetPID int          // PID of the target; 0 if it is not running
 
 	watcher   faultfs.Watcher
-	heldCalls chan heldCall // receives the calls that triggers hold, from the disk's goroutines
+	heldCalls chan heldCall // receives each file operation that a trigger has paused; see [Node.HoldFileOp]
 
 	clock        nodeClock
-	clockReplies chan response // receives the deferred responses of sendClockRequest
+	clockReplies chan response // receives the responses to wall clock requests, which complete asynchronously
 
-	stdout, stderr *outputPipe // the target's output pipes; nil unless setup.Foreign is set
-	cgroupNS       *os.File    // nil if the node needs none
+	stdout, stderr *outputPipe // pipes for the target's output; nil if the target writes directly to its log files
+	cgroupNS       *os.File    // the cgroup namespace of the node's processes; nil if they need none
 }
 
 // run handles requests until the supervisor is gone.
@@ -148,7 +150,7 @@ func (in *initProcess) run() error {
 	}
 }
 
-// handle executes one request. It returns errDeferred if the response is sent later.
+// handle executes one request from the supervisor. It returns errResponseDeferred if the response is sent later.
 func (in *initProcess) handle(req request) (response, error) {
 	switch req.Verb {
 	case verbSetup:
@@ -321,7 +323,7 @@ func (in *initProcess) reap() error {
 			continue
 		case err != nil || pid == 0:
 			return nil
-		case pid == in.clock.pid: // the node's processes cannot run without the tracer
+		case pid == in.clock.pid: // the node's processes cannot run without the ptrace helper that skews their clock
 			return fmt.Errorf("the clock tracer ended: %s", e)
 		case j != nil:
 			delete(in.jobs, pid)

@@ -21,8 +21,8 @@ import (
 
 // Flags of "brownout _init" for its helper processes.
 const (
-	launchFlag = "--launch" // see launchMain
-	enterFlag  = "--enter"  // see enterMain
+	launchFlag = "--launch" // runs a launcher, which prepares and executes a node's command; see launchMain
+	enterFlag  = "--enter"  // runs a user's command inside a node's container; see enterMain
 )
 
 // lastLaunchFile holds the launchSpec of a container's latest start, which enterMain reads.
@@ -36,7 +36,7 @@ const lastLaunchFile = privateDir + "/launch.json"
 type launchSpec struct {
 	Argv, Env []string
 	Container *containerSpec
-	Files     int64 // limit of open files; 0 for none
+	Files     int64 // limit on the number of open files; 0 means no limit is set
 }
 
 var launcherArgv = []string{"brownout", "_init", launchFlag}

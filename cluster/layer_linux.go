@@ -12,23 +12,27 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// This file implements [Config.LayersOnDisk]. slowfs cannot be the upper directory of an overlay. The container's root
-// is therefore a directory on the disk, with a copy of the image's small directories. The rest is mounted into it from
-// the overlay: a copy would take too long, and a disk fault must not damage code.
+// diskRoot is the root directory of a container with [Config.LayersOnDisk], which this file implements.
+//
+// slowfs cannot be the upper directory of an overlay. The container's root is therefore a directory on the node's disk,
+// with a copy of the image's small directories. The rest of the image is mounted into it from the overlay, because a
+// copy would take too long and a disk fault must not damage code.
 
 const diskRoot = "/data/" + faultfs.Layer
 
-// systemDirs always stay in the overlay.
+// systemDirs are the directories of an image that always stay in the overlay and are never copied to the node's disk.
 var systemDirs = []string{"/bin", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/nix", "/run", "/sbin", "/usr"}
 
-// Limits on a top-level directory of the image. A directory that exceeds one is not copied to the disk.
+// Limits on the size of a top-level directory of the image. A directory that exceeds any of them is not copied to the
+// node's disk.
 const (
 	maxLayerBytes    = 64 << 20
 	maxLayerFiles    = 5000
 	maxLayerPrograms = 16
 )
 
-// moveToDisks puts the containers' roots and shared volumes on the nodes' disks, before those are mounted.
+// moveContainerFilesToDisks puts the containers' root directories and shared volumes on the nodes' disks. It runs
+// before the disks are mounted.
 func (c *Cluster) moveToDisks() error {
 	layers := c.cfg.LayersOnDisk || c.cfg.WatchFiles
 	if (!layers && !c.cfg.Resources.LimitsDisk()) || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
@@ -63,7 +67,8 @@ func (c *containerSpec) hiddenPaths() (paths []string) {
 	return paths
 }
 
-// splitRoot makes diskRoot the root, and adds a mount for each part of the image that stays in the overlay.
+// splitRoot makes diskRoot the container's root directory, and adds a mount for each part of the image that stays in
+// the overlay.
 func (c *containerSpec) splitRoot() {
 	var mounts []mountSpec
 	root := filepath.Clean(c.Root)
@@ -107,6 +112,7 @@ func pathsToKeepInOverlay(top string, hidden []string) (programs []string) {
 	return programs
 }
 
+// isProgram reports whether path is an ELF file or a Java archive.
 func isProgram(path string) bool {
 	return strings.HasSuffix(path, ".jar") || strings.HasPrefix(headOf(os.OpenFile, path), elfMagic)
 }

@@ -58,6 +58,7 @@ func InSet(st []Status, set string) []Status {
 	return slices.DeleteFunc(slices.Clone(st), func(s Status) bool { return s.Auxiliary || s.Set != set })
 }
 
+// layoutOf returns the name, group and replica set of each node in st, in the form that selectors use.
 func layoutOf(st []Status) (nodes selector.Layout) {
 	for _, s := range st {
 		nodes = append(nodes, selector.Member{Name: s.Node, Group: s.Group, Set: s.Set, Serves: !s.Auxiliary})
@@ -65,7 +66,7 @@ func layoutOf(st []Status) (nodes selector.Layout) {
 	return nodes
 }
 
-// In returns " in " and the group's name, or "" if it has none.
+// In returns a suffix for messages, such as " in shard 1". It returns "" if the group has no name.
 func (g ReplicaGroup) In() string {
 	if g.Name == "" {
 		return ""
@@ -73,7 +74,7 @@ func (g ReplicaGroup) In() string {
 	return " in " + g.Name
 }
 
-// Copies returns the statuses without those of the nodes that hold no copy of the shard.
+// Copies returns the statuses of the nodes that hold a copy of the group's shard.
 func (g ReplicaGroup) Copies() []Status {
 	return slices.DeleteFunc(slices.Clone(g.Statuses), func(s Status) bool { return s.Absent })
 }
@@ -123,7 +124,7 @@ func (g ReplicaGroup) Agreed() bool {
 	return len(named) <= 1 && g.Rivals() == nil
 }
 
-// Views describes what the nodes report about their leader.
+// Views returns a message that lists the leader that each node reports, such as "n1 follows n2 in term 3".
 func (g ReplicaGroup) Views() string {
 	if rivals := g.Rivals(); rivals != nil {
 		return run.RivalClaims(rivals)

@@ -8,23 +8,24 @@ import (
 	"brownout/internal/run"
 )
 
-// rivalsGracePeriod is how long several nodes must claim the same leadership before an event reports it. It exceeds the
-// age of a cached reply to a leader probe, which can overlap with the next leader's claim.
+// multipleLeadersGracePeriod is how long several nodes must claim to be the same shard's leader before an event reports
+// it. It exceeds the maximum age of a cached reply to a leader query, because an old leader's cached claim can overlap
+// with the next leader's claim.
 const rivalsGracePeriod = 4 * time.Second
 
 // A leaderState is the last observed leadership of a replica group.
 type leaderState struct {
 	ReplicaGroup
-	// node is the leader, or "" if there is none. With many leaders, it stays the same node for as long as that node
-	// leads.
+	// leader is the name of the leader, or "" if there is none. In a group that allows many leaders, it stays the same
+	// node for as long as that node leads.
 	node string
 	term uint64
 
-	contestedSince time.Time // start of the current period with rival leaders; zero if there are none
-	rivalsReported bool      // an event has reported the current rivals
+	contestedSince time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
+	rivalsReported bool      // set once an event has reported the current conflict between leaders
 }
 
-// next returns the state after another observation.
+// next returns the state that follows prev after the statuses in g were observed at the given time.
 func (prev leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	now := leaderState{ReplicaGroup: g}
 	now.node, now.term = leaderOf(g.Statuses)
@@ -38,7 +39,7 @@ func (prev leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	return now
 }
 
-// recordLeaders stores the leaders, and emits an event for each change.
+// recordLeaders derives each replica group's leader from st and stores it. It emits an event for each change.
 func (c *Cluster) recordLeaders(st []Status) {
 	var events []run.Event
 	c.mu.Lock()
@@ -49,7 +50,7 @@ func (c *Cluster) recordLeaders(st []Status) {
 	groups := replicaGroups(st, shards)
 	for _, g := range groups {
 		i := c.leaderStateIndex(g.Set, g.Shard)
-		if i < 0 { // entries are only appended, so an index keeps its meaning in the events
+		if i < 0 { // entries are only appended, so the index that events report always means the same group
 			i = len(c.leaders)
 			c.leaders = append(c.leaders, leaderState{})
 		}
@@ -119,7 +120,8 @@ func (c *Cluster) ContestedSince(set string, shard int) time.Time {
 	return c.leaderStateOf(set, shard).contestedSince
 }
 
-// Watched returns the statuses from which each of [Cluster.Leaders] was last derived. Do not modify them.
+// Watched returns the nodes' last observed statuses for each shard, in the same order as [Cluster.Leaders]. The caller
+// must not modify them.
 func (c *Cluster) Watched() [][]Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()

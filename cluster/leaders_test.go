@@ -11,7 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// replicaSet returns the statuses of a replica set. A leader is written as NAME, and a follower as NAME>LEADER.
+// replicaSetStatuses returns the statuses of a replica set. In nodes, a leader is written as NAME, and a follower as
+// NAME>LEADER.
 func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	for _, n := range nodes {
 		s := Status{Node: n, Leader: n, Role: RoleLeader, Ready: true, Set: set, Leaders: leaders}

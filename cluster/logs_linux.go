@@ -15,7 +15,7 @@ func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: 
 
 func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
 
-// lastError returns the log line that explains why the process exited, or "" if no line seems to.
+// exitReasonFromLog returns the log line that explains why the process exited, or "" if no line seems to explain it.
 func (n *Node) lastError(t *process) string {
 	return n.log().ExitReason(t.logOffsets, t.exit.Signal == 0 && t.exit.Code != 0)
 }

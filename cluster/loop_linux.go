@@ -43,7 +43,7 @@ func ProbeLoop() error {
 }
 
 // Creating a file durably commits ext4's journal, and with it all of the node's unsynced directory entries. The files
-// that probes sync are therefore created before the node starts, next to its data directory.
+// that brownout syncs to verify a disk fault are therefore created before the node starts, next to its data directory.
 const (
 	probeFileCount = 32
 	// ProbeFileBytes is the size of a [Node.ProbeFile].
@@ -54,8 +54,9 @@ func probeFile(root string, i int) string {
 	return filepath.Join(root, backingDir, fmt.Sprint("probe-", i%probeFileCount))
 }
 
-// ProbeFile returns one of a few durable files on the node's own file system, which the node
-// cannot see. An overwrite with fdatasync makes nothing else durable. Files repeat as i grows.
+// ProbeFile returns the path of a durable file with which a disk fault can be verified. The file is on the node's own
+// file system, but the node cannot see it. Overwriting it and calling fdatasync makes nothing else durable. There are
+// only a few such files, so the paths repeat as i grows.
 func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
 
 // mountLoop mounts a loop device's file system below a node's root. It binds the file system's data directory, which

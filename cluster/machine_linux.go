@@ -19,7 +19,7 @@ import (
 // This file gives a sandbox the mounts and files that ordinary servers expect of a machine. The parameter r is the
 // sandbox's future root directory.
 
-// mountScratch mounts a separate tmpfs at each of /tmp, /var and /dev/shm, so that filling one affects neither the
+// mountTempDirs mounts a separate tmpfs at each of /tmp, /var and /dev/shm, so that filling one affects neither the
 // others nor /run.
 func mountScratch(r string, s *sandboxSpec) error {
 	const worldWritable = 0o777 | fs.ModeSticky
@@ -39,7 +39,7 @@ func mountScratch(r string, s *sandboxSpec) error {
 // mountSys mounts a read-only /sys with the sandbox's own network devices and cgroup.
 func mountSys(r string, s *sandboxSpec) error {
 	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
-	// some containers forbid mounting sysfs
+	// Some containers forbid mounting sysfs. In that case, mount only the host's /sys/devices/system.
 	if unix.Mount("sysfs", filepath.Join(r, "sys"), "sysfs", flags, "") != nil {
 		return mount.Part("/", r, "/sys/devices/system")
 	}
@@ -125,7 +125,7 @@ func makeServiceDirs(r string, s *sandboxSpec) {
 func identityFiles(s *sandboxSpec) map[string]string {
 	passwd := "root:x:0:0:root:/root:/bin/sh\n"
 	group := "root:x:0:\n"
-	for _, name := range []string{NodeUser, s.Name} { // programs report the first name that is listed for an ID
+	for _, name := range []string{NodeUser, s.Name} { // programs report the first name that is listed for a user ID
 		passwd += fmt.Sprintf("%s:x:%d:%[2]d:node:/data:/bin/sh\n", name, s.UID)
 		group += fmt.Sprintf("%s:x:%d:\n", name, s.UID)
 	}
@@ -134,8 +134,8 @@ func identityFiles(s *sandboxSpec) map[string]string {
 		"hostname":      s.Hostname + "\n",
 		"hosts":         s.Hosts,
 		"machine-id":    fmt.Sprintf("%x\n", id[:16]),
-		"resolv.conf":   "",               // there is no DNS server
-		"nsswitch.conf": "hosts: files\n", // an unknown name fails at once
+		"resolv.conf":   "",               // empty, because there is no DNS server
+		"nsswitch.conf": "hosts: files\n", // without DNS, the lookup of an unknown name fails at once
 		"passwd":        passwd + "nobody:x:65534:65534:nobody:/nonexistent:/bin/false\n",
 		"group":         group + "nogroup:x:65534:\n",
 	}

@@ -90,19 +90,22 @@ func askTarget(ctx context.Context, n *Node, command string) (string, error) {
 	return strings.TrimSpace(line), err
 }
 
-// A sandboxView is what a target sees from inside its sandbox.
+// A sandboxView describes what a node's program sees from inside its sandbox.
 type sandboxView struct {
-	UID, GID, PID  int
-	Host           string
-	Pids           []int
-	Caps           string // CapEff of /proc/self/status
-	Bounding       string
-	NoNewPrivs     string
-	Namespaces     map[string]string
-	DataFS         string // type of the file system at /data
-	Root           []string
-	Fds            []string
-	OwnedByOthers  []string // the forbidden paths that the target was able to read
+	UID, GID, PID int
+	Host          string
+	Pids          []int
+	Caps          string // the effective capabilities: CapEff in /proc/self/status
+	// Bounding is the capability bounding set: CapBnd in /proc/self/status.
+	Bounding   string
+	NoNewPrivs string
+	Namespaces map[string]string
+	DataFS     string // type of the file system at /data
+	// Root holds the names of the entries in /, and Fds the targets of the open file descriptors.
+	Root          []string
+	Fds           []string
+	OwnedByOthers []string // the forbidden paths that the target was able to read
+	// Conf and Hosts are the contents of /run/node.conf and /etc/hosts.
 	Conf           string
 	Hosts          string
 	EtcIsReadOnly  bool
@@ -124,7 +127,7 @@ func targetMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "waiting for a quorum that never comes")
 		state = "starting"
 	}
-	l4, err := net.Listen("tcp", ":7000") // greets every connection, over IPv4 and IPv6
+	l4, err := net.Listen("tcp", ":7000") // this listener sends a greeting on every connection, over IPv4 and IPv6
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

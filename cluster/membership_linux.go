@@ -12,7 +12,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// ChangeMembership records a node's new state, and emits an event. Only a [Member] must keep running.
+// ChangeMembership records a node's new membership state and emits an event. In any state but [Member], the node's
+// processes may exit without that counting as a crash.
 func (n *Node) ChangeMembership(m Membership) {
 	n.AllowExit(m != Member)
 	n.SetMembership(m)
@@ -75,8 +76,8 @@ func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err err
 	return false, nil, errors.Join(append([]error{err}, errs...)...)
 }
 
-// Reconcile asks the store for the outcome of membership changes that were not verified, and returns the nodes whose
-// outcome is still unknown.
+// Reconcile asks the store whether the nodes that are still [Joining] or [Leaving] are members, and updates their
+// states. It returns the nodes whose state is still unknown.
 func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
 	for _, n := range c.nodes {
 		m := n.Membership()
@@ -88,14 +89,15 @@ func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
 			n.ChangeMembership(Member)
 		case err == nil && !listed && m == Leaving:
 			n.ChangeMembership(Removed)
-		default: // a joining node that is not listed may be a learner
+		default: // a joining node that is not listed may be a non-voting member (a Raft learner)
 			unknown = append(unknown, n.name)
 		}
 	}
 	return unknown
 }
 
-// Successor returns the ready peer of n that has applied the most entries of a shard's log.
+// Successor returns the best candidate to replace n as a shard's leader: the ready peer that has applied the most
+// entries of that shard's log.
 func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var best *Node
 	var maxApplied uint64

@@ -19,8 +19,8 @@ type targetWithMounts struct {
 
 func (f targetWithMounts) Furniture() Furniture { return f.options }
 
-// TestRequestedHostDirectoryIsMountedReadOnly checks that a directory in Furniture.Show appears at the same path in the
-// node and cannot be written.
+// The test checks that a host directory that the target requests appears at the same path in the node, and cannot be
+// written.
 func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -60,7 +60,8 @@ func TestImageReplacesTheHostsPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output() // fails for a static binary
+	// ldd fails for a static binary, which needs no libraries
+	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output()
 	for word := range strings.FieldsSeq(string(list)) {
 		if lib, err := os.ReadFile(word); err == nil && filepath.IsAbs(word) {
 			if err := errors.Join(os.MkdirAll(filepath.Join(image, filepath.Dir(word)), 0o755),

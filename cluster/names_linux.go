@@ -20,7 +20,7 @@ import (
 type nameService struct {
 	mu      sync.Mutex // guards the fields below, and orders the updates of zones and files
 	servers map[*Node]*nameserver.Server
-	files   []*os.File // see [Cluster.UpdateHosts]
+	files   []*os.File // the hosts files that are rewritten when an address changes; see [Cluster.UpdateHosts]
 }
 
 // UseDNS enables [Config.DNS] in a running cluster. A running program may keep using its cached /etc/hosts for a few

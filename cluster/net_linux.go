@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// makeSwitch creates the switch and the load generator's namespace, and plugs that namespace into the port after the
-// numbered nodes.
+// makeSwitch creates the switch and the load generator's network namespace. It plugs that namespace into the first
+// switch port after those of the nodes n1, n2, ...
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = NewSwitch(ctx, SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
@@ -30,7 +30,8 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	return err
 }
 
-// monitorWire returns a function that emits a testbed failure if the link emulator exits before the cluster goes down.
+// newEmulatorMonitor returns a function that waits for the link emulator to exit. If that happens before the cluster
+// goes down, the function emits an event that reports a testbed failure.
 func (c *Cluster) monitorWire(s *Switch) func() {
 	return func() {
 		select {

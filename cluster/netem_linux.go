@@ -35,15 +35,18 @@ type netemDevice struct {
 var errTwoProviders = errors.New(
 	"the pair is impaired by netem and by the wire at once; give both faults the same provider")
 
-// firstPairIndex is the base of the interface indexes of the pairs' netem devices. It lies above the ports' indexes.
+// firstPairNetemIndex is the base of the interface indexes of the netem devices that impair all traffic between two
+// ports. It lies above the indexes of the switch ports.
 const firstPairIndex = 10_000
 
+// isActive reports whether netem impairs the traffic from one port of the pair to the other.
 func (e *netemState) active(pair [2]int) bool {
 	p := e.pairs[pair]
 	return p != nil && p.imp != wire.Impairment{}
 }
 
-// rule returns the steering rule for a pair that has no impairment other than netem's.
+// steeringRule returns the eBPF rule for a pair of ports that has no impairment other than netem's. The rule sends the
+// frames to the pair's netem device if that is active, and passes them otherwise.
 func (e *netemState) rule(pair [2]int) bpf.Rule {
 	if e.active(pair) {
 		return bpf.To(e.pairs[pair].index)
@@ -87,7 +90,8 @@ func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment)
 	return context.Cause(ctx)
 }
 
-// Emulable returns an error if netem cannot apply imp as exactly as the link emulator does.
+// Emulable returns nil if netem can apply imp as exactly as the link emulator does. Otherwise the error gives the
+// reason.
 func Emulable(imp wire.Impairment) error {
 	if err := imp.Validate(); err != nil {
 		return err
@@ -272,7 +276,8 @@ func jitterQuantiles(d wire.Dist) []float64 {
 		switch d {
 		case wire.Normal:
 			table[i] = math.Sqrt2 * math.Erfinv(2*p-1)
-		case wire.Pareto: // shape 3 and scale 1: mean 3/2, standard deviation sqrt(3)/2
+		case wire.Pareto:
+			// a Pareto distribution with shape 3 and scale 1 has mean 3/2 and standard deviation sqrt(3)/2
 			table[i] = (math.Cbrt(1/(1-p)) - 1.5) / (math.Sqrt(3) / 2)
 		default:
 			table[i] = 2*p - 1

@@ -26,15 +26,19 @@ type Node struct {
 
 	instance Instance
 
-	probeIP          netip.Addr       // address for link probes; set only with [Config.NewAddresses]
-	reservedAddrs    [][]netip.Prefix // the addresses after each change; set only with [Config.NewAddresses]
-	addrChanges      atomic.Int32     // number of address changes so far
-	publishedChanges atomic.Int32     // value of addrChanges at the node's latest start
+	// address at which network faults are verified; set only with [Config.NewAddresses]
+	probeIP netip.Addr
+	// the node's addresses after each address change; set only with [Config.NewAddresses]
+	reservedAddrs [][]netip.Prefix
+	addrChanges   atomic.Int32 // number of address changes so far
+	// publishedAddrChanges is the value of addrChanges at the node's latest start. It selects the addresses to which
+	// the node's names resolve.
+	publishedChanges atomic.Int32
 
 	membership    atomic.Int32 // the node's [Membership]
-	mayExit       atomic.Bool  // see [Node.AllowExit]
-	addedLater    atomic.Bool  // the node is a spare or has joined later; see [Node.Founder]
-	reportingWait atomic.Bool  // a wait for the node's readiness is already emitting progress events
+	mayExit       atomic.Bool  // set if an exit of the node's processes is expected; see [Node.AllowExit]
+	addedLater    atomic.Bool  // set if the node is not one of the store's initial members; see [Node.Founder]
+	reportingWait atomic.Bool  // set while a wait for the node's readiness emits progress events
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
@@ -46,7 +50,8 @@ func NewNode(dir string, index, nodes int) *Node {
 	return NewNodes(dir, shorthandGroups(nodes, nil, false))[index]
 }
 
-// OwnCPUs returns how many CPUs the node has to itself; 0 if it shares the host's. See [Config.Place].
+// OwnCPUs returns the number of CPUs that are dedicated to the node, or 0 if it shares the host's CPUs. See
+// [Config.Place].
 func (n *Node) OwnCPUs() int { return n.ownCPUs }
 
 // GroupName returns the name of the node's [Group].
@@ -55,14 +60,16 @@ func (n *Node) GroupName() string { return n.group.Name }
 // Set returns the name of the node's replica set; see [Group.Set].
 func (n *Node) Set() string { return n.group.Set }
 
-// Target returns the program on the node. Callers check it for optional interfaces such as [Pinger].
+// Target returns the program that runs on the node. Callers check whether it implements optional interfaces such as
+// [Pinger].
 func (n *Node) Target() Target { return n.group.Target }
 
 // Access returns the login and TLS settings for connections to the node. The result may be nil, and its methods accept
 // a nil receiver.
 func (n *Node) Access() *access.Access { return n.group.Access }
 
-// Serves reports whether the node is a replica of the store; see [Group].
+// Serves reports whether the node is a replica of the store under test, as opposed to an auxiliary node such as a
+// proxy; see [Group.Serves].
 func (n *Node) Serves() bool { return n.group.Serves }
 
 // Members returns the nodes of the group called name, in order.
@@ -77,7 +84,8 @@ func (n *Node) Name() string { return n.name }
 // nodes that have a [Group.Hostname].
 func (n *Node) Index() int { return n.index }
 
-// Peers returns the current members of n's replica set in order, or for an auxiliary node its group. n is included.
+// Peers returns the current members of n's replica set in order, including n. If n is not a replica, it returns the
+// nodes of n's group.
 func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)

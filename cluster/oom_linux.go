@@ -13,24 +13,25 @@ import (
 
 const oomPollInterval = 200 * time.Millisecond
 
-// An oomWatch finds the OOM kills in a node's cgroup, including those of child processes that the node survives.
+// An oomWatcher detects the OOM kills in a node's cgroup, including kills of child processes that the node survives.
 type oomWatch struct {
 	startOnce sync.Once
 
 	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
-	// previous and last are the two latest readings. The kernel counts a limit hit before the resulting kill, so a
-	// reading may fall between the two.
-	previous, last    cgroup.OOM
-	allowedProbeKills uint64 // number of kills to attribute to a probe; see [Node.AllowProbeKill]
+	// previous and last are the two latest readings of the cgroup's OOM counters. The kernel counts that the memory
+	// limit was hit before it counts the resulting kill, so a reading may fall between those two increments.
+	previous, last cgroup.OOM
+	// number of OOM kills to ignore because they hit brownout's probe; see [Node.AllowProbeKill]
+	allowedProbeKills uint64
 }
 
-// observe records a reading and reports whether it shows a new kill.
+// observe records a reading of the cgroup's OOM counters and reports whether it shows a new kill.
 func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 	kills := now.Kills - w.last.Kills
 	killed = kills > w.allowedProbeKills
 	w.allowedProbeKills -= min(kills, w.allowedProbeKills)
 	if now.AtLimit > w.previous.AtLimit {
-		// a fault may have changed the limit between the readings
+		// A fault may have changed the memory limit between the two readings, so report the lower limit.
 		for _, limit := range []int64{w.last.Limit, now.Limit} {
 			if limit > 0 && (d.Limit == 0 || limit < d.Limit) {
 				d.Limit = limit
@@ -74,13 +75,13 @@ func (n *Node) watchOOM() {
 // checkOOM emits an event if the kernel has killed a process of the running node since the last check.
 func (n *Node) checkOOM() { n.checkOOMWith(nil) }
 
-// checkOOMWith is like checkOOM, but reads the counters through files, which may be nil.
+// checkOOMWithReader is like checkOOM, but reads the cgroup's counters with the reader files, which may be nil.
 func (n *Node) checkOOMWith(files *proc.Reader) {
 	b := &n.sandbox
 	b.oom.mu.Lock()
 	defer b.oom.mu.Unlock()
 	now, err := b.group.OOM(files)
-	if err != nil { // no memory controller, or the group is being removed
+	if err != nil { // there is no memory controller, or the cgroup is being removed
 		return
 	}
 	d, killed := b.oom.observe(now)

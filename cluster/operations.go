@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// The interfaces in this file are an operator's actions on a store. A method sends one request and returns by the
-// deadline of its context. The caller verifies the effect, and repeats a request whose outcome is unknown, so a method
-// must succeed if its work is already done.
+// The interfaces in this file describe the actions that an operator can perform on a store. Each method sends one
+// request and returns by the deadline of its context. The caller verifies the effect, and repeats a request whose
+// outcome is unknown, so a method must succeed if its work is already done.
 
 // A Rejection is a store's definite refusal of an operator's request. After any other error the outcome is unknown.
 type Rejection struct {
@@ -50,7 +50,7 @@ const (
 	Defragment Maintenance = "store.defragment"
 )
 
-// A Maintained target supports at least one kind of [Maintenance].
+// A Maintained target supports at least one kind of [Maintenance] operation, such as a snapshot or a compaction.
 type Maintained interface {
 	// Maintain starts the operation on n. It may return before the operation has finished.
 	Maintain(ctx context.Context, n *Node, op Maintenance) error

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// An outputPipe is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be
-// reopened as /dev/stdout by any user, and reopening does not truncate it.
+// An outputPipe is a pipe for a program's output, which the sandbox's init process copies to a writer. Unlike a log
+// file, a pipe can be reopened as /dev/stdout by any user, and reopening does not truncate it.
 type outputPipe struct {
 	writeEnd *os.File // the end that the program writes to
 	readEnd  *os.File
@@ -50,7 +50,7 @@ func (s *sandboxSpec) newLogPipe(fd string, w io.Writer) (*outputPipe, error) {
 		return nil, err
 	}
 	in, err := os.OpenFile(path, os.O_WRONLY, 0)
-	// Entrypoints chown /dev/stdout before they drop privileges.
+	// The container's root must own the pipe, because entrypoint scripts chown /dev/stdout before they drop privileges.
 	if err := errors.Join(err, os.Chown(path, ContainerIDBase, ContainerIDBase)); err != nil {
 		closeAll(in, out)
 		return nil, err
@@ -86,7 +86,7 @@ func (d *outputPipe) copyOnce(fd uintptr) (int, error) {
 	defer d.mu.Unlock()
 	n, err := syscall.Read(int(fd), d.buf[:])
 	if n > 0 {
-		_, _ = d.dst.Write(d.buf[:n]) // a full disk must not stop the program
+		_, _ = d.dst.Write(d.buf[:n]) // ignore the error: a full disk must not stop the program
 	}
 	return n, err
 }
@@ -110,7 +110,7 @@ func (d *outputPipe) flush() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if w, ok := d.dst.(*secret.Writer); ok {
-		_ = w.Flush() // a full disk must not stop the program
+		_ = w.Flush() // ignore the error: a full disk must not stop the program
 	}
 }
 

@@ -129,7 +129,8 @@ func (n *Node) filesInUse() (mapped, output map[string]bool) {
 
 const elfMagic = "\x7fELF"
 
-// headOf returns the first bytes of a file without changing its access time; "" if it cannot be read.
+// readFileHead returns the first KiB of a file without changing its access time. It returns "" if the file cannot be
+// read.
 func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) string {
 	f, err := open(name, os.O_RDONLY|unix.O_NOATIME|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -142,10 +143,10 @@ func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) 
 }
 
 // A startupPeriod is the time from a start of the node until it is ready. The first period lasts until the cluster is
-// up. to is zero while the period lasts.
+// up. end is zero while the period lasts.
 type startupPeriod struct{ from, to time.Time }
 
-// setStarting begins or ends a startup period.
+// setStarting records the beginning or the end of a period in which the node is starting up.
 func (b *sandbox) setStarting(starting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,8 +163,8 @@ func (b *sandbox) setStarting(starting bool) {
 	}
 }
 
-// wasStarting reports whether at lies in a startup period, during which scripts write configuration and programs unpack
-// files.
+// wasStarting reports whether the node was starting up at the given time. During startup, scripts write configuration
+// files and programs unpack files.
 func (b *sandbox) wasStarting(at time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

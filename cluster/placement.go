@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// A core is a physical core: the SMT siblings that brownout may use, and their NUMA node.
+// A physicalCore is a CPU core: its hardware threads (SMT siblings) that brownout may use, and their NUMA node.
 type core struct {
 	cpus []int
 	numa int
 }
 
-// A cpuLayout assigns CPUs to the testbed and to each node.
+// A cpuLayout holds the CPUs that are assigned to brownout's own processes (the testbed) and to each node.
 type cpuLayout struct {
 	testbed []int
 	nodes   [][]int
@@ -31,7 +31,7 @@ func assignCores(cores []core, nodes, minCPUs int) (cpuLayout, error) {
 	})
 	coresPerNode := max(1, (len(free)-(len(free)+3)/4)/nodes)
 	l := cpuLayout{nodes: make([][]int, nodes)}
-	// assign from the end, because the first core handles most of the host's interrupts
+	// Assign cores from the end of the list, because the first core handles most of the host's interrupts.
 	for i := nodes - 1; i >= 0; i-- {
 		from := len(free) - coresPerNode
 		for k := from; k > 0; k-- {

@@ -19,18 +19,19 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// The testbed is placed through the affinity of this process, which its children inherit. A node is placed through the
-// affinity of the thread that starts its programs; see spawn.
+// brownout's own processes are pinned to their CPUs through the affinity of this process, which its children inherit. A
+// node is pinned through the affinity of the thread that starts its programs; see spawn.
 
-// placements holds the CPU placements of this process's clusters, which share the CPUs. While it holds any, clusters of
-// other processes get no placement on the same CPUs.
+// cpuClaims records the CPU assignments of this process's clusters, which share the CPUs. While it holds any
+// assignment, clusters of other processes cannot pin their nodes to the same CPUs.
 var placements struct {
 	sync.Mutex
-	lock    io.Closer // an abstract socket, which disappears with the process
+	lock io.Closer // a host-wide lock, held as an abstract Unix socket so that it disappears with the process
+	// testbedCPUs holds the CPUs that each cluster leaves for brownout's own processes.
 	testbed map[*Cluster][]int
 }
 
-// placeOnCPUs assigns CPUs to the nodes and moves this process to the remaining CPUs, or records why it cannot.
+// assignCPUs assigns CPUs to the nodes and moves this process to the remaining CPUs, or records why it cannot.
 func (c *Cluster) placeOnCPUs() {
 	allowed := proc.AllowedCPUs()
 	c.placement = run.Placement{Allowed: plan.FormatCPUs(allowed)}
@@ -86,7 +87,7 @@ func readCores(dir string, cpus []int) (cores []core) {
 	return cores
 }
 
-// claimCPUs moves this process to the testbed's CPUs. It fails if another process has placed a cluster on the same
+// claimCPUs moves this process to the CPUs in testbed. It fails if another process has pinned a cluster to the same
 // CPUs.
 func (c *Cluster) claimCPUs(testbed []int) error {
 	placements.Lock()
@@ -131,7 +132,7 @@ func pinTestbed() error {
 	return proc.Pin(os.Getpid(), cpus)
 }
 
-// Placement returns on which CPUs the testbed and the nodes run; see [Config.Place].
+// Placement returns the CPUs on which brownout's own processes and each node run; see [Config.Place].
 func (c *Cluster) Placement() run.Placement { return c.placement }
 
 // CPUs returns the CPUs on which the node runs when no fault is active.

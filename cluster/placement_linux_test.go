@@ -25,7 +25,7 @@ func TestReadCores(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// CPU 3 is not allowed; 8 and 9 have no topology.
+	// CPU 3 is not in the list of allowed CPUs, and CPUs 8 and 9 have no topology files.
 	got := fmt.Sprint(readCores(dir, []int{0, 1, 2, 8, 9}))
 	if want := "[{[0 2] 0} {[1] 1} {[8] 0} {[9] 0}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// hostCores returns the cores of a simulated host. It numbers CPUs as Linux does on x86: all cores first, then their
-// SMT siblings.
+// fakeHostCores returns the cores of a simulated host. It numbers CPUs as Linux does on x86: all cores first, then
+// their SMT siblings.
 func hostCores(cpus, smt, numa int) (cores []core) {
 	count := cpus / smt
 	for i := range count {
@@ -25,7 +25,7 @@ func hostCores(cpus, smt, numa int) (cores []core) {
 func TestAssignCores(t *testing.T) {
 	for _, tt := range []struct {
 		cpus, smt, numa, nodes, minCPUs int
-		want                            string // the testbed's CPUs, then each node's
+		want                            string // the CPUs of the testbed and then of each node, or the error message
 	}{
 		{2, 1, 1, 1, 1, "[0 1]"},
 		{2, 1, 1, 3, 1, "3 nodes and the testbed need 4 cores, and brownout may use 2"},

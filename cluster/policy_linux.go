@@ -12,11 +12,11 @@ import (
 	"brownout/internal/undo"
 )
 
-// This file exempts the nodes from the host's security policy where possible. Otherwise it records the accesses that
-// the policy denies, so that the judge does not blame the store.
+// This file exempts the nodes from the host's security policy (AppArmor or SELinux) where possible. Otherwise it
+// records the accesses that the policy denies, so that the run's verdict does not blame the store for them.
 
-// leaveAppArmor makes the sandboxes start in the run's own AppArmor namespace, where the host's profiles do not apply.
-// It reports whether it succeeded.
+// exemptNodesFromAppArmor makes the sandboxes start in the run's own AppArmor namespace, where the host's profiles do
+// not apply. It reports whether it succeeded.
 //
 // Load tools, client programs and check commands stay under the host's profiles: they run as root on the host's files,
 // for which those profiles were written.
@@ -64,7 +64,8 @@ func (c *Cluster) watchDenials(nodesExempt bool) {
 	})
 }
 
-// mayBeDescendant reports whether a process descends from this one, or has already exited, as many do after a denial.
+// mayBeDescendant reports whether a process descends from this process. It also returns true for a process that has
+// already exited, as many do after a denied access.
 func mayBeDescendant(pid int) bool {
 	for pid != os.Getpid() {
 		if pid <= 1 {
@@ -95,7 +96,8 @@ func (c *Cluster) reportUnusableFiles() {
 	}
 }
 
-// whyUnusable returns why a node cannot use a file of the host, and the remedy; "" if it can.
+// unusableReason returns the reason why a node cannot use a file of the host, together with a remedy. It returns "" if
+// the node can use the file.
 func whyUnusable(path string) string {
 	st, err := os.Stat(path)
 	switch {

@@ -43,7 +43,8 @@ func (n *Node) PowerOn() error {
 	if !b.poweredOff {
 		return nil
 	}
-	err := n.dropOrphans() // do this while still muted, because the kernel sends RST for each socket
+	// do this while the node's frames are still dropped, because the kernel sends an RST for each socket
+	err := n.dropOrphans()
 	if err == nil && b.c.cfg.ResetClients {
 		n.resetClients()
 	}
@@ -65,8 +66,8 @@ func (n *Node) PowerOn() error {
 	return nil
 }
 
-// dropOrphans destroys the TCP sockets that the kernel is still closing for processes that
-// are gone. They would retransmit their queued data and their FIN.
+// destroyOrphanedSockets destroys the TCP sockets that the kernel is still closing for processes that have exited.
+// Those sockets would otherwise retransmit their queued data and their FIN.
 func (n *Node) dropOrphans() error {
 	diag, err := tcpdiag.Open(n.NetNS())
 	if err != nil {
@@ -104,9 +105,9 @@ func (n *Node) resetClients() {
 	}
 }
 
-// mute starts or stops dropping the frames that a port's namespace sends. They are dropped at that namespace's own
-// device, so the rules of pairs and the frames in transit are not affected. Without eBPF, mute takes the port out of
-// the bridge instead.
+// setMuted starts or stops dropping the frames that a port's namespace sends. The frames are dropped at that
+// namespace's own device, so the impairments between ports and the frames in transit are not affected. Without eBPF,
+// setMuted takes the port out of the bridge instead.
 func (s *Switch) mute(index int, on bool) error {
 	s.mu.Lock()
 	p := s.ports[index]
@@ -124,9 +125,9 @@ func (s *Switch) mute(index int, on bool) error {
 	return p.conn.RemoveEgress(p.eth0)
 }
 
-// DialNode opens a probe's TCP connection from the clients' namespace. If the node at addr reboots, the connection is
-// closed, and a connection attempt in progress is repeated. Otherwise a probe that only waits for a reply would never
-// notice that the node has lost the connection.
+// DialNode opens a TCP connection from the clients' namespace, for a probe that verifies a fault. If the node at addr
+// reboots, the connection is closed, and a connection attempt in progress is repeated. Otherwise a probe that only
+// waits for a reply would never notice that the node has lost the connection.
 func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 	to, _ := netip.ParseAddrPort(addr) // Dial reports an invalid address
 	i := slices.IndexFunc(c.all, func(n *Node) bool { return slices.Contains(n.ReservedAddrs(), to.Addr()) })
@@ -163,7 +164,7 @@ func (c nodeConn) Close() error {
 	return c.Conn.Close()
 }
 
-// untilReboot returns a context that ends when the node is next powered on.
+// contextUntilReboot returns a context that ends when the node is next powered on.
 func (b *sandbox) untilReboot() context.Context {
 	b.powerMu.Lock()
 	defer b.powerMu.Unlock()

@@ -85,7 +85,7 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 				client, server := connectToNode(t, c, n, ip)
 				clients, servers = append(clients, client), append(servers, server)
 			}
-			// Without eBPF, the node's port leaves the bridge, so listen at the clients' end.
+			// Without eBPF, the node's port leaves the bridge, so capture the frames at the clients' end.
 			captured, err := capture.Open(c.ClientNetNS(), eth0Name)
 			mustSucceed(t, err)
 			defer captured.Close()
@@ -109,7 +109,7 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			for _, ip := range ips {
 				mustSucceed(t, netns.Do(c.ClientNetNS(), func() error {
 					addr := netip.AddrPortFrom(ip, 7000).String()
-					// would provoke an ICMP reply from a node with power
+					// A node with power would answer this datagram with an ICMP error.
 					if udp, err := net.Dial("udp", addr); err == nil {
 						fmt.Fprint(udp, "anyone?")
 						udp.Close()

@@ -27,8 +27,8 @@ var requiredCapabilities = []struct {
 	{unix.CAP_SETGID, "SETGID"},
 }
 
-// Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. Fault
-// providers probe their own requirements.
+// Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. The
+// requirements of particular faults are checked separately.
 func Probe(ctx context.Context) error {
 	if err := checkPrivileges(); err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// targetEnded handles the exit of the target's first process. The node counts as running
-// until its last process is gone.
+// handleTargetExit handles the exit of the main process of the node's program. The node counts as running until its
+// last process is gone.
 func (n *Node) targetEnded(e exitInfo, cause string) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -69,6 +69,7 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 	close(t.done)
 }
 
+// emitExit emits the event for t's latest exit. The event of an unexpected exit includes the end of the node's log.
 func (n *Node) emitExit(t *process, cause string, expected, restarted bool) {
 	d := run.ExitData{
 		Expected: expected, Code: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
@@ -88,8 +89,8 @@ func (n *Node) emitExit(t *process, cause string, expected, restarted bool) {
 	n.emit(e)
 }
 
-// Running reports whether the target's process exists. It may be hung or frozen. A node also counts as running
-// during its [Command.Init] and while its [RestartPolicy] backs off.
+// Running reports whether the process of the node's program exists. It may be hung or frozen. A node also counts as
+// running during its [Command.Init], and while its [RestartPolicy] waits to restart it.
 func (n *Node) Running() bool {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
@@ -120,11 +121,12 @@ func (n *Node) Lives() int {
 	return b.starts
 }
 
-// startGrace is how long a start still waits for init's response after its context has ended.
+// startReplyTimeout is how long a start still waits for the response of the sandbox's init process after its context
+// has ended.
 const startGrace = 5 * time.Second
 
-// Start powers the node on, runs [Command.Init] if it is due, and executes the target, without waiting for readiness
-// (see [Node.WaitReady]). It fails if the target is already running.
+// Start powers the node on, runs [Command.Init] if the node's disk is empty, and executes the node's program. It does
+// not wait for readiness (see [Node.WaitReady]). It fails if the program is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
 	t := &process{cmd: n.command(), done: make(chan struct{}), signalled: make(chan struct{})}
@@ -142,10 +144,13 @@ func (n *Node) Start(ctx context.Context) error {
 	last := b.lastExited
 	b.mu.Unlock()
 	if last != nil {
-		<-last.done // the previous exit must be recorded before this start, and without the new process's log
+		// Wait until the previous exit has been recorded. Its event must precede this start, and must not quote the new
+		// process's log.
+		<-last.done
 	}
 	b.setStarting(true)
-	// Power on only after counting the start: a probe treats an earlier reply as a fault that failed.
+	// Power on only after the start has been counted. The probe that verifies a power loss would take an earlier reply
+	// from the node as proof that the fault had no effect.
 	err := n.PowerOn()
 	if err == nil {
 		err = n.publishAddresses()
@@ -162,13 +167,13 @@ func (n *Node) Start(ctx context.Context) error {
 	n.abandon(t)
 	if _, failed := errors.AsType[*StepError](err); !failed {
 		return fmt.Errorf("start %s: %w", n.name, err)
-	} else if t.wasSignalled() { // a fault killed the init step, and its heal starts the node again
+	} else if t.wasSignalled() { // a fault killed the init command; the node starts again when the fault ends
 		return nil
 	}
 	return err
 }
 
-// execute asks init to start t's command.
+// execute asks the sandbox's init process to start t's command.
 func (n *Node) execute(ctx context.Context, t *process) error {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -198,7 +203,7 @@ func (n *Node) execute(ctx context.Context, t *process) error {
 	return nil
 }
 
-// abandon marks a process as exited after its command could not be executed.
+// markStartFailed marks a process as exited after its command could not be executed.
 func (n *Node) abandon(t *process) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -217,8 +222,8 @@ func (n *Node) ShiftClocks(offset time.Duration) {
 	n.sandbox.clockOffset = offset
 }
 
-// Kill sends a fatal signal, waits until the target's last process is gone, and records the exit as expected. SIGKILL
-// goes to all of its processes at once. SIGTERM stands for [Command.StopSignal].
+// Kill sends a fatal signal, waits until the last process of the node's program is gone, and records the exit as
+// expected. SIGKILL goes to all of its processes at once. SIGTERM is replaced by [Command.StopSignal] if that is set.
 func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	t, err := n.signalExit(ctx, sig)
 	if err != nil {
@@ -273,13 +278,14 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*process, er
 	return t, err
 }
 
-// stopGrace is how long a target has to exit after SIGTERM, and after the SIGKILL that follows.
+// stopGracePeriod is how long a node's program has to exit after SIGTERM, and again after the SIGKILL that follows.
 const stopGrace = 5 * time.Second
 
-// Stop is [Node.Terminate] with a grace period of 5 s.
+// Stop calls [Node.Terminate] with a grace period of 5 s.
 func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGrace) }
 
-// Terminate sends SIGTERM, then SIGKILL after grace or when ctx ends. A stopped target is not an error.
+// Terminate sends SIGTERM, and then SIGKILL after the grace period or when ctx ends. It returns nil if the node's
+// program is not running.
 func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	term, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
@@ -299,11 +305,12 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 // disk is healed.
 const leftoverTimeout = 3 * time.Second
 
-// killLeftovers kills the processes that outlived the target's first process, and waits until init has reaped them.
-// Until then they hold ports, locks and shared memory that the next start needs.
+// killLeftoverProcesses kills the processes that outlived the main process of the node's program, and waits until the
+// sandbox's init process has reaped them. Until then they hold ports, locks and shared memory that the next start
+// needs.
 //
-// The cgroup stops listing a process as soon as its exit begins, so killLeftovers polls init's children instead. Once
-// the target's first process is gone, all of its other processes descend from them.
+// The cgroup stops listing a process as soon as its exit begins, so the function polls init's children instead. Once
+// the main process is gone, all other processes of the program descend from those children.
 func (n *Node) killLeftovers() {
 	_ = n.sandbox.group.Kill()
 	tick := time.NewTicker(time.Millisecond)
@@ -322,8 +329,8 @@ func (n *Node) killLeftovers() {
 	}
 }
 
-// isLeftover reports whether a child of init is in the node's cgroup or is exiting. Cgroup v1 reports no group for an
-// exiting process, so such a process is recognized by its empty command line.
+// isLeftoverProcess reports whether a child of the sandbox's init process is in the node's cgroup or is exiting. Cgroup
+// v1 reports no group for an exiting process, so such a process is recognized by its empty command line.
 func (n *Node) isLeftover(pid int) bool {
 	groups, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if bytes.Contains(groups, []byte("/"+n.sandbox.group.Name()+"\n")) {

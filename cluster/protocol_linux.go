@@ -19,7 +19,7 @@ import (
 // pair. Init handles requests in order, and each response carries its request's sequence number. A response with number
 // 0 is a notification.
 
-// A request is a command from the supervisor to init.
+// A request is a command from the supervisor to a sandbox's init process.
 type request struct {
 	Seq    int            `json:"seq"`
 	Verb   verb           `json:"verb"`
@@ -29,20 +29,22 @@ type request struct {
 	Offset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
 	Rules  *faultfs.Rules `json:"rules,omitempty"`
 	PID    int            `json:"pid,omitempty"`
-	Job    int64          `json:"job,omitempty"` // ID of a one-off command or a trigger
-	// For verbLose, Torn is the fraction of each file's last write that survives. For verbArm, any non-nil value
-	// enables torn writes.
+	// ID of a one-off command, or of a trigger that pauses a file operation
+	Job int64 `json:"job,omitempty"`
+	// Torn is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced, any
+	// non-nil value enables such partial writes.
 	Torn  *float64 `json:"torn,omitempty"`
-	Brief bool     `json:"brief,omitempty"` // for verbStats: omit the histograms
-	// For verbLose and verbArm, Names includes the directory entries whose directory was not synced.
+	Brief bool     `json:"brief,omitempty"` // for verbDiskStats: omit the latency histograms
+	// Names makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not synced.
 	Names bool `json:"names,omitempty"`
-	Zeros bool `json:"zeros,omitempty"` // for verbLose: files keep their new size
+	// for verbLosePower: a file that has grown keeps its size, and the lost part reads as zeros
+	Zeros bool `json:"zeros,omitempty"`
 
-	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbHold: the trigger, whose ID is Job
+	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
 	Clock   *wallclock.Request `json:"clock,omitempty"`
 }
 
-// A verb is the kind of a request.
+// A verb is the kind of a request to a sandbox's init process.
 type verb string
 
 const (
@@ -52,52 +54,54 @@ const (
 	verbDiskRules    verb = "rules"   // replace the disk's fault rules
 	verbStats        verb = "stats"   // return the disk's statistics
 	verbTrapRules    verb = "trap"    // replace the fault rules for intercepted system calls
-	verbTrapStats    verb = "trapped" // return how many intercepted calls those rules affected
+	verbTrapStats    verb = "trapped" // return how many intercepted calls the fault rules affected
 	verbStartSidecar verb = "beside"  // start another program outside the node's cgroup
 	verbKillSidecar  verb = "kill"    // kill a program that verbStartSidecar started
-	verbExec         verb = "exec"    // run a one-off command in the cgroup; answered when it exits
-	verbPoll         verb = "poll"    // like verbExec, but outside the cgroup
+	verbExec         verb = "exec"    // run a one-off command in the node's cgroup; the response is sent when it exits
+	verbPoll         verb = "poll"    // run a one-off command outside the node's cgroup
 	verbCancel       verb = "cancel"  // kill a one-off command
 	verbShutdownDisk verb = "shut"    // shut down and remount the ext4 on the loop device
 	verbArm          verb = "arm"     // start tracking unsynced changes for a power loss
 	verbSync         verb = "sync"    // make everything on the disk durable
 	verbLose         verb = "lose"    // drop the unsynced changes and remount the disk
-	verbHold         verb = "hold"    // arm a trigger on a file operation
-	verbRelease      verb = "release" // disarm a trigger and let its held operation continue
+	verbHold         verb = "hold"    // arm a trigger that pauses a file operation
+	verbRelease      verb = "release" // disarm a trigger and let its paused operation continue
 	verbClock        verb = "clock"   // skew or read the wall clock
-	verbInit         verb = "init"    // like verbExec, with triggers suspended until the next start
+	verbInit         verb = "init"    // run [Command.Init] like verbExec, and suspend the triggers until the next start
 	verbFileOps      verb = "fileops" // list the kinds of file operation that the node has performed
 )
 
-// A sandboxSpec describes the sandbox that init builds.
+// A sandboxSpec describes the sandbox that a node's init process builds.
 type sandboxSpec struct {
 	Name  string        `json:"name"`            // name of the node
 	Dir   string        `json:"dir"`             // the node's host directory; the new root is mounted over it
-	Disk  string        `json:"disk"`            // see Config.Disk
+	Disk  string        `json:"disk"`            // what backs /data: [DiskSlowFS] or [DiskPlain]
 	Hosts string        `json:"hosts"`           // content of /etc/hosts
-	UID   int           `json:"uid"`             // user of the target; 0 if the host has no spare users
-	Pass  bool          `json:"pass"`            // see Config.Passthrough
-	Trap  []faultfs.Op  `json:"trap,omitempty"`  // see Config.Trap
+	UID   int           `json:"uid"`             // user ID of the target; 0 if the host has no free user IDs
+	Pass  bool          `json:"pass"`            // slowfs passes reads and writes directly to the backing files
+	Trap  []faultfs.Op  `json:"trap,omitempty"`  // file operations to intercept with seccomp
 	Block string        `json:"block,omitempty"` // block device with the data; "" if the data is in Dir
-	Loop  bool          `json:"loop,omitempty"`  // see Config.Loop
-	Keep  *faultfs.Keep `json:"keep,omitempty"`  // see Config.Keep
-	Show  []string      `json:"show,omitempty"`  // see Furniture.Show
-	Image string        `json:"image,omitempty"` // see Furniture.Image
-	Joins int           `json:"joins"`           // number of inherited cgroup v1 tasks files, from fdFirstTasks on
-	Into  bool          `json:"into"`            // whether fdCgroup is a v2 cgroup directory
+	Loop  bool          `json:"loop,omitempty"`  // the node's disk is an ext4 on a loop device
+	Keep  *faultfs.Keep `json:"keep,omitempty"`  // kinds of unsynced changes to track from the start; may be nil
+	Show  []string      `json:"show,omitempty"`  // host files and directories to mount at the same path
+	Image string        `json:"image,omitempty"` // root directory that replaces the host's programs; optional
+	// number of cgroup v1 tasks files that init inherits, starting at fdFirstTasksFile
+	Joins int  `json:"joins"`
+	Into  bool `json:"into"` // whether the inherited descriptor fdCgroup is a cgroup v2 directory
 
-	Procs int `json:"procs"` // number of inherited cgroup.procs files, after the tasks files
+	Procs int `json:"procs"` // number of cgroup.procs files that init inherits, which follow the tasks files
 
-	Watch  bool           `json:"watch,omitempty"` // see Config.WatchFiles
-	Lean   bool           `json:"lean,omitempty"`  // see Config.LeanDisk
-	Volume faultfs.Volume `json:"volume,omitzero"` // see Config.Resources
-	CPUs   []int          `json:"cpus"`            // see Node.CPUs
-	Files  int64          `json:"files,omitempty"` // see Config.Resources
+	Watch  bool           `json:"watch,omitempty"` // slowfs observes file operations; see [Config.WatchFiles]
+	Lean   bool           `json:"lean,omitempty"`  // slowfs syncs nothing to the host's disk; see [Config.LeanDisk]
+	Volume faultfs.Volume `json:"volume,omitzero"` // the disk's latency, IOPS and bandwidth limits without faults
+	CPUs   []int          `json:"cpus"`            // the CPUs on which the node's programs run
+	Files  int64          `json:"files,omitempty"` // limit on the number of open files; 0 means no limit is set
 
 	Hostname string `json:"hostname"`
 	TmpBytes int64  `json:"tmp_bytes"`
 	ShmBytes int64  `json:"shm_bytes"`
-	// Foreign is true for a [Furnished] target, which needs more of an ordinary machine than this binary does.
+	// Foreign is true if the target is an external program (it implements [Furnished]). Such a program expects more of
+	// an ordinary machine, such as service directories, than this binary does.
 	Foreign   bool           `json:"foreign,omitempty"`
 	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // the cgroups to mount at /sys/fs/cgroup
 	Container *containerSpec `json:"container,omitempty"`
@@ -106,36 +110,39 @@ type sandboxSpec struct {
 	loop  *dm.Loop  // loop device of the node's disk; set by init
 }
 
-// File descriptors that init inherits.
+// File descriptors that a sandbox's init process inherits from the supervisor.
 const (
 	fdControl = 3 + iota // init's end of the socket pair to the supervisor
 	fdStdout             // the target's stdout.log
 	fdStderr
-	fdExe        // detached mount of this binary
+	fdExe        // a detached mount of this binary, which init attaches inside the sandbox
 	fdCgroup     // directory of the target's v2 cgroup, or /dev/null
 	fdFirstTasks // first of the tasks files of the target's v1 cgroups
 )
 
 // A response answers a request, or notifies the supervisor of an event.
 type response struct {
-	Seq    int                        `json:"seq,omitempty"`
-	Error  string                     `json:"error,omitempty"`
-	PID    int                        `json:"pid,omitempty"` // PID of the started program inside the sandbox
-	Stats  *faultfs.Stats             `json:"stats,omitempty"`
+	Seq   int            `json:"seq,omitempty"`
+	Error string         `json:"error,omitempty"`
+	PID   int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
+	Stats *faultfs.Stats `json:"stats,omitempty"`
+	// Own is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
 	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss   *faultfs.Loss              `json:"loss,omitempty"`
 	Result *ExecResult                `json:"result,omitempty"`
-	Layer  rootLayer                  `json:"layer,omitzero"` // for verbStart: how a container's layer is stored
-	Exit   *exitInfo                  `json:"exit,omitempty"` // notification that the target has exited
-	Disk   string                     `json:"disk,omitempty"` // notification with the reason why slowfs exited
-	// Notes lists the privileges that could not be dropped when a program was started.
+	// for verbStart: how a container's writable layer is stored
+	Layer rootLayer `json:"layer,omitzero"`
+	Exit  *exitInfo `json:"exit,omitempty"` // notification that the target has exited
+	Disk  string    `json:"disk,omitempty"` // notification with the reason why slowfs exited
+	// Notes describes each privilege that could not be dropped when a program was started.
 	Notes []string `json:"notes,omitempty"`
 
 	// ProbeCPU is the CPU time of a process outside the node's cgroup that has just exited.
 	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"`
 
-	Held    *heldCall       `json:"held,omitempty"`    // notification that a trigger has fired
-	Matched int             `json:"matched,omitempty"` // for verbRelease: number of calls that matched
+	Held *heldCall `json:"held,omitempty"` // notification that a trigger has paused a file operation
+	// for verbReleaseTrigger: number of file operations that matched the trigger
+	Matched int             `json:"matched,omitempty"`
 	FileOps []faultfs.Tally `json:"file_ops,omitempty"`
 
 	Clocks []wallclock.Reading `json:"clocks,omitempty"`

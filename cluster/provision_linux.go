@@ -24,12 +24,13 @@ func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
 		Volume: n.diskLimits(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
-	if foreign { // kvserver sees no cgroup, because its runtime must not adapt to a fault's CPU quota
+	if foreign { // the built-in kvserver sees no cgroup, so that its Go runtime does not adapt to a CPU fault
 		s.Cgroups = n.sandbox.group.Views()
 	}
 	return s
 }
 
+// extraHostsLines returns the lines that a target adds to its nodes' /etc/hosts.
 func extraHosts(f Furniture) (lines string) {
 	for _, line := range f.ExtraHosts {
 		lines += line + "\n"
@@ -64,8 +65,8 @@ func (c *Cluster) makeContainers() error {
 	return nil
 }
 
-// makeDirs gives each node a user and creates its directories. On a host without spare users, all nodes run as root
-// without capabilities.
+// makeDirs gives each node a user ID and creates its directories. If the host has no free user IDs, all nodes run as
+// root without capabilities.
 func (c *Cluster) makeDirs() error {
 	if err := c.makeContainers(); err != nil {
 		return err

@@ -8,8 +8,9 @@ import (
 // maxReservedAddresses is how many address changes a node can have before its first new address is reused.
 const maxReservedAddresses = 16
 
-// probeIP returns the address at which link probes reach switch port i if nodes can change their addresses. It belongs
-// to no device, so programs do not find it. The range is reserved for benchmarks (RFC 2544).
+// probeIP returns the address at which brownout's probes of network faults reach switch port i, in a cluster whose
+// nodes can change their addresses. The address belongs to no device, so programs do not find it. The range is reserved
+// for benchmarks (RFC 2544).
 func probeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)}) }
 
 // reserveAddresses gives each node the addresses that it may get later, in the subnets of its initial addresses. An
@@ -54,7 +55,8 @@ func takeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// prefixesAfter returns the node's addresses after the given number of changes, in the order of [portPrefixes].
+// prefixesAfterChanges returns the addresses that the node has after the given number of address changes, in the order
+// of [portPrefixes].
 func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 	if changes == 0 {
 		return portPrefixes(n.index, n.instance)
@@ -62,6 +64,7 @@ func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 	return n.reservedAddrs[int(changes-1)%len(n.reservedAddrs)]
 }
 
+// prefixes returns the node's current addresses with their subnet lengths.
 func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfter(n.addrChanges.Load()) }
 
 // FirstIP4 returns the IPv4 address that the node had when the cluster started.

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/sys/link"
 )
 
-// ReservedAddrs is [Node.ReservedAddrs] for a node or [ClientName]; nil for an unknown name.
+// ReservedAddrs returns every address that the named node, or the client ([ClientName]), has, had or may get. It
+// returns nil for an unknown name. See [Node.ReservedAddrs].
 func (c *Cluster) ReservedAddrs(name string) []netip.Addr {
 	if n, ok := c.Node(name); ok {
 		return n.ReservedAddrs()
@@ -26,7 +27,8 @@ func (c *Cluster) ReservedAddrs(name string) []netip.Addr {
 	return []netip.Addr{IP4(index), IP6(index)}
 }
 
-// ProbeAddr returns the IPv4 address at which link probes reach a node or [ClientName]. It never changes.
+// ProbeAddr returns the IPv4 address at which the probes of network faults reach a node or [ClientName]. The address
+// never changes.
 func (c *Cluster) ProbeAddr(name string) netip.Addr {
 	all := c.ReservedAddrs(name)
 	if all == nil {
@@ -45,8 +47,8 @@ func (n *Node) Host() string {
 	return n.IP4().String()
 }
 
-// ChangeAddress replaces all addresses of a node that does not run. Packets to the old ones get no reply. The node's
-// names resolve to the new ones from its next [Node.Start]. It needs [Config.NewAddresses].
+// ChangeAddress replaces all addresses of a stopped node. Packets to the old addresses get no reply. The node's names
+// resolve to the new addresses from its next [Node.Start] on. ChangeAddress needs [Config.NewAddresses].
 func (n *Node) ChangeAddress(ctx context.Context) error {
 	c := n.sandbox.c
 	if !c.cfg.NewAddresses {
@@ -69,14 +71,16 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 	return nil
 }
 
-// readdress replaces a port's addresses. Its MAC address stays, and with it the faults of its links. The other ports
-// keep their neighbour entries for the old addresses, so their packets arrive and are dropped without an ICMP error.
+// replaceAddresses replaces a port's IP addresses. Its MAC address stays the same, so the faults on its links stay
+// active. The other ports keep their neighbour entries for the old addresses, so their packets arrive and are dropped
+// without an ICMP error.
 func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
 	const conf = "ipv4/conf/" + eth0Name
 	err := link.Sysctl(portNS,
 		// Without promote_secondaries, removing the old address would also remove the new one.
 		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
-		link.Setting{Path: conf + "/forwarding", Value: "0"}) // a namespace inherits the host's setting
+		// a new namespace inherits the host's forwarding setting, which may be on
+		link.Setting{Path: conf + "/forwarding", Value: "0"})
 	if err != nil {
 		return err
 	}
@@ -105,7 +109,7 @@ func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addr
 	return errors.Join(append(errs, err)...)
 }
 
-// addProbeRoute lets the link probes of p reach those of q; see [probeIP].
+// addProbeRoute adds a route from the probe address of port p to that of port q; see [probeIP].
 func addProbeRoute(p, q *port) error {
 	from := probeIP(p.Index)
 	to := probeIP(q.Index)

@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// agreed reports whether all nodes are ready and each replica group has its leaders.
+// allAgreeOnLeaders reports whether all nodes are ready and each replica group agrees on its leaders.
 func agreed(st []Status) bool {
 	_, found := Disagreement(st)
 	return !found
 }
 
-// A MismatchError means that a node's reply does not match what its probe expects. The probe's definition may be at
-// fault.
+// A MismatchError means that a node's reply to a readiness or leader query does not match the pattern that the scenario
+// expects. The scenario's definition of the query may be at fault.
 type MismatchError struct {
-	Text string // the probe's field and expression, and the most similar line of the reply
+	Text string // names the scenario field and its pattern, and quotes the most similar line of the reply
 }
 
 func (e *MismatchError) Error() string { return e.Text }
 
-// A HintError explains why a node is not ready, with a remedy that applies only if the node has finished starting. The
-// error of a wait that timed out includes the hint, and its progress messages do not.
+// A HintError explains why a node is not ready, and adds a hint that applies only if the node has finished starting.
+// The hint appears in the error of a wait that timed out, but not in the progress messages during the wait.
 type HintError struct {
 	Err  error
 	Hint string
@@ -45,11 +45,11 @@ const (
 
 // A NotReadyError means that the target, not the testbed, failed: it exited or did not become ready in time.
 type NotReadyError struct {
-	Node string // "" if every node is ready but they agree on no leader
+	Node string // name of the node that failed; "" if every node is ready but they agree on no leader
 	Err  error
 
-	Auxiliary bool // Node is not a replica of the store; see [Group]
-	Unmatched bool // the nodes reply, but not as their probe expects; see [MismatchError]
+	Auxiliary bool // set if the node is not a replica of the store; see [Group]
+	Unmatched bool // set if the nodes reply, but not as the scenario expects; see [MismatchError]
 
 	// Group is the replica group that agrees on no leader, if Node is "".
 	Group *ReplicaGroup

@@ -17,8 +17,8 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// WaitReady waits until all nodes are ready and the serving ones agree on a leader. It fails at once if a target has
-// exited; the error names the node.
+// WaitReady waits until all nodes are ready and the store's replicas agree on a leader. It fails at once if a node's
+// program has exited; the error names the node.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	st, err := c.waitAgreed(ctx, func(n *Node) { n.emit(run.Event{Type: run.NodeReady}) })
 	if err != nil {
@@ -39,7 +39,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	return nil
 }
 
-// waitAgreed waits until the serving nodes are ready and agree on a leader. It calls onReady once for each.
+// waitForAgreement waits until the store's replicas are ready and agree on a leader. It calls onReady once for each
+// replica.
 func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status, error) {
 	began := time.Now()
 	wait := StartWait(c.emit, "the nodes to be ready")
@@ -131,8 +132,8 @@ const (
 	watchPollPhase    = watchPollInterval / 2
 )
 
-// Watch polls each serving node's role, independently so that a hung node hides no other, and emits
-// an event for each change of leader or term. It returns when ctx ends or the cluster goes down.
+// Watch polls the role of each replica, and emits an event for each change of leader or term. Each node is polled
+// independently, so a hung node does not delay the others. Watch returns when ctx ends or the cluster goes down.
 func (c *Cluster) Watch(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -179,7 +180,8 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	}
 }
 
-// leaderChangeLikely reports whether a change of leader is likely: a member is not ready, or a leader is contested.
+// isLeaderChangeLikely reports whether a member is not ready or is a candidate, or several nodes claim to be the only
+// leader.
 func (c *Cluster) leaderChangeLikely(last []Status) bool {
 	for i, st := range last {
 		if c.nodes[i].IsMember() && (!st.Ready || st.Role == RoleCandidate) {
@@ -197,8 +199,8 @@ func (c *Cluster) WatchInterval() time.Duration {
 	return watchPollInterval * time.Duration(max((len(c.nodes)+8)/9, 1))
 }
 
-// pollStatus passes the node's status to report at an interval until ctx ends. It reports on time even if the target
-// ignores the query's timeout.
+// pollStatus passes the node's status to report at each interval until ctx ends. While stable returns true, it skips
+// every second poll of a running node. It reports on time even if the target ignores the query's timeout.
 func (n *Node) pollStatus(ctx context.Context, interval time.Duration, stable func() bool, report func(Status)) {
 	tick := beat.New(interval, watchPollPhase)
 	defer tick.Stop()
@@ -247,7 +249,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	return err
 }
 
-// waitFor polls getStatus until the node is ready.
+// waitUntilReady polls getStatus until the node is ready.
 func (n *Node) waitFor(ctx context.Context, getStatus func(context.Context) Status) error {
 	emit := func(run.Event) {}
 	if n.reportingWait.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
@@ -298,7 +300,7 @@ func (n *Node) notReadyError(err error) error {
 	return &NotReadyError{Node: n.name, Err: err, Auxiliary: !n.Serves()}
 }
 
-// timedOut returns the error for a wait that ended while the node's status was st.
+// notReadyTimeoutError returns the error for a wait that ended while the node's status was st.
 func (n *Node) timedOut(ctx context.Context, st Status) error {
 	_, unmatched := errors.AsType[*MismatchError](st.Err)
 	return &NotReadyError{Node: n.name, Err: n.notReadyCause(ctx, st), Auxiliary: !n.Serves(), Unmatched: unmatched}
@@ -318,6 +320,7 @@ func (n *Node) exitError() error {
 	return n.withLog(fmt.Errorf("%s exited before it was ready: %s", n.name, cause))
 }
 
+// notReadyReason describes why a node with the status st is not ready.
 func whyNotReady(st Status) string {
 	why := "it reports not ready"
 	if st.Role == RoleCandidate && st.Leader != "" && st.Leader != st.Node {
@@ -326,7 +329,8 @@ func whyNotReady(st Status) string {
 	if st.Err != nil {
 		why = st.Err.Error()
 	}
-	if e, ok := errors.AsType[*StepError](st.Err); ok { // join the lines, because a verdict quotes only the first
+	// join the last lines of output, because a verdict quotes only the first line
+	if e, ok := errors.AsType[*StepError](st.Err); ok {
 		short := *e
 		lines := strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
 		short.Result.Tail = fmt.Sprintf("%.300s", strings.Join(lines[max(len(lines)-3, 0):], " | "))
@@ -354,7 +358,7 @@ const statusTimeout = 500 * time.Millisecond
 
 var errNoResponse = errors.New("no response")
 
-// status queries the target.
+// status queries the node's program for its status, for at most statusTimeout.
 func (n *Node) status(ctx context.Context) Status {
 	return n.withGroupInfo(n.queryWithTimeout(ctx, n.Target().Status))
 }
@@ -372,7 +376,7 @@ func (n *Node) withGroupInfo(st Status) Status {
 	return st
 }
 
-// readiness is like status, but ignores the node's role if the target has a separate readiness probe.
+// readinessStatus is like status, but ignores the node's role if the target has a separate readiness probe.
 func (n *Node) readiness(ctx context.Context) Status {
 	p, probes := n.Target().(Prober)
 	switch {
@@ -405,7 +409,8 @@ func (n *Node) queryWithTimeout(ctx context.Context, getStatus func(context.Cont
 	}
 }
 
-// callStatus calls getStatus and stores its error in the returned status.
+// callStatus calls getStatus and stores its error in the returned status. If the target supports no status query, the
+// node counts as ready while it runs.
 func (n *Node) callStatus(ctx context.Context, getStatus func(context.Context, *Node) (Status, error)) Status {
 	st, err := getStatus(ctx, n)
 	if errors.Is(err, errors.ErrUnsupported) {

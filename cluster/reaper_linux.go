@@ -14,9 +14,9 @@ import (
 	"brownout/internal/undo"
 )
 
-// A reaper is a helper process that cleans up after the supervisor, even after kill -9. It detects the supervisor's
-// exit by EOF on a pipe, and removes the run's cgroups and AppArmor namespace, which the kernel does not remove on its
-// own.
+// A reaper is a helper process that cleans up after the supervisor (the process that runs the cluster), even after kill
+// -9. It detects the supervisor's exit by EOF on a pipe, and removes the run's cgroups and AppArmor namespace, which
+// the kernel does not remove on its own.
 type reaper struct {
 	cmd  *exec.Cmd
 	pipe *os.File // write end of the reaper's pipe; closed by stop or when this process dies
@@ -58,7 +58,8 @@ func (r *reaper) stop(ctx context.Context) error {
 	}
 }
 
-// ReaperMain is "brownout _reaper NAME": when its supervisor exits, it kills and removes the cgroups called NAME.
+// ReaperMain is the main function of "brownout _reaper NAME". It waits until the process that started it exits, and
+// then kills the processes in the cgroups called NAME and removes those cgroups.
 func ReaperMain(args []string) int {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	if len(args) != 1 {
@@ -68,9 +69,9 @@ func ReaperMain(args []string) int {
 		return 2
 	}
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "supervisor"))
-	// most hosts have no AppArmor namespace to remove
+	// Ignore the error: most hosts have no AppArmor namespace to remove.
 	defer undo.Revert(undo.Record{Kind: undo.AppArmor, Name: args[0]})
-	const tries, pause = 40, 50 * time.Millisecond // killed processes may be slow to exit
+	const tries, pause = 40, 50 * time.Millisecond // retry, because killed processes may be slow to exit
 	for range tries {
 		err := undo.Revert(undo.Record{Kind: undo.Cgroup, Name: args[0]})
 		if err == nil || errors.Is(err, os.ErrNotExist) {

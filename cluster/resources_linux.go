@@ -5,7 +5,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// Resources returns the node's part of [Config.Resources].
+// Resources returns the resource limits that [Config.Resources] sets for the node.
 func (n *Node) Resources() plan.Resources {
 	if n.sandbox.c == nil {
 		return plan.Resources{}
@@ -13,7 +13,8 @@ func (n *Node) Resources() plan.Resources {
 	return n.sandbox.c.cfg.Resources.Of(n.name, n.group.Name)
 }
 
-// Limits returns the node's limits without faults: the tighter of its container's and its [Node.Resources].
+// Limits returns the resource limits that the node has while no fault is active. Each is the lower of its container's
+// limit and the limit in [Node.Resources].
 func (n *Node) Limits() Limits {
 	f, _ := n.sandboxOptions()
 	l := f.Limits

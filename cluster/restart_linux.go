@@ -10,7 +10,7 @@ import (
 )
 
 // A [RestartPolicy] backs off as Docker does: the delay doubles with each restart, and is reset once a process has run
-// for stableUptime.
+// for backoffResetUptime.
 const (
 	firstBackoff = 100 * time.Millisecond
 	maxBackoff   = time.Minute
@@ -46,8 +46,8 @@ func (n *Node) command() Command {
 	return cmd
 }
 
-// backoff returns the delay before the policy restarts a process that exited on its own after running for uptime. ok is
-// false if the policy does not restart it.
+// nextRestartDelay returns the delay before the restart policy restarts a process that exited on its own after running
+// for uptime, and counts that restart. ok is false if the policy does not restart the process.
 func (t *process) backoff(e exitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
 	if uptime >= stableUptime {
 		t.restarts = 0
@@ -63,7 +63,8 @@ func (t *process) backoff(e exitInfo, uptime time.Duration) (wait time.Duration,
 	return wait, true
 }
 
-// restart starts t's command again after wait, and reports whether it did. A fault that ends the node cancels it.
+// restart starts t's command again after the duration wait. It returns false, without a restart, if the node is killed
+// or its sandbox exits during the wait.
 func (n *Node) restart(t *process, wait time.Duration) bool {
 	b := &n.sandbox
 	timer := time.NewTimer(wait)
@@ -88,7 +89,8 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	b.starts++
 	startCount := b.starts
 	b.mu.Unlock()
-	if err := n.execute(context.Background(), t); err != nil { // no timeout is needed: the call returns if init exits
+	// no timeout is needed: the call returns if the sandbox exits
+	if err := n.execute(context.Background(), t); err != nil {
 		if !b.c.goingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))
 		}
@@ -121,8 +123,8 @@ func (n *Node) announceRestart(startCount int) {
 	}
 }
 
-// markUp ends the cluster's startup. During startup, an exit that is followed by a restart by the [RestartPolicy]
-// counts as expected.
+// markStartupDone records that the cluster's startup has ended. During startup, an exit that is followed by a restart
+// by the [RestartPolicy] counts as expected.
 func (c *Cluster) markUp() {
 	for _, n := range c.all {
 		n.sandbox.clusterUp.Store(true)

@@ -15,10 +15,10 @@ import (
 	"brownout/internal/sys/mount"
 )
 
-// The testbed's own paths inside a sandbox. The target cannot access privateDir.
+// Paths that brownout uses inside a sandbox. The node's program cannot access privateDir.
 const (
 	privateDir = "/.brownout"         // owned by root, with mode 0700
-	backingDir = privateDir + "/disk" // the directory from which /data is served
+	backingDir = privateDir + "/disk" // the directory that holds the files that are served at /data
 	hostEtcDir = privateDir + ".etc"  // read-only mount of the host's or the image's /etc
 	selfPath   = "/brownout"          // this binary, which a Command calls /bin/brownout; see findProgram
 	rootBytes  = 64 << 20             // size of the sandbox's root tmpfs, which holds /run and /etc
@@ -30,7 +30,7 @@ var hostProgramDirs = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib6
 // buildRoot gives this process, which is alone in a new mount namespace, its own root directory of tmpfs and read-only
 // views of the host. The mounts are invisible outside the namespace and disappear with it.
 func buildRoot(s *sandboxSpec) error {
-	r := s.Dir // the new root is mounted over this existing directory, in this namespace only
+	r := s.Dir // the new root is mounted over this existing directory, in this mount namespace only
 	if err := mount.Private(); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func buildRoot(s *sandboxSpec) error {
 	devices := []string{"null", "zero", "full", "random", "urandom", "tty"}
 	if s.Disk == DiskSlowFS {
 		disk = backingDir
-		devices = append(devices, "fuse") // used only by init
+		devices = append(devices, "fuse") // /dev/fuse is used only by the init process, which serves slowfs
 	}
 	at := func(p string) string { return filepath.Join(r, p) }
 	for _, step := range []func() error{
@@ -156,7 +156,7 @@ func makeRootDirs(r string, s *sandboxSpec) error {
 		{"dev", 0o755, 0},
 		{"proc", 0o555, 0},
 		{"sys", 0o555, 0},
-		{"run", 0o755, s.UID}, // holds the admin socket
+		{"run", 0o755, s.UID}, // holds the socket on which the target accepts admin requests
 		{"data", 0o700, s.UID},
 		{notesDir, 0o755, s.UID},
 		{"root", 0o711, 0}, // the user's programs may be mounted below /root

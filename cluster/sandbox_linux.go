@@ -26,9 +26,9 @@ import (
 // ErrNotRunning means that a node's target is not running.
 var ErrNotRunning = errors.New("not running")
 
-// A sandbox is the supervisor's view of a node: its init process and the state of its target.
+// A sandbox is the supervisor's record of a node: its init process and the state of its program.
 type sandbox struct {
-	block      *blockDevice // holds the node's data; nil if the data is on the host's file system
+	block      *blockDevice // the block device with the node's data; nil if the data is on the host's file system
 	c          *Cluster
 	group      *cgroup.Group
 	logFiles   []*os.File // log files, closed when the cluster goes down
@@ -36,24 +36,25 @@ type sandbox struct {
 	init       *exec.Cmd
 	initExited chan struct{} // closed when init has exited
 	initErr    error         // result of waiting for init; valid once initExited is closed
-	uid        int           // user of the target; 0 if it has no user of its own
+	uid        int           // user ID of the node's program; 0 if it has no user of its own
 	conn       *os.File
-	cpus       []int // see [Node.CPUs]
+	cpus       []int // the CPUs on which the node runs when no fault is active
 
-	container         *containerSpec // nil if the node runs a program of the host
-	prepareIncomplete bool           // the last prepareDisk did not finish; needs no lock, as starts never overlap
+	container *containerSpec // nil if the node runs a program of the host
+	// set if the last prepareDisk did not finish; needs no lock, because starts never overlap
+	prepareIncomplete bool
 
-	remounts  atomic.Int64 // see [Node.Remounts]
+	remounts  atomic.Int64 // incremented when a remount of the disk begins and when it ends
 	lastJobID atomic.Int64 // ID of the latest one-off command or trigger
-	triggers  sync.Map     // maps a trigger's ID to the func(faultfs.Call) of [Node.HoldFileOp]
-	clusterUp atomic.Bool  // the cluster's startup has ended; see markUp
-	probeCPU  atomic.Int64 // see [Node.ProbeCPU]
+	triggers  sync.Map     // maps the ID of each armed trigger to its func(faultfs.Call); see [Node.HoldFileOp]
+	clusterUp atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
+	probeCPU  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
 
 	oom oomWatch
 
 	powerMu    sync.Mutex      // guards the next three fields
-	poweredOff bool            // see [Node.PowerOff]
-	bootCtx    context.Context // see untilReboot
+	poweredOff bool            // set from [Node.PowerOff] until [Node.PowerOn]
+	bootCtx    context.Context // cancelled when the node is next powered on; see contextUntilReboot
 	cancelBoot context.CancelFunc
 
 	mu             sync.Mutex
@@ -85,9 +86,9 @@ type process struct {
 	oomKillsAtStart      uint64   // OOM kills in the node's cgroup before the latest start
 	logOffsets           [2]int64 // sizes of stderr.log and stdout.log at the latest start
 	restarts             int      // number of consecutive restarts by the policy
-	keepSurvivorsRefs    int      // number of unreleased calls of [Node.KeepSurvivors]
-	startedWithSurvivors bool     // processes of the previous start were still running at the latest start
-	onlySurvivorsRun     bool     // see [Node.Outlived]
+	keepSurvivorsRefs    int      // number of calls of [Node.KeepSurvivors] that have not been released
+	startedWithSurvivors bool     // set if processes of the previous start were still running at the latest start
+	onlySurvivorsRun     bool     // set while the main process has exited and only its other processes run
 }
 
 // wasSignalled reports whether a signal was sent to end the process.
@@ -100,6 +101,7 @@ func (t *process) wasSignalled() bool {
 	}
 }
 
+// hasCompleted reports whether the process is a one-shot command whose latest exit had code 0.
 func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
 
 // uidBase is the user ID of the first node. It lies in a range that distributions and container managers leave unused
@@ -213,6 +215,7 @@ func (n *Node) startInit(s sandboxSpec) error {
 	return err
 }
 
+// closeAll closes the files that are not nil, and ignores errors.
 func closeAll(fs ...*os.File) {
 	for _, f := range fs {
 		if f != nil {
@@ -229,7 +232,7 @@ func (b *sandbox) send(req request) error {
 	return json.NewEncoder(b.conn).Encode(req)
 }
 
-// call sends init a request and waits for its response.
+// call sends a request to the sandbox's init process and waits for its response.
 func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
@@ -249,8 +252,8 @@ func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 	return b.awaitResponse(ctx, req.Verb, reply)
 }
 
-// sendRequest sends init a request that has no result, and waits for it to complete. action describes the request in
-// the error.
+// sendRequest sends the sandbox's init process a request that has no result, and waits for it to complete. action
+// describes the request in the error.
 func (n *Node) sendRequest(ctx context.Context, action string, req request) error {
 	if _, err := n.sandbox.call(ctx, req); err != nil {
 		return fmt.Errorf("%s of %s: %w", action, n.name, err)
@@ -299,7 +302,8 @@ func (n *Node) readResponses() {
 		b.probeCPU.Add(int64(r.ProbeCPU))
 		switch {
 		case r.Exit != nil:
-			// Do not block this loop: targetEnded waits for processes, which may in turn wait for a request to init.
+			// Do not block this loop: handleTargetExit waits for processes, which may in turn wait for a request to
+			// init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Held != nil:
 			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
@@ -308,7 +312,7 @@ func (n *Node) readResponses() {
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-			b.c.recordFailure(errors.New(text)) // ends any wait for this node
+			b.c.recordFailure(errors.New(text)) // this makes any wait for the node's readiness fail
 		default:
 			b.mu.Lock()
 			if reply, ok := b.pendingReplies[r.Seq]; ok {
@@ -353,7 +357,8 @@ func (n *Node) Root() string { return fmt.Sprintf("/proc/%d/root", n.InitPid()) 
 // Data returns the host path of the node's disk, through the node's file system: disk faults apply to it.
 func (n *Node) Data() string { return n.Root() + "/data" }
 
-// Admin returns the host path of the target's admin socket.
+// Admin returns the host path of the Unix socket on which the node's program accepts admin requests; see
+// [Administered].
 func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
 
 // Group returns the node's cgroup, which holds the target's processes and the commands of [Node.Exec], but not init.
@@ -374,7 +379,7 @@ func newParentThread() *parentThread {
 	p := &parentThread{calls: make(chan func()), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		// Never unlocked: no other goroutine can run on this thread and end it, and it exits with this goroutine.
+		// The thread is never unlocked, so no other goroutine can run on it and end it. It exits with this goroutine.
 		runtime.LockOSThread()
 		for f := range p.calls {
 			f()

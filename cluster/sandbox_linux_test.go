@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestNotesCanBeReadWithoutRoot checks that other users can enter the directories that lead to a node's notes, in
-// whichever order makeDirs creates them.
+// The test checks that other users can enter the directories that lead to a node's notes directory. It repeats, because
+// makeDirs creates the directories in a random order.
 func TestNotesCanBeReadWithoutRoot(t *testing.T) {
 	for range 20 {
 		run := t.TempDir()

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// saveGrace is the time for a node to shut down before its disk is saved.
+// shutdownBeforeSaveTimeout is how long a node may take to shut down before its disk is saved.
 const saveGrace = 15 * time.Second
 
 // SaveDisks starts the nodes for the first time and shuts them down, so that cfg.Dir can be the [Config.DisksFrom] of
@@ -47,7 +47,8 @@ func SaveDisks(ctx context.Context, cfg Config, copyGroups []Group) (first, copi
 	cfg.Ready = 2*first + 5*time.Second
 	copied, err = withCluster(ctx, cfg, func(c *Cluster) error {
 		present := c.filesOutsideDisks()
-		for _, file := range slices.Backward(needed) { // reverse order reports a missing file before its directory
+		// in reverse order, a missing file is reported before its directory
+		for _, file := range slices.Backward(needed) {
 			if !hasFile(present, file) {
 				return fmt.Errorf("only a first start creates %s, which is not on the node's disk", file)
 			}
@@ -57,7 +58,7 @@ func SaveDisks(ctx context.Context, cfg Config, copyGroups []Group) (first, copi
 	return first, copied, errors.Join(err, os.RemoveAll(cfg.Dir))
 }
 
-// withCluster runs a cluster for one call of use, and returns how long its start took.
+// withCluster starts a cluster, calls use, and takes the cluster down. It returns how long the start took.
 func withCluster(ctx context.Context, cfg Config, use func(*Cluster) error) (time.Duration, error) {
 	began := time.Now()
 	c, err := Up(ctx, cfg)
@@ -68,8 +69,8 @@ func withCluster(ctx context.Context, cfg Config, use func(*Cluster) error) (tim
 	return took, errors.Join(use(c), c.Down(context.WithoutCancel(ctx)))
 }
 
-// checkSavable returns an error if the node may change state outside its own files, as a job or the writer of a shared
-// mount does.
+// checkSavable returns an error if the node may change state outside its own files, so that a copy of its disk cannot
+// replace its first start. That applies to a job and to a node that writes to a shared mount.
 func (n *Node) checkSavable() error {
 	if n.group.Job {
 		return fmt.Errorf("the job %s would run twice", n.name)
@@ -134,8 +135,8 @@ func hasFile(sorted []string, file string) bool {
 	return found
 }
 
-// restoreDisks implements [Config.DisksFrom], before the disks are mounted. cp keeps owners, modes, times, links, holes
-// and attributes, and shares blocks where the file system can.
+// restoreDisks copies the disks that were saved in [Config.DisksFrom] to the nodes, before the disks are mounted. It
+// uses cp, which keeps owners, modes, times, links, holes and attributes, and shares blocks where the file system can.
 func (c *Cluster) restoreDisks(ctx context.Context) error {
 	for i, saved := range NewNodes(c.cfg.DisksFrom, c.cfg.Groups) {
 		to := filepath.Join(c.all[i].dir, "data")

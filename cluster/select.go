@@ -33,7 +33,7 @@ func Select(words string, st []Status, rng *rand.Rand) ([]string, error) {
 	return SelectParsed(selector.Parse(words), st, rng)
 }
 
-// SelectParsed is [Select] for a selector that is parsed already.
+// SelectParsed is like [Select], for a selector that has already been parsed.
 func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, error) {
 	var names []string
 	for _, w := range s.Words {
@@ -62,6 +62,7 @@ func SplitShard(word string) (role string, shard int, given bool) {
 	return word, 0, false
 }
 
+// selectTerm resolves one comma-separated term of a selector.
 func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
 		return nil, fmt.Errorf("%s cannot take a shard; only roles can, as in leader of shard 1", w.Name)
@@ -73,7 +74,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	replicas := nodes.Replicas().Names()
 	scope := nodes.Scope(w).Names()
 	name := w.Name
-	// the plan resolves selectors with keys beforehand
+	// A term that refers to a key is invalid here, because the plan resolves such terms beforehand.
 	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") {
 		name = ""
 	}
@@ -128,6 +129,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		SelectorWords)
 }
 
+// namesWhere returns the names of the nodes whose status satisfies keep.
 func nodesOf(st []Status, keep func(Status) bool) (names []string) {
 	for _, s := range st {
 		if keep(s) {
@@ -143,7 +145,7 @@ func randomSubset(names []string, n int, rng *rand.Rand) []string {
 	left := slices.Clone(names)
 	var drawn []string
 	for range n {
-		i := int(rng.Uint64() % uint64(len(left))) // at most 25 names: the bias is below 2^-59
+		i := int(rng.Uint64() % uint64(len(left))) // with at most 25 names, the modulo bias is below 2^-59
 		drawn = append(drawn, left[i])
 		left = slices.Delete(left, i, i+1)
 	}

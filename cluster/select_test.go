@@ -9,7 +9,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// fiveNodes returns the statuses of five nodes whose leader is n2.
+// fiveNodeStatuses returns the statuses of five nodes whose leader is n2.
 func fiveNodes() []Status {
 	st := make([]Status, 5)
 	for i := range st {
@@ -19,7 +19,7 @@ func fiveNodes() []Status {
 	return st
 }
 
-// threeShards returns the statuses of five nodes, of which n2, n3 and n4 each lead one shard.
+// threeShardStatuses returns the statuses of five nodes, of which n2, n3 and n4 each lead one shard.
 func threeShards() []Status {
 	st := fiveNodes()
 	for i := range st {

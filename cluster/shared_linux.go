@@ -19,7 +19,8 @@ import (
 // sharedBindsDir, in the run directory, holds the shared copies of bind mounts until the cluster goes down.
 const sharedBindsDir = "bo-binds"
 
-// makeShared creates those of the container's shared volumes and bind mounts that no other node has created yet.
+// makeSharedMounts creates the container's shared volumes and shared bind mounts, unless another node has already
+// created them.
 func (c *containerSpec) makeShared() error {
 	for _, m := range c.Mounts {
 		if _, err := os.Lstat(m.Host); m.Host == "" || err == nil {
@@ -43,8 +44,8 @@ func attachShared(host, at string) error {
 	return mount.Attach(tree, at)
 }
 
-// cloneMount returns the tree that a launcher mounts for m. A subpath is looked up at each start, because another
-// service may create it.
+// cloneMount returns a detached copy of the mount tree for m, which the caller attaches inside the container. A subpath
+// is looked up at each start, because another service may create it.
 func (c *containerSpec) cloneMount(m mountSpec) (*os.File, error) {
 	if m.Subpath == "" {
 		return mount.Clone(m.From)
@@ -126,9 +127,9 @@ func (c *Cluster) moveSharedToOwners() error {
 	}
 }
 
-// isSoleWriter reports whether u's node is the only one that writes to u's directory. Jobs do not count, nor do nodes
-// that mount a parent directory, such as the whole project. It is false for a directory that is mounted where sockets
-// usually are, because a socket would not work between the disk and its backing files.
+// isSoleWriter reports whether u's node is the only one that writes to u's directory. One-shot jobs do not count as
+// writers, nor do nodes that mount a parent directory, such as the whole project. The result is false for a directory
+// that is mounted where sockets usually are, because a socket would not work between the disk and its backing files.
 func (u sharedMount) isSoleWriter(all []sharedMount) bool {
 	if u.ReadOnly || u.node.group.Job || (!u.node.Serves() && u.Kind != MountBind && u.Subpath == "") {
 		return false
@@ -166,7 +167,8 @@ func (u sharedMount) moveToDisk(all []sharedMount) error {
 			if o.node == u.node {
 				o.Host = ""
 				o.From = at
-				o.Source = filepath.Join(own.Source, own.Subpath) // used to refill a bind mount on a new disk
+				// the source is needed to copy a bind mount again onto an empty disk
+				o.Source = filepath.Join(own.Source, own.Subpath)
 			}
 		case isWithin(u.path, o.path):
 			target := o.Target + strings.TrimPrefix(u.path, o.path)

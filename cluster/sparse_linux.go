@@ -21,7 +21,8 @@ const minPunchBytes = 1 << 20
 // If evict is set, it also frees unwritten space that was read. That starts a write-back, which a removal of the files
 // would have to wait for.
 func punchHoles(data string, evict bool) {
-	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash)) // files kept only for a power loss to restore
+	// these files were kept only so that a power loss could restore them
+	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash))
 	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil
@@ -33,6 +34,7 @@ func punchHoles(data string, evict bool) {
 	})
 }
 
+// punchHolesInFile deallocates the ranges of one file that hold no data; see punchHoles.
 func punchUnwritten(path string, evict bool) {
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_NOFOLLOW, 0)
 	if err != nil {

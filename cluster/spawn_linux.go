@@ -39,8 +39,8 @@ func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, note
 	}
 	defer null.Close()
 	attr := &syscall.ProcAttr{
-		// The directory must not be /data. The child changes to it before its exec, while a thread of init waits for
-		// the child without yielding to the goroutines that serve the disk.
+		// The working directory must not be /data. The child changes to it before its exec, while a thread of init
+		// waits for the child without yielding to the goroutines that serve the disk.
 		Dir:   "/",
 		Files: []uintptr{null.Fd(), stdout, stderr},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
@@ -59,7 +59,8 @@ func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, note
 	argv := launcherArgv
 	inNodeCgroup := req.Verb == verbExec || req.Verb == verbStart
 	if inNodeCgroup {
-		l.Files = s.Files // the launcher sets this limit, because in init it would also apply to slowfs
+		// the launcher process sets the limit on open files, because in init it would also limit slowfs
+		l.Files = s.Files
 	}
 	useLauncher := l.Container != nil || l.Files > 0 || req.Verb == verbExec || mayUseDisk(l) || in.clock.skewed
 	if useLauncher {
@@ -68,7 +69,8 @@ func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, note
 			return 0, nil, err
 		}
 		defer r.Close()
-		defer func() { in.releaseLauncher(pid, req.Verb, l, w) }() // deferred until the launcher has joined the cgroup
+		// Send the launcher its command only on return, when the launcher has joined the cgroup.
+		defer func() { in.releaseLauncher(pid, req.Verb, l, w) }()
 		attr.Files = append(attr.Files, r.Fd())
 	} else {
 		argv = l.Argv
@@ -83,8 +85,8 @@ func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, note
 		}
 	}
 	if l.Container != nil && trap != nil && len(trap.classes) > 0 {
-		// ForkExec keeps its P while the child's write is intercepted, so the trap needs a second P, and the GC must
-		// not stop the world.
+		// ForkExec keeps its Go scheduler processor (P) while seccomp intercepts a write of the child. The goroutine
+		// that handles that write therefore needs a second P, and the GC must not stop the world.
 		runtime.GOMAXPROCS(max(2, runtime.GOMAXPROCS(0)))
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
@@ -138,14 +140,16 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 	return l, errors.Join(err, os.WriteFile(lastLaunchFile, text, 0o600), s.Container.resetTmpfsMounts())
 }
 
-// joinCgroup moves a launcher into the node's cgroup. If that fails, it kills the launcher.
+// joinCgroup moves a launcher process (see launchSpec) into the node's cgroup. If that fails, it kills the process.
 func (in *initProcess) joinCgroup(pid int) error {
 	for i := range in.spec.Procs {
 		if _, err := syscall.Write(fdFirstTasks+in.spec.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
-	_ = proc.Pin(pid, in.spec.CPUs) // before Linux 6.2, joining a cpuset resets the affinity; see spawn for errors
+	// Before Linux 6.2, joining a cpuset resets the CPU affinity, so set it again. That fails only while a fault's
+	// cpuset excludes all of these CPUs.
+	_ = proc.Pin(pid, in.spec.CPUs)
 	return nil
 }
 
@@ -231,8 +235,8 @@ func withDefaultEnv(env []string) []string {
 	return env
 }
 
-// writeFile writes one of the files in [Command.Files]. On slowfs it refuses paths in /data: init must not use a file
-// system that it serves, and must not change the backing files without the kernel's cache noticing.
+// writeCommandFile writes one of the files in [Command.Files]. On slowfs it refuses paths in /data: init must not use a
+// file system that it serves, and must not change the backing files without the kernel's cache noticing.
 func writeFile(name string, content []byte, uid int, onSlowFS bool) error {
 	p := filepath.Join("/", name)
 	if onSlowFS && strings.HasPrefix(p, "/data/") {

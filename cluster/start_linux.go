@@ -51,8 +51,9 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 	return nil
 }
 
-// hasReadinessDependents reports whether another group waits for this group to be ready. Each node of such a group is
-// probed from its own start on, because a probe's schedule counts from that moment.
+// hasReadinessDependents reports whether another group waits for the named group to be ready. Each node of the named
+// group is then checked for readiness from its own start on, because the schedule of a readiness probe counts from that
+// moment.
 func (c *Cluster) hasReadinessDependents(group string) bool {
 	return slices.ContainsFunc(c.all, func(n *Node) bool {
 		return !n.isSpare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
@@ -88,7 +89,7 @@ func (c *Cluster) runSetup(ctx context.Context) error {
 	return nil
 }
 
-// awaitSetup waits until all nodes are ready for the setup steps.
+// awaitReadyForSetup waits until all nodes are ready for the setup steps.
 func (c *Cluster) awaitSetup(ctx context.Context) error {
 	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).isSpare) {
 		if err := n.waitFor(ctx, n.readiness); err != nil {
@@ -98,7 +99,8 @@ func (c *Cluster) awaitSetup(ctx context.Context) error {
 	return nil
 }
 
-// stepNodes resolves a step's selector. For a role, it waits until there is a leader.
+// selectStepNodes returns the nodes that the selector of a setup step selects. If the selector names a role, it first
+// waits until there is a leader.
 func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]string, error) {
 	if on == "" {
 		return []string{c.nodes[0].name}, nil
@@ -143,7 +145,8 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	return nil
 }
 
-// isPermanent reports whether a retry cannot fix err: a command is missing or not executable, or a login was refused.
+// isPermanentError reports whether a retry cannot fix err: a command is missing or not executable, or a login was
+// refused.
 func isPermanent(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
 	return (ok && (e.Result.Code == 126 || e.Result.Code == 127)) || access.Refused(err)

@@ -28,7 +28,8 @@ func (n *Node) KeepSurvivors() (release func(), err error) {
 	}), nil
 }
 
-// Outlived reports whether the node's first process has exited under [Node.KeepSurvivors], and has not started again.
+// Outlived reports whether the node's main process has exited while [Node.KeepSurvivors] lets its other processes run,
+// and has not been started again.
 func (n *Node) Outlived() bool {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -38,7 +39,8 @@ func (n *Node) Outlived() bool {
 
 const survivorPollInterval = 10 * time.Millisecond
 
-// handleExitWithSurvivors handles an exit to which [Node.KeepSurvivors] applies. It returns false for any other exit.
+// handleExitWithSurvivors handles an exit of the node's main process after which its other processes may keep running;
+// see [Node.KeepSurvivors]. It returns false, and does nothing, for any other exit.
 func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) bool {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -79,7 +81,8 @@ func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) boo
 	return true
 }
 
-// awaitRelease waits until all calls of [Node.KeepSurvivors] are released. It returns false if the node stops first.
+// awaitSurvivorsRelease waits until the release functions of all calls of [Node.KeepSurvivors] have been called. It
+// returns false if the node stops first.
 func (n *Node) awaitRelease(t *process) bool {
 	b := &n.sandbox
 	tick := time.NewTicker(survivorPollInterval)

@@ -128,7 +128,7 @@ func BenchmarkImpair(b *testing.B) {
 	}
 }
 
-// byteEcho returns a function that sends a byte to a real-time thread and waits for its reply.
+// newByteEcho returns a function that sends a byte to a real-time thread and waits for its reply.
 func byteEcho(tb testing.TB) func() {
 	tb.Helper()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)

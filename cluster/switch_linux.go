@@ -24,7 +24,7 @@ const MaxPorts = bpf.MaxPorts
 
 // A SwitchConfig describes a switch. The zero value of an optional field selects its default.
 type SwitchConfig struct {
-	Run  string // owner that helper processes carry in their environment; optional
+	Run  string // name of the run, which helper processes carry in their environment; optional
 	Exe  string // path of this binary, which is started as "_wire"; default /proc/self/exe
 	Seed uint64 // random seed of impairments
 	MTU  int    // MTU of all links; default 1500
@@ -54,10 +54,10 @@ type Switch struct {
 	conn *link.Conn
 	ipv6 bool
 
-	probeAddrs bool // each port has a [probeIP]; must be set before the first port is plugged in
+	probeAddrs bool // gives each port a [probeIP] address; must be set before the first port is plugged in
 
-	steer    *bpf.Steering // nil without eBPF
-	steerErr error         // why steer is nil
+	steer    *bpf.Steering // the eBPF programs that pass, drop or redirect frames; nil if the host lacks eBPF
+	steerErr error         // the reason why steering is nil
 	flows    droppedFlows
 
 	mu        sync.Mutex // guards the fields below, and serializes changes to a pair
@@ -65,9 +65,10 @@ type Switch struct {
 	filters   packetFilters
 	ports     map[int]*port
 	active    map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
-	wirePairs map[[2]int]bool            // pairs that are configured in the link emulator
+	wirePairs map[[2]int]bool            // the pairs of ports that have an impairment in the link emulator
 
-	wireOnce    sync.Once
+	wireOnce sync.Once
+	// wire is the client of the link emulator; nil until the emulator has started.
 	wire        *wire.Client
 	wireErr     error
 	wireTimeout time.Duration // reply timeout of the link emulator; see [wire.Process]
@@ -82,7 +83,8 @@ type Switch struct {
 // A port is the switch's record of a [Port].
 type port struct {
 	Port
-	conn      *link.Conn // netlink connection in the plugged-in namespace
+	conn *link.Conn // netlink connection in the plugged-in namespace
+	// eth0Index is the interface index of eth0 in the plugged-in namespace.
 	eth0      int
 	connected bool
 	static    Instance
@@ -135,10 +137,11 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	}
 	<-loaded
 	if err != nil {
-		return s, err // the deferred function closes it, and returns nil
+		return s, err // the deferred function closes the switch and sets s to nil
 	}
 	for _, table := range []string{"iptables", "ip6tables", "arptables"} {
-		// The namespace has no firewall rules, and br_netfilter's hooks take 6 % of a send. The module may be absent.
+		// Turn off br_netfilter: the namespace has no firewall rules, and the hooks take 6 % of the time of a send.
+		// Ignore the error, because the module may be absent.
 		_ = link.Sysctl(s.ns, link.Setting{Path: "bridge/bridge-nf-call-" + table, Value: "0"})
 	}
 	s.ipv6 = HasIP6()
@@ -151,7 +154,7 @@ func (s *Switch) Plug(ctx context.Context, index int, name string, portNS *os.Fi
 	return s.plug(ctx, index, name, portNS, Instance{})
 }
 
-// plug is [Switch.Plug] for a port that may have static addresses.
+// plug is like [Switch.Plug], for a port that may have static addresses.
 func (s *Switch) plug(
 	ctx context.Context, index int, name string, portNS *os.File, static Instance,
 ) (_ Port, err error) {
@@ -267,7 +270,8 @@ func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) er
 		return err
 	}
 	if s.steer != nil {
-		// Add the tc hook that mute needs now. Adding it to a device that is up would drop frames for a while.
+		// Add the tc hook that setMuted needs while the device is still down. Adding it to a device that is up would
+		// drop frames for a while.
 		if err := p.conn.Ingress(p.eth0); err != nil {
 			return err
 		}
@@ -372,11 +376,12 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	return nil
 }
 
-// updateWire passes imp to the link emulator if the pair is configured there. It is called when a pair is taken off the
-// emulator. An emulator that has exited holds no frames, so it needs no update.
+// updateWire passes imp to the link emulator if the pair of ports is configured there. It is called when the pair's
+// frames stop going through the emulator. An emulator that has exited holds no frames, so it needs no update.
 func (s *Switch) updateWire(ctx context.Context, pair [2]int, imp wire.Impairment) {
 	if s.wirePairs[pair] {
-		// An error of the link emulator must not prevent a heal. The port's rule decides where frames go.
+		// An error of the link emulator must not prevent the removal of a fault. The port's eBPF rule decides where
+		// frames go.
 		_ = s.wire.Set(context.WithoutCancel(ctx), pair[0], pair[1], imp)
 	}
 }
@@ -388,8 +393,8 @@ func (s *Switch) Impairment(src, dst int) wire.Impairment {
 	return s.active[[2]int{src, dst}]
 }
 
-// Prepare starts the link emulator, so that the first Impair is as fast as later ones. It is idempotent. An emulator
-// that has exited is not restarted: its queued frames are lost, which invalidates the run.
+// Prepare starts the link emulator, so that the first call of [Switch.Impair] is as fast as later ones. It is
+// idempotent. An emulator that has exited is not restarted: its queued frames are lost, which invalidates the run.
 func (s *Switch) Prepare(ctx context.Context) error {
 	if s.steer == nil {
 		return s.steerErr
@@ -438,8 +443,8 @@ func (s *Switch) startWire(ctx context.Context) error {
 	return nil
 }
 
-// wirePingInterval is the time between two pings of the link emulator. They detect a hung emulator even while no fault
-// changes.
+// wirePingInterval is the time between two pings of the link emulator. The pings detect a hung emulator even while no
+// fault changes.
 const wirePingInterval = time.Second
 
 // monitorWire pings the link emulator until it exits or the switch is closed. It closes s.wireExited in the first case.
@@ -554,7 +559,8 @@ func (s *Switch) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// ProbeSwitch returns [errors.ErrUnsupported] if this host cannot cut links, which is all that net.partition needs.
+// ProbeSwitch returns [errors.ErrUnsupported] if this host cannot load the eBPF programs that drop frames between
+// ports. The fault net.partition needs nothing else.
 func ProbeSwitch(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil {
 		return err

@@ -203,7 +203,8 @@ func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
 		if len(got) != 20 {
 			t.Fatalf("%s: %d of 20 answered", tt.name, len(got))
 		}
-		if got[0] < tt.min || got[0] >= tt.min+delay { // BenchmarkDelayError measures the excess
+		// BenchmarkDelayError measures how far the delay exceeds the request
+		if got[0] < tt.min || got[0] >= tt.min+delay {
 			t.Errorf("%s: least RTT = %v, want %v and little more", tt.name, got[0], tt.min)
 		}
 	}
@@ -353,7 +354,7 @@ func TestRateLimitsUDPAndTCP(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	const rate = 10_000_000
 	r.impair(t, 0, 1, wire.Impairment{RateBitsPerSec: rate})
-	// The link is a hundred times as fast without its limit. `make bench` measures the accuracy.
+	// Without the rate limit, the link is a hundred times as fast. `make bench` measures the limit's accuracy.
 	a, b := r.listenUDP(t, 0, IP4(0), 0), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n, payload = 80, 1400
 	first, last, got := r.sendBackToBack(t, a, b, 1, n, payload)
@@ -547,8 +548,8 @@ func hostLinks(t *testing.T) (names []string) {
 	return names
 }
 
-// TestWireDeliversTheSameFramesAsTheEngine sends numbered datagrams through a lossy pair, and compares those that
-// arrive with the engine's decisions for the same seed.
+// The test sends numbered datagrams over a lossy link. It compares those that arrive with the decisions that an
+// in-memory instance of the link emulator makes for the same seed.
 func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{Delay: time.Millisecond, Loss: 0.1, Duplicate: 0.05}
@@ -602,9 +603,9 @@ func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
 	}
 }
 
-// TestTrainsArriveAsTheirDatagrams makes the link emulator split GSO packets whose segments are all due at once. The
-// emulator writes several segments with one call, as a "train". The receiver must still get the single datagrams, and
-// the pair's counters must count each of them.
+// The test makes the link emulator split GSO packets whose segments are all due at once. The emulator writes several
+// segments with one call, which its statistics call a "train". The receiver must still get the single datagrams, and
+// the link's counters must count each of them.
 func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 	const segment, segments, sends = 100, 40, 25
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
@@ -835,8 +836,8 @@ func TestPartitionPreservesTheStateOfOtherImpairments(t *testing.T) {
 	}
 }
 
-// TestNineNodesAreImpairedAtOnce gives each port a different delay to each of the eight others. It checks the delays,
-// and that all pairs are healthy after the heal.
+// The test gives each of nine ports a different delay to each of the eight others. It checks the delays, and that all
+// links are healthy after the delays are removed.
 func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	const n = 9
 	r := newTestSwitch(t, n)
@@ -951,8 +952,8 @@ func TestPlugEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
 	}
 }
 
-// TestFaultsOverlapAndChangeUnderTraffic changes the impairments of all pairs from many goroutines while all ports
-// send. All pairs must be healthy at the end.
+// The test changes the impairments of all links from many goroutines while all ports send. All links must be healthy at
+// the end.
 func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 	const n = 4
 	r := newTestSwitch(t, n)

@@ -14,7 +14,8 @@ import (
 )
 
 // The kernel does not forward syncfs(2) and sync(2) to a FUSE server, and sync(2) would also flush the disks of all
-// other nodes. Init therefore intercepts both calls (see trap) and syncs only the node's disk.
+// other nodes. The sandbox's init process therefore intercepts both calls (see syscallTrap) and syncs only the node's
+// disk.
 
 // syncfs handles a syncfs(2) or sync(2) call of the target's thread tid.
 func (d *disk) syncfs(tid int) syscall.Errno {
@@ -37,7 +38,7 @@ func errnoOf(err error) syscall.Errno {
 	return syscall.EIO
 }
 
-// fsyncFlag makes "brownout _init" the helper of flushMappings.
+// fsyncFlag is the flag that makes "brownout _init" run fsyncMain, the helper process of flushMappings.
 const fsyncFlag = "--fsync"
 
 // flushMappings fsyncs the slowfs files that have shared mappings, because their dirty pages are still in the kernel. A
@@ -56,7 +57,7 @@ func flushMappings(disk diskPaths) syscall.Errno {
 	_, err = syscall.ForkExec(selfPath, argv, &syscall.ProcAttr{Dir: "/", Files: []uintptr{0, w.Fd(), 2}})
 	w.Close()
 	var errno [1]byte
-	if err == nil { // init's main loop reaps the helper
+	if err == nil { // there is no need to wait for the helper, because init's main loop reaps it
 		_, err = io.ReadFull(r, errno[:])
 	}
 	if err != nil {
@@ -74,7 +75,8 @@ func fsyncMain(files []string) int {
 		if err != nil { // the file was removed
 			continue
 		}
-		if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) { // EINVAL: a mapping such as /[aio]
+		// EINVAL means that the mapping has no real file, such as /[aio]
+		if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) {
 			errno = errnoOf(err)
 		}
 		f.Close()
@@ -99,7 +101,7 @@ func mappedFiles(disk diskPaths) []string {
 			case !disk.contains(path), isProbe(path):
 			case strings.HasSuffix(path, " (deleted)"): // the file may have another hard link
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
-			default: // go through the process's root, because a container has its own
+			default: // open the file through the process's root directory, because a container has its own
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "root", path)
 			}
 		}

@@ -71,8 +71,8 @@ func writeAtStart(syncMethod string) error {
 	return nil
 }
 
-// TestWritesAtStartNeedASync checks that a power loss drops what a node wrote during startup, unless the node or
-// brownout synced the file system.
+// The test checks that a power loss drops what a node wrote during startup, unless the node or brownout synced the file
+// system.
 func TestWritesAtStartNeedASync(t *testing.T) {
 	needs.Host(t, needs.Root)
 	want := map[string]string{
@@ -139,8 +139,8 @@ func (scriptTarget) Command(*Node) Command {
 		touch /run/done; exec sleep 3600`}}
 }
 
-// TestRedirectionsAreDurableOnlyWhileProvisioning checks that the files that a start script writes by redirection
-// survive a power loss. Writes by other programs, and by the shell once the node is ready, must be lost.
+// The test checks that the files that a start script writes by shell redirection survive a power loss. Writes by other
+// programs, and by the shell once the node is ready, must be lost.
 func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)

@@ -11,8 +11,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// Intact verifies the links, routes and eBPF programs from port src to port dst. A [*TamperedError] means that another
-// process on this host changed them. The result may be wrong while the switch itself is being changed.
+// Intact returns nil if the links, routes and eBPF programs from port src to port dst are still as the switch
+// configured them. A [*TamperedError] means that another process on this host changed them. The result may be wrong
+// while the switch itself is being changed.
 func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	if err := context.Cause(ctx); err != nil {
 		return err

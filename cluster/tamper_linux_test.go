@@ -15,7 +15,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// netlinkHandle returns a netlink handle for a namespace, which bypasses the code under test.
+// newNetlinkHandle returns a netlink handle for a namespace, with which a test can bypass the code under test.
 func netlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
 	t.Helper()
 	h, err := netlink.NewHandleAt(vnetns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
@@ -26,7 +26,7 @@ func netlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
 	return h
 }
 
-// passAllProgram loads an eBPF program that accepts every frame, and returns its file descriptor.
+// loadPassAllProgram loads an eBPF program that accepts every frame, and returns its file descriptor.
 func passAllProgram(t *testing.T) int {
 	t.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
@@ -39,8 +39,8 @@ func passAllProgram(t *testing.T) int {
 	return p.FD()
 }
 
-// TestIntactDetectsExternalChanges checks that Intact describes each change that lets frames bypass the switch or its
-// programs, and that it accepts the switch's own changes.
+// The test checks that Switch.Intact describes each change that lets frames bypass the switch or its programs, and that
+// it accepts the switch's own changes.
 func TestIntactDetectsExternalChanges(t *testing.T) {
 	port := func(i int) netlink.Link {
 		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: firstPortIndex + i}}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A Command is a program for a node's sandbox.
+// A Command describes a program to run in a node's sandbox.
 type Command struct {
 	Argv []string // Argv[0] is a path inside the sandbox; "/bin/brownout" is this binary
 	Env  []string
@@ -20,19 +20,20 @@ type Command struct {
 	Init []string
 
 	Restart      RestartPolicy
-	MaxRestarts  int            // limit of consecutive restarts by the policy; 0 is no limit
-	RestartDelay time.Duration  // fixed pause before a restart by the policy; 0 for a backoff
-	OneShot      bool           // exit code 0 is expected; see [Node.Completed]
+	MaxRestarts  int            // maximum number of consecutive restarts by the policy; 0 means no limit
+	RestartDelay time.Duration  // fixed pause before a restart by the policy; 0 selects exponential backoff
+	OneShot      bool           // set if the program is meant to finish with exit code 0; see [Node.Completed]
 	StopSignal   syscall.Signal // signal that [Node.Terminate] sends first; default SIGTERM
 }
 
 // A Status is the state that a node reports at one instant.
 type Status struct {
-	Node    string
-	Ready   bool   // the node serves requests, or knows which node does
-	Role    string // leader, follower or candidate; "" if the target has no roles
-	Leader  string // the node that this node regards as leader; "" for none
-	Term    uint64
+	Node   string
+	Ready  bool   // set if the node serves requests, or knows which node does
+	Role   string // leader, follower or candidate; "" if the target has no roles
+	Leader string // the node that this node regards as leader; "" for none
+	Term   uint64
+	// Applied is the index of the last log entry that the node has applied.
 	Applied uint64
 	// Shards has one entry per Raft group, if there are several. Ready then covers all shards, and the other fields
 	// describe shard 0.
@@ -41,16 +42,17 @@ type Status struct {
 	// RoleOnly is true if the node reports only its role and need not name its leader. It counts as agreeing if any
 	// node claims to lead.
 	RoleOnly bool
-	// Unmatched describes a reply to the leader probe that was not understood. The node then counts as a follower.
+	// Unmatched describes the node's reply to the leader query if that reply was not understood, and is "" otherwise.
+	// After such a reply, the node counts as a follower.
 	Unmatched string
 	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
 	// applied index.
 	Absent bool
 
 	Group     string     // name of the node's [Group]; set by the cluster
-	Set       string     // see [Group.Set]; set by the cluster
-	Leaders   Leadership // see [Group.Leaders]; set by the cluster
-	Auxiliary bool       // the node is not a replica of the store; see [Cluster.AllStatuses]
+	Set       string     // name of the node's replica set (see [Group.Set]); set by the cluster
+	Leaders   Leadership // how many leaders each of its shards has (see [Group.Leaders]); set by the cluster
+	Auxiliary bool       // set if the node is not a replica of the store; see [Cluster.AllStatuses]
 }
 
 // A ShardStatus is a node's state in one Raft group; see [Status].
@@ -95,11 +97,12 @@ func Shards(st []Status) int {
 	return n
 }
 
-// A Target starts and queries the program on a node. Its client side is a workload.Dialer.
+// A Target is the system under test, or another program that runs on nodes. It supplies a node's command and queries
+// the node's status. Its client side is a workload.Dialer.
 type Target interface {
 	// Command returns the command for n. It is called before every start.
 	Command(n *Node) Command
-	// Status queries n. With [errors.ErrUnsupported], n counts as ready while it runs.
+	// Status queries n for its status. If it returns [errors.ErrUnsupported], n counts as ready while it runs.
 	Status(ctx context.Context, n *Node) (Status, error)
 }
 
@@ -112,8 +115,8 @@ type Server interface {
 	ClientPort() int
 }
 
-// A Speaker is a [Server] that names its client protocol, because the protocol has options or its name differs from the
-// target's.
+// A Speaker is a [Server] that specifies its client protocol, because the protocol has options or its name differs from
+// the target's name.
 type Speaker interface {
 	Server
 	// Protocol returns the name of the protocol's dialer and the options for its clients.
@@ -133,10 +136,10 @@ type Furnished interface {
 
 // Furniture holds a target's options for its sandboxes: mounts, a container, host names and resource limits.
 type Furniture struct {
-	Show  []string // absolute paths of host files and directories, mounted at the same path
+	Show  []string // absolute paths of host files and directories to mount in the sandbox at the same path
 	Image string   // root directory that replaces the host's programs, libraries and /etc; optional
 
-	Container *Container // runs the target in an image, in place of Show and Image; optional
+	Container *Container // runs the target in a container image; optional; Show and Image are then not needed
 
 	TmpBytes, ShmBytes int64    // sizes of /tmp and /dev/shm; default [DefaultTmpBytes] and [DefaultShmBytes]
 	Hostname           string   // the host name that uname reports; default: the node's name
@@ -153,7 +156,8 @@ type Pinger interface {
 
 // A Guarded target is a [Pinger] that answers only after a TLS handshake or a login.
 type Guarded interface {
-	// Admit prepares a new connection to n for pings. It closes conn on error.
+	// Admit performs the TLS handshake or the login on a new connection to n, so that the connection can carry pings.
+	// It closes conn on error.
 	Admit(ctx context.Context, n *Node, conn net.Conn) (net.Conn, error)
 }
 
@@ -181,7 +185,8 @@ type Metered interface {
 // A Syncing target reports its own fsync latency.
 type Syncing interface {
 	Metered
-	// Syncs extracts the fsync count and total time in ns from metrics; ok is false if they are absent.
+	// Syncs extracts the number of fsync calls and their total time in ns from metrics. ok is false if metrics lacks
+	// them.
 	Syncs(metrics map[string]float64) (n, ns float64, ok bool)
 }
 
@@ -195,7 +200,7 @@ type Configured interface {
 // A Resettable target can restart a single node with different settings.
 type Resettable interface {
 	Configured
-	// Reset overrides settings from n's next start on, and returns them as InForce will report them.
+	// Reset overrides settings from n's next start on. It returns them in the form in which InForce will report them.
 	Reset(n *Node, settings map[string]string) (map[string]string, error)
 	// InForce queries n for its active settings.
 	InForce(ctx context.Context, n *Node) (map[string]string, error)
@@ -203,7 +208,8 @@ type Resettable interface {
 
 // A Caching target can write through to the cluster's cache.
 type Caching interface {
-	// Through enables write-through with these settings. It is called before the first start.
+	// Through makes the target write through to the cache, with the given settings. It is called before the first
+	// start.
 	Through(settings map[string]string) error
 }
 
@@ -219,7 +225,7 @@ type Replicated interface {
 	Digests(ctx context.Context, n *Node) ([]Digest, error)
 }
 
-// A Digest is equal on replicas that have applied the same entries of their log.
+// A Digest is a hash of a replica's state. It is equal on replicas that have applied the same entries of their log.
 type Digest struct {
 	Applied uint64 // index of the last applied entry
 	SHA256  string
@@ -234,7 +240,7 @@ func ClientAddr(t Target, n *Node) string {
 	return n.Addr(s.ClientPort())
 }
 
-// Serves reports whether a target's admin socket serves a path.
+// Serves reports whether a target implements the HTTP endpoint path on its admin socket; see [Administered].
 func Serves(t Target, path string) bool {
 	a, ok := t.(Administered)
 	return ok && slices.Contains(a.AdminPaths(), path)

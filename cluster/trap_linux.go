@@ -14,9 +14,9 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// A trap intercepts the target's file system calls with seccomp and applies slowfs rules to them, on any disk. It
-// cannot be removed while the target runs; without rules a trapped call costs a few microseconds. It also serves
-// syncfs(2) and sync(2) on disks that can lose power.
+// A syscallTrap intercepts the target's file system calls with seccomp and applies disk fault rules to them, on any
+// kind of disk. It cannot be removed while the target runs; without rules, an intercepted call costs a few
+// microseconds. It also implements syncfs(2) and sync(2) on disks that can lose power.
 type trap struct {
 	classes      []faultfs.Op
 	disk         diskPaths
@@ -25,12 +25,13 @@ type trap struct {
 	engine       atomic.Pointer[faultfs.Engine]
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	counts       map[faultfs.Op]*faultfs.OwnCounts
-	syncfs       func(tid int) syscall.Errno // serves syncfs(2) and sync(2); nil if the kernel does
-	installErr   error                       // why a trap without classes failed to install
+	syncfs       func(tid int) syscall.Errno // implements syncfs(2) and sync(2); nil if those calls go to the kernel
+	// why the filter could not be installed; set only if it is needed just for syncfs
+	installErr error
 }
 
-// newTrap returns a trap for the given classes of operations. [faultfs.All] selects every class that can be
-// intercepted.
+// newSyscallTrap returns a trap that intercepts the given classes of file operations, such as writes or fsyncs.
+// [faultfs.All] selects every class that can be intercepted.
 func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *trap {
 	t := &trap{
 		classes: classes, disk: disk, syncfs: syncfs, epoch: time.Now(),
@@ -81,7 +82,8 @@ func (t *trap) setRules(r faultfs.Rules) error {
 func (t *trap) install() error {
 	nrs := slices.Sorted(maps.Keys(t.calls))
 	l, err := seccomp.Install(nrs)
-	// Such a trap is needed only for a power loss, so fail when the disk is armed instead.
+	// A trap without classes only intercepts syncfs(2) and sync(2), which matters only for a power loss. Defer the
+	// error until the tracking of unsynced data is requested.
 	if err != nil && len(t.classes) == 0 {
 		t.installErr = err
 		return nil
@@ -106,7 +108,7 @@ func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 		return
 	}
 	go func() {
-		// Let calls on files outside the disk continue, such as sockets, pipes and logs.
+		// Let calls on files outside the node's disk, such as sockets, pipes and logs, continue unaffected.
 		where, err := c.Where()
 		if c.NR != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbe(where))) {
 			l.Continue(c.ID)
@@ -139,8 +141,8 @@ func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 	}()
 }
 
-// wait blocks until end. It returns early if stillApplies is false for the current rules, or if the calling process is
-// gone.
+// delayCall blocks until the time end. It returns early if stillApplies is false for the current fault rules, or if the
+// process that made the intercepted call is gone.
 func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
 	const pollInterval = 200 * time.Millisecond // how often to check whether the caller was killed
 	for left := time.Until(end); left > faultfs.Tail; left = time.Until(end) {
@@ -158,7 +160,8 @@ func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, stillApplies 
 	faultfs.Precise(end)
 }
 
-// SetTrap replaces the fault rules for intercepted calls. It returns [errors.ErrUnsupported] without [Config.Trap].
+// SetTrap replaces the fault rules for the system calls that seccomp intercepts. It returns [errors.ErrUnsupported]
+// without [Config.Trap].
 func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	if len(n.sandbox.c.cfg.Trap) == 0 {
 		return fmt.Errorf("trap calls of %s: %w", n.name, errNoTrap)
@@ -169,7 +172,8 @@ func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w",
 	syscall.ENOTSUP)
 
-// TrapStats returns how many of the node's own calls the rules of [Node.SetTrap] affected.
+// TrapStats returns, for each class of file operation, how many of the node's calls the rules of [Node.SetTrap]
+// affected. The calls of brownout's probes are not counted.
 func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {
 	r, err := n.sandbox.call(ctx, request{Verb: verbTrapStats})
 	if err != nil {

@@ -87,7 +87,8 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 	return changed, nil
 }
 
-// populateMount creates the path to with a mount's initial content, which is a copy of the host's files or the image's.
+// populateMount creates a mount's initial content at the path to. The content is a copy of the host's files for a bind
+// mount, and of the image's files for a volume.
 func (c *containerSpec) populateMount(m mountSpec, to string) error {
 	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
 	cp := copier{}
@@ -116,11 +117,11 @@ const (
 	maxBindFiles = 200_000
 )
 
-// A copier copies directories, files and symlinks for a container. It does not follow symlinks. It skips sockets,
+// A treeCopier copies directories, files and symlinks for a container. It does not follow symlinks. It skips sockets,
 // devices and the contents of run directories, because the source of a bind mount often contains the run directory that
 // receives the copy.
 type copier struct {
-	// bounded limits the copy to maxBindBytes and maxBindFiles.
+	// limitSize limits the copy to maxBindBytes and maxBindFiles.
 	bounded      bool
 	omit         []string // source paths to skip
 	files, bytes int64
@@ -171,7 +172,8 @@ func (c *copier) copyDir(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
-		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign may remove its runs during the copy
+		// a series of runs may remove its run directories during the copy
+		vanished := c.bounded && errors.Is(err, fs.ErrNotExist)
 		if err != nil && !vanished {
 			return err
 		}
@@ -179,6 +181,7 @@ func (c *copier) copyDir(from, to string) error {
 	return err
 }
 
+// isRunDir reports whether dir looks like the output directory of a brownout run.
 func isRunDir(dir string) bool {
 	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
 	return has(sharedBindsDir) || (has("nodes") && (has(run.CleanupFile) || has(run.PlanFile)))
@@ -210,8 +213,8 @@ func hostID(id uint32) int {
 	return ContainerIDBase + nobody
 }
 
-// resolveIn follows the links in path as if root were /, and returns an absolute path without links. The path need
-// not exist. A loop of links resolves to a name that is too long to exist.
+// resolveInRoot follows the symlinks in path as if root were /, and returns an absolute path without symlinks. The path
+// need not exist. A loop of symlinks resolves to a name that is too long to exist.
 func resolveIn(root, path string) string {
 	const maxLinks = 40
 	done := "/"

@@ -11,13 +11,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A wait is first reported after firstReportDelay, and then every reportInterval.
+// The first progress message of a [Wait] is emitted after firstReportDelay, and further ones every reportInterval.
 const (
 	firstReportDelay = 3 * time.Second
 	reportInterval   = 15 * time.Second
 )
 
-// A Wait reports what brownout is waiting for, once that takes more than 3 s.
+// A Wait emits progress messages that say what brownout is waiting for, once the wait has taken more than 3 s.
 type Wait struct {
 	description atomic.Pointer[func() string]
 	ended       chan struct{}

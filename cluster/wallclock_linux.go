@@ -12,7 +12,8 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// clockFlag makes "brownout _init" the tracer of package wallclock.
+// clockFlag is the flag that makes "brownout _init" run the tracer of package wallclock, which skews the wall clock of
+// the node's processes.
 const clockFlag = "--clock"
 
 // ProbeWallClock returns an error that matches [errors.ErrUnsupported] if [Node.SkewWallClock] cannot work here.
@@ -33,18 +34,19 @@ func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 	return r.Clocks, err
 }
 
-// A nodeClock is init's view of the node's tracer, which starts on first use. The tracer runs in the sandbox's PID
-// namespace, so it can reach no other process and dies with the sandbox.
+// A nodeClock is the init process's handle to the tracer, the helper process that skews the wall clock of the node's
+// processes. The tracer starts on first use. It runs in the sandbox's PID namespace, so it can reach no other process
+// and dies with the sandbox.
 type nodeClock struct {
 	tracer  *wallclock.Tracer
 	pid     int
 	skewed  bool
-	restore bool          // see wallclock.Request
-	idle    chan struct{} // closed when the latest request is done
+	restore bool          // the Restore field of the latest wallclock.Request, reused for new processes
+	idle    chan struct{} // closed when the tracer has completed the latest request
 }
 
-// sendClockRequest passes a request to the tracer, which it starts if necessary. Init does not wait for the reply, and
-// requests keep their order.
+// sendClockRequest passes a request to the process that skews the node's wall clock, and starts that process if
+// necessary. It does not wait for the reply. Requests keep their order.
 func (in *initProcess) sendClockRequest(msg request) error {
 	c := &in.clock
 	if c.tracer == nil {
@@ -93,8 +95,8 @@ func (c *nodeClock) enqueue(req wallclock.Request, onDone func([]wallclock.Readi
 	}()
 }
 
-// releaseLauncher sends a launcher its launchSpec. If the node's wall clock is skewed, it first applies the skew to the
-// launcher.
+// releaseLauncher sends a launcher process the command that it is waiting for. If the node's wall clock is skewed, it
+// first applies the skew to the launcher.
 func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.File) {
 	c := &in.clock
 	if pid == 0 || !c.skewed || v == verbStartSidecar {
@@ -102,7 +104,7 @@ func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.F
 		return
 	}
 	c.enqueue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
-		if err != nil { // the fault's probe also reports this failure
+		if err != nil { // only log the error: the probe that verifies the fault also reports this failure
 			fmt.Fprintln(os.Stderr, "init: skew the wall clock:", err)
 		}
 		l.send(pipe)

@@ -10,13 +10,14 @@ import (
 
 var errUnwatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
 
-// A heldCall is a file operation that a trigger has paused.
+// A heldCall is a file operation that has been paused by a trigger; see [Node.HoldFileOp].
 type heldCall struct {
 	Trigger int          `json:"trigger"`
 	Call    faultfs.Call `json:"call"`
 }
 
-// WatchesFiles reports whether [Node.HoldFileOp] and [Node.FileOps] work.
+// WatchesFiles reports whether slowfs observes the node's file operations, which [Node.HoldFileOp] and [Node.FileOps]
+// need.
 func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.c.cfg.WatchFiles }
 
 // HoldFileOp arms a trigger that pauses a file operation. The trigger stays armed across restarts and power losses. The
@@ -33,7 +34,7 @@ func (n *Node) HoldFileOp(
 	b.triggers.Store(int(id), held)
 	release = func(ctx context.Context) int {
 		b.triggers.Delete(int(id))
-		// if the sandbox has exited, there is no call to release
+		// Ignore the error: if the sandbox has exited, there is no paused call to release.
 		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id})
 		return r.Matched
 	}

@@ -148,7 +148,8 @@ func BenchmarkWireFrames(b *testing.B) {
 			echoed := func() (uint64, time.Duration) { return echo.frames.Load(), time.Duration(echo.cpu.Load()) }
 			var n [2]uint64
 			var cpu [2]time.Duration
-			var rates [2][]float64 // one rate per iteration, because in some another process takes the sender's core
+			// keep one rate per iteration, because another process sometimes takes the sender's CPU
+			var rates [2][]float64
 			for b.Loop() {
 				for i, count := range []func() (uint64, time.Duration){wired, echoed} {
 					n0, c0 := count()
@@ -194,8 +195,8 @@ func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
 	}
 }
 
-// burstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving socket
-// is never read, so that the receiver's work is not counted as the link emulator's.
+// newBurstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving
+// socket is never read, so that the receiver's work is not counted as the link emulator's.
 func (r *testSwitch) burstSender(tb testing.TB, segment, sends int) func() {
 	in := r.listenUDP(tb, 1, IP4(1), echoPort)
 	in.SetReadBuffer(4096)
@@ -281,12 +282,13 @@ func BenchmarkWireCPU(b *testing.B) {
 // measures that fraction at the receiver. Each case runs twice with the same seed.
 func BenchmarkShares(b *testing.B) {
 	const n = 20_000
-	const reorderDelay = 50 * time.Millisecond // longer than a host stall, so any faster datagram was reordered
+	// longer than any host stall, so a datagram that arrives sooner was reordered
+	const reorderDelay = 50 * time.Millisecond
 	for _, bb := range []struct {
 		name        string
 		imp         wire.Impairment
 		share       float64
-		sigmaFactor float64 // factor by which correlation between packets increases sigma
+		sigmaFactor float64 // factor by which correlation between packets increases the standard deviation
 		affected    func(copies int, latency time.Duration) bool
 	}{
 		{"loss-5%", wire.Impairment{Loss: 0.05}, 0.05, 1, func(c int, _ time.Duration) bool { return c == 0 }},
