@@ -15,23 +15,23 @@ import (
 func (s *Switch) prefixes(p *port) []netip.Prefix {
 	all := slices.Clone(p.newAddrs)
 	if all == nil {
-		all = portPrefixes(p.Index, p.static)
+		all = portPrefixes(p.Index, p.staticAddrs)
 	}
 	return slices.DeleteFunc(all, func(a netip.Prefix) bool {
-		return a.Addr().Is6() && !s.ipv6
+		return a.Addr().Is6() && !s.hasIPv6
 	})
 }
 
 // addAddresses assigns the port's addresses to its eth0 in the namespace portNS.
 func (s *Switch) addAddresses(p *port, portNS *os.File) error {
 	for _, ip := range s.prefixes(p) {
-		err := p.conn.Address(p.eth0, ip)
+		err := p.conn.Address(p.eth0Index, ip)
 		if ip.Addr().Is6() && errors.Is(err, fs.ErrPermission) { // a host can disable IPv6 for new namespaces
 			on := link.Setting{Path: "ipv6/conf/" + eth0Name + "/disable_ipv6", Value: "0"}
 			if err := link.Sysctl(portNS, on); err != nil {
 				return err
 			}
-			err = p.conn.Address(p.eth0, ip)
+			err = p.conn.Address(p.eth0Index, ip)
 		}
 		if err != nil {
 			return err
@@ -46,17 +46,17 @@ func (s *Switch) addNeighbour(p, q *port) error {
 	own := s.prefixes(p)
 	for _, prefix := range s.prefixes(q) {
 		to := prefix.Addr()
-		if err := p.conn.Neighbour(p.eth0, to, q.MAC); err != nil {
+		if err := p.conn.Neighbour(p.eth0Index, to, q.MAC); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(own, func(subnet netip.Prefix) bool { return subnet.Contains(to) }) {
 			continue
 		}
-		if err := p.conn.HostRoute(p.eth0, to, p.Congestion); err != nil {
+		if err := p.conn.HostRoute(p.eth0Index, to, p.Congestion); err != nil {
 			return err
 		}
 	}
-	if s.probeAddrs {
+	if s.hasProbeAddrs {
 		return addProbeRoute(p, q)
 	}
 	return nil

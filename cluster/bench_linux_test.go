@@ -17,7 +17,7 @@ func BenchmarkUpDown(b *testing.B) {
 	needs.Host(b, needs.Root)
 	for _, nodes := range []int{3, 5} {
 		b.Run(fmt.Sprintf("%d nodes", nodes), func(b *testing.B) {
-			took := map[string][]time.Duration{}
+			durations := map[string][]time.Duration{}
 			// The directory is removed only at the end, because ext4 is slow to create files where others were just
 			// removed.
 			dir := b.TempDir()
@@ -29,15 +29,15 @@ func BenchmarkUpDown(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				upped := time.Now()
+				upAt := time.Now()
 				stopCluster(b, c)
-				took["up"] = append(took["up"], upped.Sub(began))
-				took["down"] = append(took["down"], time.Since(upped))
+				durations["up"] = append(durations["up"], upAt.Sub(began))
+				durations["down"] = append(durations["down"], time.Since(upAt))
 				for _, s := range c.stages {
-					took[s.name] = append(took[s.name], s.duration)
+					durations[s.name] = append(durations[s.name], s.duration)
 				}
 			}
-			for name, ts := range took {
+			for name, ts := range durations {
 				slices.Sort(ts)
 				b.ReportMetric(float64(ts[len(ts)/2].Microseconds())/1000, name+"-ms")
 			}

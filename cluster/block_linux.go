@@ -26,9 +26,9 @@ type blockDevice struct {
 }
 
 const (
-	blockFile    = "bo-disk.img"
-	blockBytes   = 256 << 20 // size of the file that backs a block device; the file is sparse
-	blockSectors = blockBytes / 512
+	blockImageFile    = "bo-disk.img"
+	blockImageBytes   = 256 << 20 // size of the file that backs a block device; the file is sparse
+	blockImageSectors = blockImageBytes / 512
 )
 
 // A BlockFault is a fault of a node's block device. The zero value is a healthy device.
@@ -80,15 +80,15 @@ func makeExt4(ctx context.Context, file string, size int64, options ...string) e
 	return nil
 }
 
-// makeBlock creates the node's block device, with a file system whose root directory belongs to uid.
-func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
-	file := filepath.Join(n.dir, blockFile)
+// makeBlockDevice creates the node's block device, with a file system whose root directory belongs to uid.
+func (c *Cluster) makeBlockDevice(ctx context.Context, n *Node, uid int) error {
+	file := filepath.Join(n.dir, blockImageFile)
 	journal := "has_journal"
 	if c.cfg.Block == BlockBare {
 		journal = "^has_journal"
 	}
 	extended := fmt.Sprintf("root_owner=%d:%d,lazy_itable_init=1", uid, uid)
-	if err := makeExt4(ctx, file, blockBytes, "-O", journal, "-E", extended); err != nil {
+	if err := makeExt4(ctx, file, blockImageBytes, "-O", journal, "-E", extended); err != nil {
 		return err
 	}
 	loop, err := dm.Attach(file)
@@ -104,13 +104,13 @@ func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 		return err
 	})
 	if err == nil {
-		n.sandbox.block = b
+		n.sandbox.blockDevice = b
 	}
 	return err
 }
 
-// mountBlock mounts the device's file system at dir in the current mount namespace, and removes its lost+found.
-func mountBlock(device, dir string) error {
+// mountBlockDevice mounts the device's file system at dir in the current mount namespace, and removes its lost+found.
+func mountBlockDevice(device, dir string) error {
 	if err := unix.Mount(device, dir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", device, err)
 	}
@@ -119,7 +119,7 @@ func mountBlock(device, dir string) error {
 
 // table returns the device-mapper table that implements f.
 func (b *blockDevice) table(f BlockFault) dm.Table {
-	t := dm.Table{Sectors: blockSectors, Target: "linear", Args: b.loopPath + " 0"}
+	t := dm.Table{Sectors: blockImageSectors, Target: "linear", Args: b.loopPath + " 0"}
 	switch {
 	case f.FailWrites: // dm-flakey with an up interval of 0 s and a down interval of 3600 s always fails
 		t.Target = "flakey"
@@ -132,7 +132,7 @@ func (b *blockDevice) table(f BlockFault) dm.Table {
 	return t
 }
 
-var errNoBlock = &unsupported.Error{
+var errNoBlockDevice = &unsupported.Error{
 	What: "block device faults", Why: "the nodes' data is on the host's file system, not on block devices",
 	Cure: "set the provider in the scenario, so that the nodes get block devices",
 }
@@ -140,14 +140,14 @@ var errNoBlock = &unsupported.Error{
 // SetBlock replaces the active fault of the node's block device and verifies it; the zero BlockFault heals. It returns
 // [errors.ErrUnsupported] without [Config.Block].
 func (n *Node) SetBlock(f BlockFault) error {
-	if n.sandbox.block == nil {
-		return fmt.Errorf("%s: %w", n.name, errNoBlock)
+	if n.sandbox.blockDevice == nil {
+		return fmt.Errorf("%s: %w", n.name, errNoBlockDevice)
 	}
-	t := n.sandbox.block.table(f)
-	if err := n.sandbox.block.dev.Load(t); err != nil {
+	t := n.sandbox.blockDevice.table(f)
+	if err := n.sandbox.blockDevice.dev.Load(t); err != nil {
 		return err
 	}
-	got, err := n.sandbox.block.dev.Table()
+	got, err := n.sandbox.blockDevice.dev.Table()
 	if err == nil && (got.Target != t.Target || got.Sectors != t.Sectors) {
 		err = fmt.Errorf("set block device of %s: read back: %s, not %s", n.name, got.Target, t.Target)
 	}
@@ -156,18 +156,18 @@ func (n *Node) SetBlock(f BlockFault) error {
 
 // BlockTarget returns the device-mapper target of the node's block device, or "" if it has none.
 func (n *Node) BlockTarget() (string, error) {
-	if n.sandbox.block == nil {
+	if n.sandbox.blockDevice == nil {
 		return "", nil
 	}
-	t, err := n.sandbox.block.dev.Table()
+	t, err := n.sandbox.blockDevice.dev.Table()
 	return t.Target, err
 }
 
 // Block returns the kind of file system on the node's block device, [BlockExt4] or [BlockBare]. It returns "" if the
 // node has no block device.
 func (n *Node) Block() string {
-	if n.sandbox.block == nil {
+	if n.sandbox.blockDevice == nil {
 		return ""
 	}
-	return n.sandbox.c.cfg.Block
+	return n.sandbox.cluster.cfg.Block
 }

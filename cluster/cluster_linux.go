@@ -30,19 +30,19 @@ type Cluster struct {
 	// how the containers' writable layers are stored; nil until a container has started
 	layerKind atomic.Pointer[layerKind]
 
-	cfg         Config
-	owner       undo.Owner
-	nodes       []*Node       // the store's replicas, including those that are not members at present
-	all         []*Node       // the nodes of all groups
-	runCgroup   *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
-	sw          *Switch
-	clientNS    *os.File
-	parent      *parentThread
-	reaper      *reaper
-	audit       *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
-	journalMark int           // position in the undo journal when Up began; Down reverts all later records
+	cfg          Config
+	owner        undo.Owner
+	nodes        []*Node       // the store's replicas, including those that are not members at present
+	allNodes     []*Node       // the nodes of all groups
+	runCgroup    *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
+	sw           *Switch
+	clientNS     *os.File
+	parentThread *parentThread
+	reaper       *reaper
+	auditLog     *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
+	journalMark  int           // position in the undo journal when Up began; Down reverts all later records
 	// stages holds the duration of each step of Up, for benchmarks.
-	stages []stage
+	stages []startupStage
 
 	placement   run.Placement
 	nameService nameService
@@ -62,8 +62,8 @@ type Cluster struct {
 	mechanisms map[string]string
 }
 
-// A stage is a step of Up and how long it took.
-type stage struct {
+// A startupStage is a step of Up and how long it took.
+type startupStage struct {
 	name     string
 	duration time.Duration
 }
@@ -98,12 +98,12 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), journalMark: cfg.Journal.Mark(),
+		cfg: cfg, allNodes: NewNodes(cfg.Dir, cfg.Groups), journalMark: cfg.Journal.Mark(),
 		downStarted: make(chan struct{}), mechanisms: map[string]string{"disk": disk},
 	}
-	c.nodes = servingNodes(c.all)
+	c.nodes = servingNodes(c.allNodes)
 	if cfg.NewAddresses {
-		reserveAddresses(c.all, MaxPorts)
+		reserveAddresses(c.allNodes, MaxPorts)
 	}
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
@@ -127,12 +127,12 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		defer cancel()
 		err = errors.Join(err, c.Down(downCtx))
 	}()
-	if err := c.build(ctx); err != nil {
+	if err := c.buildAndStartNodes(ctx); err != nil {
 		return nil, unwrapInitError(err)
 	}
-	endStage := c.stageTimer()
+	endStage := c.newStageTimer()
 	if cfg.stopBeforeSetup && len(cfg.Setup) > 0 {
-		if err := c.awaitSetup(ctx); err != nil {
+		if err := c.awaitReadyForSetup(ctx); err != nil {
 			return nil, err
 		}
 		return c, nil
@@ -144,8 +144,8 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	endStage("ready")
-	c.markUp()
-	for _, n := range c.all {
+	c.markStartupDone()
+	for _, n := range c.allNodes {
 		if !n.Serves() && n.name != CacheName { // the cache needs no event: the diagnosis recognizes it by its name
 			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
 		}
@@ -153,16 +153,16 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	return c, nil
 }
 
-// build creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the kernel or
+// buildAndStartNodes creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the kernel or
 // for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while the next
 // node's sandbox is being created.
-func (c *Cluster) build(ctx context.Context) (err error) {
-	endStage := c.stageTimer()
-	for _, n := range c.all {
-		n.sandbox.c = c
+func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
+	endStage := c.newStageTimer()
+	for _, n := range c.allNodes {
+		n.sandbox.cluster = c
 	}
-	c.placeOnCPUs() // do this before starting any child process, because children inherit the CPU affinity
-	c.parent = newParentThread()
+	c.assignCPUs() // do this before starting any child process, because children inherit the CPU affinity
+	c.parentThread = newParentThread()
 	parentCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	switchDone := make(chan struct{})
@@ -189,9 +189,9 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	if err == nil && c.cfg.DisksFrom != "" {
 		err = c.restoreDisks(ctx)
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if err == nil && c.cfg.Loop {
-			err = makeExt4(ctx, filepath.Join(n.dir, loopImage), loopBytes, "-E", "nodiscard", "-J", "size=16")
+			err = makeExt4(ctx, filepath.Join(n.dir, loopImageFile), loopImageBytes, "-E", "nodiscard", "-J", "size=16")
 		}
 	}
 	if err != nil {
@@ -208,23 +208,23 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
 	endStage("cgroups")
-	c.watchDenials(c.leaveAppArmor())
+	c.watchDenials(c.exemptNodesFromAppArmor())
 	c.reportUnusableFiles()
-	hostsFile := clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
+	hostsFile := clusterHostsFile(c.allNodes, countNumberedNodes(c.cfg.Groups))
 	started := map[*Node]chan struct{}{}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		started[n] = make(chan struct{})
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if ctx.Err() != nil {
 			return nil // the deferred function returns the cause
 		}
-		s := c.sandboxSpec(n, hostsFile)
+		s := c.newSandboxSpec(n, hostsFile)
 		if c.cfg.Block != "" {
-			if err := c.makeBlock(parentCtx, n, s.UID); err != nil {
+			if err := c.makeBlockDevice(parentCtx, n, s.UID); err != nil {
 				return fmt.Errorf("make block device of %s: %w", n.name, err)
 			}
-			s.Block = n.sandbox.block.dev.Path()
+			s.Block = n.sandbox.blockDevice.dev.Path()
 		}
 		if err := n.startInit(s); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
@@ -257,8 +257,8 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.
-	if n.sandbox.block != nil {
-		if err := n.sandbox.block.dev.Remove(); err != nil {
+	if n.sandbox.blockDevice != nil {
+		if err := n.sandbox.blockDevice.dev.Remove(); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}
@@ -272,11 +272,11 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 
 // newStageTimer returns a function that records the duration of a named step of Up. The step lasts from the previous
 // call, or from the timer's creation.
-func (c *Cluster) stageTimer() func(stage string) {
+func (c *Cluster) newStageTimer() func(stage string) {
 	last := time.Now()
 	return func(name string) {
 		now := time.Now()
-		c.stages = append(c.stages, stage{name, now.Sub(last)})
+		c.stages = append(c.stages, startupStage{name, now.Sub(last)})
 		last = now
 	}
 }
@@ -286,7 +286,7 @@ func (c *Cluster) stageTimer() func(stage string) {
 func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 
 // Nodes returns the store's current members in order.
-func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
+func (c *Cluster) Nodes() []*Node { return currentMembers(c.nodes) }
 
 // Group returns the run's cgroup, which is the parent of the nodes' cgroups. Its children are removed with it, even
 // after kill -9.
@@ -298,11 +298,11 @@ func (c *Cluster) Owner() undo.Owner { return c.owner }
 
 // Boxes returns all nodes that have a sandbox, in order. Unlike [Cluster.Nodes], it includes auxiliary nodes, such as
 // proxies, and replicas that are not members of the store.
-func (c *Cluster) Boxes() []*Node { return c.all }
+func (c *Cluster) Boxes() []*Node { return c.allNodes }
 
 // Node returns the node called name, of any group.
 func (c *Cluster) Node(name string) (*Node, bool) {
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if n.name == name {
 			return n, true
 		}
@@ -364,7 +364,7 @@ func (c *Cluster) AllStatuses(ctx context.Context) []Status {
 
 // auxiliaryStatuses returns a status for each node that is not a member of the store, without querying the node.
 func (c *Cluster) auxiliaryStatuses() (sts []Status) {
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
 		} else if !n.IsMember() { // the status has no group, so a selector matches this node only by its name
@@ -397,7 +397,7 @@ func (c *Cluster) firstFailure() error {
 }
 
 // isGoingDown reports whether Down has begun.
-func (c *Cluster) goingDown() bool {
+func (c *Cluster) isGoingDown() bool {
 	select {
 	case <-c.downStarted:
 		return true

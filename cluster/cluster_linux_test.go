@@ -32,9 +32,9 @@ func testContext(t *testing.T) context.Context {
 }
 
 // inspectNode returns what the node's program sees of its sandbox. The program also tries to read forbiddenPaths.
-func inspect(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...string) sandboxView {
+func inspectNode(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...string) sandboxView {
 	t.Helper()
-	answer, err := askTarget(ctx, n, "inspect "+strings.Join(forbiddenPaths, " "))
+	answer, err := sendTestCommand(ctx, n, "inspect "+strings.Join(forbiddenPaths, " "))
 	if err != nil {
 		t.Fatalf("%s: %v", n.Name(), err)
 	}
@@ -46,7 +46,7 @@ func inspect(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...strin
 }
 
 // The test also checks that nodes reach each other only through the switch.
-func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
+func TestEachNodeHasItsOwnNamespacesUserDiskAndCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, ev := testConfig(t, 3, testTarget{})
@@ -57,13 +57,13 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	}
 	seen := map[string]string{}
 	for _, n := range c.Nodes() {
-		if got, err := askTarget(ctx, n, "write secret of-"+n.Name()); err != nil || got != "<nil>" {
+		if got, err := sendTestCommand(ctx, n, "write secret of-"+n.Name()); err != nil || got != "<nil>" {
 			t.Fatalf("%s writes to its disk: %s, %v", n.Name(), got, err)
 		}
 	}
 	for i, n := range c.Nodes() {
 		other := c.Nodes()[(i+1)%3]
-		view := inspect(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret",
+		view := inspectNode(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret",
 			"/proc/1/environ", cfg.Dir+"/cleanup.json")
 		if view.UID != uidBase+i || view.GID != uidBase+i {
 			t.Errorf("%s runs as %d:%d, want its own user %d", n.Name(), view.UID, view.GID, uidBase+i)
@@ -123,7 +123,7 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	for _, from := range c.Nodes() {
 		for _, to := range c.Nodes() {
 			for _, addr := range []string{to.Name() + ":7000", "[" + to.IP6().String() + "]:7000"} {
-				if got, err := askTarget(ctx, from, "dial "+addr); err != nil || got != "hello from "+to.Name() {
+				if got, err := sendTestCommand(ctx, from, "dial "+addr); err != nil || got != "hello from "+to.Name() {
 					t.Errorf("%s dials %s: %q, %v", from.Name(), addr, got, err)
 				}
 			}
@@ -163,10 +163,10 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 	cfg, ev := testConfig(t, 1, testTarget{})
 	c := startCluster(t, cfg)
 	n, _ := c.Node("n1")
-	if got, err := askTarget(ctx, n, "write k v1"); err != nil || got != "<nil>" {
+	if got, err := sendTestCommand(ctx, n, "write k v1"); err != nil || got != "<nil>" {
 		t.Fatalf("write: %s, %v", got, err)
 	}
-	if got, err := askTarget(ctx, n, "child"); err != nil || !strings.HasSuffix(got, "<nil>") {
+	if got, err := sendTestCommand(ctx, n, "child"); err != nil || !strings.HasSuffix(got, "<nil>") {
 		t.Fatalf("child: %s, %v", got, err)
 	}
 	if pids, err := n.Pids(); err != nil || len(pids) != 2 {
@@ -210,7 +210,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 		if err := n.WaitReady(ctx); err != nil {
 			t.Fatalf("start after %s: %v", end.name, err)
 		}
-		if got, err := askTarget(ctx, n, "read k"); err != nil || got != "v1 <nil>" {
+		if got, err := sendTestCommand(ctx, n, "read k"); err != nil || got != "v1 <nil>" {
 			t.Errorf("after %s it reads %q, %v", end.name, got, err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 	}
 }
 
-func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
+func TestUnexpectedNodeExitIsReportedWithItsCause(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ name, words, want, log string }{
 		{"an exit code", "exit 7", "exit code 7", "listening"},
@@ -229,7 +229,7 @@ func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
 			ctx := testContext(t)
 			cfg, ev := testConfig(t, 1, testTarget{})
 			c := startCluster(t, cfg)
-			_, _ = askTarget(ctx, c.Nodes()[0], tt.words)
+			_, _ = sendTestCommand(ctx, c.Nodes()[0], tt.words)
 			waitUntil(t, ctx, "the event", func() bool { return len(ev.ofType(run.NodeExited)) > 0 })
 			e := ev.ofType(run.NodeExited)[0]
 			if !strings.HasPrefix(e.Text, tt.want) || e.Data["expected"] != false || e.Node != "n1" {
@@ -260,7 +260,7 @@ func waitUntil(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	}
 }
 
-func TestFailedUpReportsTheCauseAndCleansUp(t *testing.T) {
+func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct {
 		name   string
@@ -287,7 +287,7 @@ func TestFailedUpReportsTheCauseAndCleansUp(t *testing.T) {
 					t.Errorf("err = %v\nwant it to say %q", err, part)
 				}
 			}
-			for _, r := range leftovers(t, cfg.ID) {
+			for _, r := range resourcesOfRun(t, cfg.ID) {
 				t.Errorf("left behind: %+v", r)
 			}
 		})
@@ -302,7 +302,7 @@ func (missingProgramTarget) Command(*Node) Command {
 }
 
 // resourcesOfRun returns the host resources that belong to the run id, whether or not that run is still alive.
-func leftovers(t *testing.T, id string) []undo.Record {
+func resourcesOfRun(t *testing.T, id string) []undo.Record {
 	t.Helper()
 	found, err := undo.Find(t.Context(), true)
 	if err != nil {
@@ -314,7 +314,7 @@ func leftovers(t *testing.T, id string) []undo.Record {
 	})
 }
 
-func TestCancelledStartStillTracksTheProcess(t *testing.T) {
+func TestNodeStartedWithACancelledContextRunsAndCanBeKilled(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
@@ -341,7 +341,7 @@ func TestOOMKillIsReportedAsOutOfMemory(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, file), []byte("67108864"), 0); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = askTarget(ctx, n, "eat")
+	_, _ = sendTestCommand(ctx, n, "eat")
 	waitUntil(t, ctx, "exit", func() bool { return len(ev.ofType(run.NodeExited)) > 0 })
 	e := ev.ofType(run.NodeExited)[0]
 	if !strings.HasPrefix(e.Text, "killed by SIGKILL (out of memory)") || e.Data["expected"] != false {
@@ -349,7 +349,7 @@ func TestOOMKillIsReportedAsOutOfMemory(t *testing.T) {
 	}
 }
 
-func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
+func TestDiskFaultDelaysFsyncOnOneNodeOnly(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 2, testTarget{})
@@ -357,7 +357,7 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	n := c.Nodes()[0]
 	write := func(n *Node) time.Duration {
 		began := time.Now()
-		if got, err := askTarget(ctx, n, "write k v"); err != nil || got != "<nil>" {
+		if got, err := sendTestCommand(ctx, n, "write k v"); err != nil || got != "<nil>" {
 			t.Fatalf("write: %s, %v", got, err)
 		}
 		return time.Since(began)
@@ -387,7 +387,7 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	}
 	stuck, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	if got, err := askTarget(stuck, n, "write k v"); err == nil {
+	if got, err := sendTestCommand(stuck, n, "write k v"); err == nil {
 		t.Errorf("a write under a delay of a minute came back: %s", got)
 	}
 	if err := n.Kill(ctx, syscall.SIGKILL); err != nil { // a process that waits for a slow disk must be killable
@@ -406,17 +406,17 @@ func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	}
 	stuck, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	_, _ = askTarget(stuck, n, "write k v")
+	_, _ = sendTestCommand(stuck, n, "write k v")
 	stopCluster(t, c) // Down must also work while a disk operation is in progress
 }
 
-func TestPlainDiskRejectsFaultRules(t *testing.T) {
+func TestDiskFaultsAreUnsupportedOnAPlainDisk(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Disk = DiskPlain
 	c := startCluster(t, cfg)
-	if in := inspect(t, ctx, c.Nodes()[0]); strings.HasPrefix(in.DataFS, "fuse") {
+	if in := inspectNode(t, ctx, c.Nodes()[0]); strings.HasPrefix(in.DataFS, "fuse") {
 		t.Errorf("/data is %s", in.DataFS)
 	}
 	if err := c.Nodes()[0].SetDisk(ctx, faultfs.Rules{}); !errors.Is(err, errors.ErrUnsupported) {
@@ -427,7 +427,7 @@ func TestPlainDiskRejectsFaultRules(t *testing.T) {
 	}
 }
 
-func TestDownRemovesFrozenNodes(t *testing.T) {
+func TestClusterShutdownRemovesNodesInFrozenCgroups(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprintf("by cgroup v%d", version), func(t *testing.T) {
@@ -444,20 +444,20 @@ func TestDownRemovesFrozenNodes(t *testing.T) {
 				t.Errorf("statuses = %+v; want only the frozen one not to answer", st)
 			}
 			stopCluster(t, c)
-			if got := leftovers(t, cfg.ID); len(got) > 0 {
+			if got := resourcesOfRun(t, cfg.ID); len(got) > 0 {
 				t.Errorf("left behind: %+v", got)
 			}
 		})
 	}
 }
 
-func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoSpareUsers(t *testing.T) {
+func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoFreeUserIDs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
-	cfg.noSpareUsers = true
+	cfg.simulateNoFreeUIDs = true
 	c := startCluster(t, cfg)
-	in := inspect(t, ctx, c.Nodes()[0], privateDir+"/disk/x", "/etc/shadow")
+	in := inspectNode(t, ctx, c.Nodes()[0], privateDir+"/disk/x", "/etc/shadow")
 	if in.UID != 0 || in.Caps != "0000000000000000" || in.Bounding != "0000000000000000" || in.NoNewPrivs != "1" {
 		t.Errorf("uid %d has capabilities %s, bounding %s, no_new_privs %s", in.UID, in.Caps, in.Bounding,
 			in.NoNewPrivs)
@@ -465,17 +465,17 @@ func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoSpareUsers(t *testing.T) {
 	if got := c.Mechanisms()["uid"]; !strings.HasPrefix(got, "root without capabilities") {
 		t.Errorf("mechanism = %q", got)
 	}
-	if got, err := askTarget(ctx, c.Nodes()[0], "write k v"); err != nil || got != "<nil>" {
+	if got, err := sendTestCommand(ctx, c.Nodes()[0], "write k v"); err != nil || got != "<nil>" {
 		t.Errorf("write: %s, %v", got, err)
 	}
 }
 
-func TestWatchReportsEveryChangeOfLeader(t *testing.T) {
+func TestWatchEmitsAnEventForEveryChangeOfLeaderOrTerm(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	reported := new(atomic.Pointer[Status])
 	reported.Store(&Status{Leader: "n1", Term: 1})
-	cfg, ev := testConfig(t, 3, testTarget{leader: reported})
+	cfg, ev := testConfig(t, 3, testTarget{reportedLeader: reported})
 	c := startCluster(t, cfg)
 	watch, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -503,23 +503,23 @@ func TestTwoClustersRunIndependently(t *testing.T) {
 	a, b := startCluster(t, one), startCluster(t, two)
 	for _, c := range []*Cluster{a, b} {
 		for _, n := range c.Nodes() {
-			if got, err := askTarget(ctx, n, "write k "+c.cfg.ID); err != nil || got != "<nil>" {
+			if got, err := sendTestCommand(ctx, n, "write k "+c.cfg.ID); err != nil || got != "<nil>" {
 				t.Errorf("%s of %s: %s, %v", n.Name(), c.cfg.ID, got, err)
 			}
 		}
 	}
 	stopCluster(t, a)
-	if got := leftovers(t, one.ID); len(got) > 0 {
+	if got := resourcesOfRun(t, one.ID); len(got) > 0 {
 		t.Errorf("left behind by the first: %+v", got)
 	}
 	for _, n := range b.Nodes() {
-		if got, err := askTarget(ctx, n, "read k"); err != nil || got != two.ID+" <nil>" {
+		if got, err := sendTestCommand(ctx, n, "read k"); err != nil || got != two.ID+" <nil>" {
 			t.Errorf("after the first went down, %s of the second reads %q, %v", n.Name(), got, err)
 		}
 	}
 	if _, err := Up(ctx, two); err == nil {
 		t.Error("a second cluster of the same run id came up")
-	} else if got, err := askTarget(ctx, b.Nodes()[0], "status"); err != nil || got != "ready" {
+	} else if got, err := sendTestCommand(ctx, b.Nodes()[0], "status"); err != nil || got != "ready" {
 		t.Errorf("after that the first one is %q, %v", got, err)
 	}
 }

@@ -86,8 +86,8 @@ type Config struct {
 	// the disk that was saved there. DisksFrom cannot be combined with Block or Loop.
 	DisksFrom string
 
-	stopBeforeSetup bool // makes Up return just before the first setup step
-	noSpareUsers    bool // makes tests behave as on a host that has no spare user IDs
+	stopBeforeSetup    bool // makes Up return just before the first setup step
+	simulateNoFreeUIDs bool // makes tests behave as on a host that has no spare user IDs
 }
 
 // A Step is a command that [Up] runs once, on each selected node in turn.
@@ -136,19 +136,19 @@ const (
 	BlockBare = "ext4 without journal"
 )
 
-var validID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]{1,32}$`) })
+var runIDPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]{1,32}$`) })
 
 // withDefaults returns c with its defaults filled in. The error lists all invalid fields.
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
-	if !validID().MatchString(c.ID) {
+	if !runIDPattern().MatchString(c.ID) {
 		errs = append(errs, fmt.Errorf("id: %q is not 1 to 32 of a-z and 0-9", c.ID))
 	}
 	if !filepath.IsAbs(c.Dir) {
 		errs = append(errs, fmt.Errorf("dir: %q is not an absolute path", c.Dir))
 	}
 	if len(c.Groups) == 0 {
-		c.Groups = shorthandGroups(c.Nodes, c.Target, c.Cache)
+		c.Groups = groupsFromShorthand(c.Nodes, c.Target, c.Cache)
 	} else if c.Nodes != 0 || c.Target != nil || c.Cache {
 		errs = append(errs, errors.New("groups: cannot be combined with nodes, target or cache"))
 	}

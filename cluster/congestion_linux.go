@@ -27,10 +27,10 @@ func (s *Switch) setCongestion(p *port, portNS *os.File) (string, error) {
 	err := link.CongestionKnown(portNS, want)
 	for _, prefix := range s.prefixes(p) {
 		if err == nil {
-			err = p.conn.RouteCongestion(p.eth0, prefix, want)
+			err = p.conn.RouteCongestion(p.eth0Index, prefix, want)
 		}
 		if err == nil { // also cover the namespace's connections to itself
-			err = p.conn.LocalCongestion(p.eth0, prefix.Addr(), want)
+			err = p.conn.LocalCongestion(p.eth0Index, prefix.Addr(), want)
 		}
 	}
 	switch {

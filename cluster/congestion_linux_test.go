@@ -10,9 +10,9 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// TestAllConnectionsUseThePortsCongestionControl checks both ends of connections between two ports and from a port to
+// TestAllTCPConnectionsUseTheSwitchPortsCongestionControl checks both ends of connections between two ports and from a port to
 // itself.
-func TestAllConnectionsUseThePortsCongestionControl(t *testing.T) {
+func TestAllTCPConnectionsUseTheSwitchPortsCongestionControl(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	want := r.Ports()[0].Congestion
 	for _, tt := range []struct {

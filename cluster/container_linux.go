@@ -46,16 +46,16 @@ type mountSpec struct {
 	From string
 	Host string // for a shared mount, the host path that is mounted at From
 
-	soleWriter bool // set if only this node writes the shared directory, which is then moved to this node's disk
+	hasSoleWriter bool // set if only this node writes the shared directory, which is then moved to this node's disk
 }
 
 // isOnDisk reports whether the mount is on the node's disk.
-func (m mountSpec) onDisk() bool { return strings.HasPrefix(m.From, "/data/") }
+func (m mountSpec) isOnDisk() bool { return strings.HasPrefix(m.From, "/data/") }
 
-// probeContainers returns an unsupported error unless this host can create a container's user namespace.
-func probeContainers() error {
+// checkContainerSupport returns an unsupported error unless this host can create a container's user namespace.
+func checkContainerSupport() error {
 	// The exec fails with ENOENT only if every step before it succeeded.
-	_, err := syscall.ForkExec("", []string{""}, &syscall.ProcAttr{Sys: inUserNamespace(&syscall.SysProcAttr{})})
+	_, err := syscall.ForkExec("", []string{""}, &syscall.ProcAttr{Sys: withUserNamespace(&syscall.SysProcAttr{})})
 	if errors.Is(err, syscall.ENOENT) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		}
 	}
 	for name := range c.Ulimits {
-		if _, ok := rlimits[name]; !ok {
+		if _, ok := rlimitByName[name]; !ok {
 			return nil, fmt.Errorf("ulimit %q does not exist; see setrlimit(2)", name)
 		}
 	}
@@ -171,15 +171,15 @@ func resolveMount(m Mount, inLayer, runDir string) (mountSpec, error) {
 func (c *containerSpec) diskPaths() diskPaths {
 	paths := diskPaths{"/": c.RootOnDisk}
 	for _, m := range c.Mounts {
-		paths[m.Target] = m.onDisk()
-		paths[resolveIn(c.Root, m.Target)] = m.onDisk()
+		paths[m.Target] = m.isOnDisk()
+		paths[resolveInRoot(c.Root, m.Target)] = m.isOnDisk()
 	}
 	return paths
 }
 
-// build creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
+// createLayerDir creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
 // writable layer is stored.
-func (c *containerSpec) build(layer string) (storage rootLayer, err error) {
+func (c *containerSpec) createLayerDir(layer string) (storage rootLayer, err error) {
 	if err := makeOwnedDir(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
 		return storage, err
 	}
@@ -201,7 +201,7 @@ func (c *containerSpec) build(layer string) (storage rootLayer, err error) {
 			err = errors.Join(os.WriteFile(at, m.Content, 0o600), os.Chmod(at, cmp.Or(m.Mode.Perm(), 0o444)),
 				os.Chown(at, ContainerIDBase+c.UID, ContainerIDBase+c.GID))
 		case m.Host != "":
-			err = attachShared(m.Host, at)
+			err = attachSharedMount(m.Host, at)
 		default:
 			err = c.populateMount(m, at)
 		}
@@ -211,9 +211,9 @@ func (c *containerSpec) build(layer string) (storage rootLayer, err error) {
 	}
 	for name, limit := range c.Ulimits { // only the host's root can raise a hard limit
 		var current syscall.Rlimit
-		if syscall.Getrlimit(rlimits[name], &current) == nil && current.Max < uint64(limit[1]) {
+		if syscall.Getrlimit(rlimitByName[name], &current) == nil && current.Max < uint64(limit[1]) {
 			current.Max = uint64(limit[1])
-			_ = syscall.Setrlimit(rlimits[name], &current) // if the host refuses, its hard limit applies
+			_ = syscall.Setrlimit(rlimitByName[name], &current) // if the host refuses, its hard limit applies
 		}
 	}
 	return storage, nil
@@ -225,7 +225,7 @@ type layerKind string
 const (
 	overlayOnDisk   layerKind = "overlay"
 	overlayInMemory layerKind = "overlay in memory"
-	imageCopy       layerKind = "copy of the image"
+	copyOfImage     layerKind = "copy of the image"
 )
 
 // A rootLayer describes how the writable layer of a container's root file system is stored.
@@ -272,11 +272,11 @@ func (c *containerSpec) mountRoot(layer string) (storage rootLayer, err error) {
 	if mount.Tmpfs(memory, memoryLayerBytes, 0o700) == nil && overlay(memory) == nil {
 		return rootLayer{overlayInMemory, err.Error()}, nil
 	}
-	storage = rootLayer{imageCopy, err.Error()}
+	storage = rootLayer{copyOfImage, err.Error()}
 	if err := os.Remove(root); err != nil {
 		return storage, err
 	}
-	return storage, (&copier{}).copy(c.Root, root)
+	return storage, (&treeCopier{}).copy(c.Root, root)
 }
 
 func (m mountSpec) mountTmpfs(at string) error {

@@ -26,29 +26,29 @@ import (
 
 // A shellTarget is a target that runs the shell script mainScript. It is ready once readyScript succeeds.
 type shellTarget struct {
-	main, ready string
-	cmd         Command
-	options     Furniture
+	mainScript, readyScript string
+	cmd                     Command
+	options                 Furniture
 }
 
 func (s shellTarget) Furniture() Furniture { return s.options }
 
 func (s shellTarget) Command(*Node) Command {
-	s.cmd.Argv, s.cmd.Env = []string{"sh", "-ec", s.main}, []string{"PATH=/bin:/usr/bin", "COLOR=blue"}
+	s.cmd.Argv, s.cmd.Env = []string{"sh", "-ec", s.mainScript}, []string{"PATH=/bin:/usr/bin", "COLOR=blue"}
 	return s.cmd
 }
 
 func (s shellTarget) Status(ctx context.Context, n *Node) (Status, error) {
-	if s.ready == "" {
+	if s.readyScript == "" {
 		return Status{}, errors.ErrUnsupported
 	}
-	_, err := n.Run(ctx, "sh", "-c", s.ready)
+	_, err := n.Run(ctx, "sh", "-c", s.readyScript)
 	return Status{Ready: err == nil}, err
 }
 
 // buildTestImage builds a container image from a few of the host's programs. Its /var/lib/db holds a file that user 999
 // owns.
-func testImage(t *testing.T) string {
+func buildTestImage(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Program("setpriv"), needs.Program("ldd"))
 	root := filepath.Join(t.TempDir(), "odd, name:1")
@@ -92,17 +92,17 @@ func describeFiles(dir string) (text string) {
 	return text
 }
 
-func TestContainerMountsUsersLimitsAndRestarts(t *testing.T) {
+func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testing.T) {
 	t.Parallel()
-	image, files := testImage(t), t.TempDir()
-	needs.Supported(t, probeContainers())
+	image, files := buildTestImage(t), t.TempDir()
+	needs.Supported(t, checkContainerSupport())
 	must(t, os.WriteFile(filepath.Join(files, "secret"), []byte("key\n"), 0o600))
 	before := describeFiles(image) + describeFiles(files)
 	target := shellTarget{
-		main: `chown -R 999:999 /data; echo life >> /lives
+		mainScript: `chown -R 999:999 /data; echo life >> /lives
 			exec setpriv --reuid 999 --regid 999 --clear-groups sh -c \
 				'echo up > /dev/stderr; id -u > /var/run/t/ready; exec sleep 1000'`,
-		ready: "test -s /run/t/ready",
+		readyScript: "test -s /run/t/ready",
 		options: Furniture{
 			Hostname: "db.example", Aliases: []string{"db"},
 			Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
@@ -202,11 +202,11 @@ func TestContainerMountsUsersLimitsAndRestarts(t *testing.T) {
 	}
 }
 
-func TestContainerOnALoopDevice(t *testing.T) {
+func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing.T) {
 	t.Parallel()
-	image := testImage(t)
-	needs.Supported(t, errors.Join(probeContainers(), ProbeLoop()))
-	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", options: Furniture{Container: &Container{
+	image := buildTestImage(t)
+	needs.Supported(t, errors.Join(checkContainerSupport(), ProbeLoop()))
+	cfg, _ := testConfig(t, 1, shellTarget{mainScript: "exec sleep 1000", options: Furniture{Container: &Container{
 		Root: image, UID: 999, GID: 999, Groups: []int{5}, ReadOnly: true,
 		Mounts: []Mount{{Kind: MountVolume, Source: "db", Target: "/var/lib/db"}},
 	}}})
@@ -227,9 +227,9 @@ func TestContainerOnALoopDevice(t *testing.T) {
 	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
 }
 
-// TestContainerRootFallsBackToMemoryOrACopy relies on overlayfs refusing an upper directory on overlayfs, and a lower
+// TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy relies on overlayfs refusing an upper directory on overlayfs, and a lower
 // directory that is already two overlays deep.
-func TestContainerRootFallsBackToMemoryOrACopy(t *testing.T) {
+func TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -270,10 +270,10 @@ func TestContainerRootFallsBackToMemoryOrACopy(t *testing.T) {
 	}
 }
 
-func TestUpRejectsInvalidContainers(t *testing.T) {
+func TestClusterStartRejectsInvalidContainerSettings(t *testing.T) {
 	t.Parallel()
-	image := testImage(t)
-	needs.Supported(t, probeContainers())
+	image := buildTestImage(t)
+	needs.Supported(t, checkContainerSupport())
 	for want, c := range map[string]Container{
 		"is not a volume name":             {Mounts: []Mount{{Kind: MountVolume, Source: "../x", Target: "/x"}}},
 		"must be an absolute path":         {Mounts: []Mount{{Kind: MountTmpfs, Target: "/x/.."}}},
@@ -285,16 +285,16 @@ func TestUpRejectsInvalidContainers(t *testing.T) {
 		"user.max_user_namespaces":         {},
 	} {
 		c.Root = image
-		cfg, _ := testConfig(t, 1, shellTarget{main: "sleep 1000", ready: "false", options: Furniture{Container: &c}})
-		cfg.noSpareUsers = strings.HasPrefix(want, "user.")
+		cfg, _ := testConfig(t, 1, shellTarget{mainScript: "sleep 1000", readyScript: "false", options: Furniture{Container: &c}})
+		cfg.simulateNoFreeUIDs = strings.HasPrefix(want, "user.")
 		_, err := Up(t.Context(), cfg)
-		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.noSpareUsers {
+		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.simulateNoFreeUIDs {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }
 
-func TestResolveInKeepsSymlinksInsideTheRoot(t *testing.T) {
+func TestSymlinkResolutionStaysInsideTheRootDirectory(t *testing.T) {
 	root := t.TempDir()
 	for name, to := range map[string]string{"abs": "/a/b", "up": "../../..", "rel": "abs/c", "loop": "loop"} {
 		must(t, os.Symlink(to, filepath.Join(root, name)))
@@ -303,39 +303,39 @@ func TestResolveInKeepsSymlinksInsideTheRoot(t *testing.T) {
 		"/x/y": "/x/y", "/abs/x": "/a/b/x", "/up/etc": "/etc", "/rel/../d": "/a/b/d", "/../up/abs": "/a/b",
 		"/loop/x": "/" + strings.Repeat("loop", 64),
 	} {
-		if got := resolveIn(root, path); got != want {
+		if got := resolveInRoot(root, path); got != want {
 			t.Errorf("resolveIn(%q) = %q, want %q", path, got, want)
 		}
 	}
 }
 
-func TestCopierSkipsRunDirectoriesAndLimitsSize(t *testing.T) {
+func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
 	needs.Host(t, needs.Root)
 	from := t.TempDir()
 	to := filepath.Join(from, "runs/1/nodes/copy")
 	must(t, errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(from+"/runs/1/"+run.PlanFile, nil, 0o644)))
-	must(t, (&copier{bounded: true}).copy(from, to))
+	must(t, (&treeCopier{limitSize: true}).copy(from, to))
 	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
 		t.Errorf("the copy of a run has %v, %v", entries, err)
 	}
 	// a run creates this directory before it creates its nodes' directories
 	shared := filepath.Join(from, "runs/2", sharedBindsDir)
 	must(t, os.MkdirAll(shared, 0o755))
-	must(t, (&copier{bounded: true}).copy(from, shared+"/copy"))
+	must(t, (&treeCopier{limitSize: true}).copy(from, shared+"/copy"))
 	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))
-	if err := (&copier{bounded: true}).copy(from, to+"2"); !strings.Contains(fmt.Sprint(err), "exceeds 2 GiB") {
+	if err := (&treeCopier{limitSize: true}).copy(from, to+"2"); !strings.Contains(fmt.Sprint(err), "exceeds 2 GiB") {
 		t.Errorf("copy a large tree: %v", err)
 	}
 }
 
-func TestPowerLossReachesLayerAndSharedVolume(t *testing.T) {
+func TestPowerLossDropsUnsyncedDataInContainerLayerAndSharedVolume(t *testing.T) {
 	t.Parallel()
-	image := testImage(t)
-	needs.Supported(t, probeContainers())
+	image := buildTestImage(t)
+	needs.Supported(t, checkContainerSupport())
 	must(t, copyFile(image+"/bin/cat", image+"/var/lib/program"))
 	service := func(readOnly bool) Target {
 		return shellTarget{
-			main: "echo x > /etc/conf; : > /dev/shm/up; exec sleep 1000", ready: "test -e /dev/shm/up",
+			mainScript: "echo x > /etc/conf; : > /dev/shm/up; exec sleep 1000", readyScript: "test -e /dev/shm/up",
 			options: Furniture{Container: &Container{Root: image, Mounts: []Mount{
 				{Kind: MountShared, Source: "one", Target: "/one", ReadOnly: readOnly},
 				{Kind: MountShared, Source: "both", Target: "/both"},

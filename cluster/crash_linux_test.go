@@ -58,7 +58,7 @@ func runOneCluster(dir, disk string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	app := shellTarget{
-		main: "echo x > /layer; echo x > /vol/x; exec sleep 1000",
+		mainScript: "echo x > /layer; echo x > /vol/x; exec sleep 1000",
 		options: Furniture{Container: &Container{
 			Root: os.Getenv(imageEnv), Mounts: []Mount{{Kind: MountVolume, Source: "vol", Target: "/vol"}},
 		}},
@@ -108,7 +108,7 @@ func holdStuckCluster(dir string) error {
 	if err := n[0].SetDisk(ctx, faultfs.Rules{Hang: []faultfs.Op{faultfs.All}}); err != nil {
 		return err
 	}
-	go func() { _, _ = askTarget(ctx, n[0], "write k v") }()
+	go func() { _, _ = sendTestCommand(ctx, n[0], "write k v") }()
 	for {
 		if st, err := n[0].DiskStats(ctx); err != nil || st.Waiting > 0 {
 			break
@@ -157,7 +157,7 @@ func startSupervisor(t *testing.T, mode string) *supervisorProcess {
 }
 
 // expectLine fails the test unless the supervisor's next line of output is want.
-func (v *supervisorProcess) expect(t *testing.T, want string) {
+func (v *supervisorProcess) expectLine(t *testing.T, want string) {
 	t.Helper()
 	line, err := v.out.ReadString('\n')
 	if err != nil || strings.TrimSpace(line) != want {
@@ -211,18 +211,18 @@ func hostResources() []string {
 	return append(view, loops...)
 }
 
-func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
+func TestExclusiveKilledSupervisorLeavesNoResourcesOnTheHost(t *testing.T) {
 	needs.Host(t, needs.Root)
-	if probeContainers() == nil {
-		t.Setenv(imageEnv, testImage(t))
+	if checkContainerSupport() == nil {
+		t.Setenv(imageEnv, buildTestImage(t))
 	}
 	before := hostResources()
 	v := startSupervisor(t, DiskSlowFS)
-	v.expect(t, "begin")
+	v.expectLine(t, "begin")
 	began := time.Now()
-	v.expect(t, "end")
-	v.expect(t, "begin")
-	v.expect(t, "end")
+	v.expectLine(t, "end")
+	v.expectLine(t, "begin")
+	v.expectLine(t, "end")
 	whole := time.Since(began) / 2
 	v.kill()
 	rounds := 20
@@ -233,7 +233,7 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 	var slowest time.Duration
 	for i := range rounds {
 		v := startSupervisor(t, DiskSlowFS)
-		v.expect(t, "begin")
+		v.expectLine(t, "begin")
 		at := time.Duration(rng.Uint64() % uint64(whole+whole/4))
 		<-time.After(at)
 		v.kill()
@@ -268,10 +268,10 @@ func waitForCleanup(pid int) (left []string) {
 	}
 }
 
-func TestSupervisorKilledDuringFaultsLeavesNothing(t *testing.T) {
+func TestSupervisorKilledDuringFaultsLeavesNoProcessesOrCgroups(t *testing.T) {
 	needs.Host(t, needs.Root)
 	v := startSupervisor(t, "stuck")
-	v.expect(t, "stuck")
+	v.expectLine(t, "stuck")
 	if len(supervisorLeftovers(v.cmd.Process.Pid)) == 0 {
 		t.Error("there is nothing to leave behind")
 	}
@@ -284,7 +284,7 @@ func TestSupervisorKilledDuringFaultsLeavesNothing(t *testing.T) {
 }
 
 // The test takes the cluster down without healing the disk first.
-func TestDownEndsAProcessBlockedOnAHungDisk(t *testing.T) {
+func TestClusterShutdownKillsAProcessBlockedOnAHungDisk(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
@@ -296,7 +296,7 @@ func TestDownEndsAProcessBlockedOnAHungDisk(t *testing.T) {
 	if err := n.SetDisk(ctx, faultfs.Rules{Hang: []faultfs.Op{faultfs.All}}); err != nil {
 		t.Error(err)
 	}
-	go func() { _, _ = askTarget(ctx, n, "write k v") }()
+	go func() { _, _ = sendTestCommand(ctx, n, "write k v") }()
 	for {
 		st, err := n.DiskStats(ctx)
 		if err != nil {
@@ -318,12 +318,12 @@ func TestDownEndsAProcessBlockedOnAHungDisk(t *testing.T) {
 			t.Errorf("process %d of the node is still there: %v", pid, err)
 		}
 	}
-	if got := leftovers(t, cfg.ID); len(got) != 0 {
+	if got := resourcesOfRun(t, cfg.ID); len(got) != 0 {
 		t.Errorf("left behind: %+v", got)
 	}
 }
 
-func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
+func TestExclusiveCleanupRemovesLeftoversIfTheCleanupProcessWasKilledToo(t *testing.T) {
 	needs.Host(t, needs.Root)
 	rounds := 10
 	if testing.Short() {
@@ -333,11 +333,11 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 	swept := 0
 	for range rounds {
 		v := startSupervisor(t, DiskSlowFS)
-		v.expect(t, "begin")
+		v.expectLine(t, "begin")
 		<-time.After(30*time.Millisecond + time.Duration(rng.Uint64()%uint64(60*time.Millisecond)))
 		pid := v.cmd.Process.Pid
 		_ = syscall.Kill(pid, syscall.SIGSTOP) // suspend the supervisor so that it cannot start another cleanup process
-		if reaper := reaperOf(pid); reaper != 0 {
+		if reaper := findReaperPID(pid); reaper != 0 {
 			_ = syscall.Kill(reaper, syscall.SIGKILL)
 		}
 		v.kill()
@@ -362,7 +362,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 
 // findReaperPID returns the PID of the cleanup process that belongs to the supervisor with the given PID, or 0 if there
 // is none.
-func reaperOf(pid int) int {
+func findReaperPID(pid int) int {
 	dirs, _ := os.ReadDir("/proc")
 	for _, d := range dirs {
 		cmd, _ := os.ReadFile("/proc/" + d.Name() + "/cmdline")
@@ -375,7 +375,7 @@ func reaperOf(pid int) int {
 	return 0
 }
 
-func TestExclusiveSweepSparesARunningCluster(t *testing.T) {
+func TestExclusiveCleanupOfLeftoversDoesNotAffectARunningCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
@@ -383,10 +383,10 @@ func TestExclusiveSweepSparesARunningCluster(t *testing.T) {
 	if _, err := undo.Sweep(ctx, false); err != nil {
 		t.Errorf("sweep: %v", err)
 	}
-	if got, err := askTarget(ctx, c.Nodes()[0], "status"); err != nil || got != "ready" {
+	if got, err := sendTestCommand(ctx, c.Nodes()[0], "status"); err != nil || got != "ready" {
 		t.Errorf("after a sweep the node is %q, %v", got, err)
 	}
-	if got := leftovers(t, cfg.ID); len(got) == 0 {
+	if got := resourcesOfRun(t, cfg.ID); len(got) == 0 {
 		t.Error("Find with all does not see the live cluster")
 	}
 }

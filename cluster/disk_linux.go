@@ -16,17 +16,17 @@ var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, error
 
 // A diskServer manages the slowfs file system that a sandbox's init process serves at /data. On a plain disk, init
 // receives no requests to set fault rules, track unsynced changes or return statistics.
-type disk struct {
+type diskServer struct {
 	// server is nil if the node's disk is not slowfs. It is atomic because the handler of intercepted system calls also
 	// reads it.
-	server              atomic.Pointer[faultfs.Server]
-	backing, mountPoint string
-	paths               diskPaths
-	options             faultfs.Options
-	rules               faultfs.Rules // the active fault rules
-	keep                faultfs.Keep  // the kinds of unsynced changes that the server tracks
+	server                 atomic.Pointer[faultfs.Server]
+	backingDir, mountPoint string
+	paths                  diskPaths
+	options                faultfs.Options
+	rules                  faultfs.Rules // the active fault rules
+	trackedChanges         faultfs.Keep  // the kinds of unsynced changes that the server tracks
 	// exitErr receives the server's error if the server exits for a reason other than a power loss.
-	ended chan error
+	exitErr chan error
 }
 
 // diskPaths maps each of the target's mount points to whether it is on the node's disk.
@@ -44,27 +44,27 @@ func (d diskPaths) contains(path string) bool {
 
 // isProbeFile reports whether path is a file that brownout uses to verify a disk fault. Such probes see the disk at
 // /data even if the node is a container.
-func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
+func isProbeFile(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
 // mount serves the directory backing with slowfs at mountPoint.
-func (d *disk) mount(backing, mountPoint string, o faultfs.Options) (err error) {
-	d.backing = backing
+func (d *diskServer) mount(backing, mountPoint string, o faultfs.Options) (err error) {
+	d.backingDir = backing
 	d.mountPoint = mountPoint
 	d.options = o
-	d.ended = make(chan error, 1)
+	d.exitErr = make(chan error, 1)
 	return d.startServer()
 }
 
 // startServer mounts slowfs with the stored paths and options.
-func (d *disk) startServer() error {
-	s, err := faultfs.Mount(d.backing, d.mountPoint, d.options)
+func (d *diskServer) startServer() error {
+	s, err := faultfs.Mount(d.backingDir, d.mountPoint, d.options)
 	if err != nil {
 		return err
 	}
 	d.server.Store(s)
 	go func() { // this goroutine ends with the server or the process
 		if err := s.Wait(); !s.Lost() {
-			d.ended <- err
+			d.exitErr <- err
 		}
 	}()
 	return nil
@@ -72,16 +72,16 @@ func (d *disk) startServer() error {
 
 // trackUnsynced starts tracking the unsynced changes that a power loss drops. k adds to the kinds of changes that are
 // already tracked. While provisioning is set, data written through a shell redirection is durable at once.
-func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
+func (d *diskServer) trackUnsynced(k faultfs.Keep, provisioning bool) error {
 	d.server.Load().Provision(provisioning)
-	d.keep.Torn = d.keep.Torn || k.Torn
-	d.keep.Names = d.keep.Names || k.Names
-	return d.server.Load().Arm(d.keep)
+	d.trackedChanges.Torn = d.trackedChanges.Torn || k.Torn
+	d.trackedChanges.Names = d.trackedChanges.Names || k.Names
+	return d.server.Load().Arm(d.trackedChanges)
 }
 
 // losePower drops the unsynced data, as a power loss does. It then mounts the disk again, restores the active rules and
 // resumes tracking unsynced changes.
-func (d *disk) losePower(torn *float64, names, zeros bool) (faultfs.Loss, error) {
+func (d *diskServer) losePower(torn *float64, names, zeros bool) (faultfs.Loss, error) {
 	if d.server.Load() == nil {
 		return faultfs.Loss{}, errPlainDisk
 	}
@@ -97,10 +97,10 @@ func (d *disk) losePower(torn *float64, names, zeros bool) (faultfs.Loss, error)
 	if err := d.startServer(); err != nil {
 		return loss, err
 	}
-	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.keep))
+	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.trackedChanges))
 }
 
-func (d *disk) setRules(r *faultfs.Rules) error {
+func (d *diskServer) setRules(r *faultfs.Rules) error {
 	err := d.server.Load().SetRules(*r)
 	if err == nil {
 		d.rules = *r
@@ -110,12 +110,12 @@ func (d *disk) setRules(r *faultfs.Rules) error {
 }
 
 // Slowable reports whether the node's data is on slowfs, which [Node.SetDisk] and [Node.DiskStats] need.
-func (n *Node) Slowable() bool { return n.sandbox.c.cfg.Disk != DiskPlain }
+func (n *Node) Slowable() bool { return n.sandbox.cluster.cfg.Disk != DiskPlain }
 
 // SetDisk replaces the fault rules for new operations on the node's disk; the zero Rules heal it. It returns
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
-	if n.sandbox.c.cfg.Disk == DiskPlain {
+	if n.sandbox.cluster.cfg.Disk == DiskPlain {
 		return fmt.Errorf("set disk of %s: %w", n.name, errPlainDisk)
 	}
 	return n.sendRequest(ctx, "set disk", request{Verb: verbDiskRules, Rules: &r})
@@ -123,16 +123,16 @@ func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
 
 // DiskStats returns the disk's statistics since it was mounted, or [errors.ErrUnsupported] on a plain disk.
 func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, request{Verb: verbStats})
+	return n.diskStats(ctx, request{Verb: verbDiskStats})
 }
 
 // DiskCounts is [Node.DiskStats] without histograms: cheap enough to be read ten times a second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, request{Verb: verbStats, Brief: true})
+	return n.diskStats(ctx, request{Verb: verbDiskStats, Brief: true})
 }
 
 func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error) {
-	if n.sandbox.c.cfg.Disk == DiskPlain {
+	if n.sandbox.cluster.cfg.Disk == DiskPlain {
 		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlainDisk)
 	}
 	r, err := n.sandbox.call(ctx, req)
@@ -154,10 +154,10 @@ func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 // KeepForLoss starts tracking the unsynced changes that a power loss drops, like [Node.ArmDisk]. k selects the kinds of
 // changes to track, which may include directory entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
-	if n.sandbox.c.cfg.Disk == DiskPlain {
+	if n.sandbox.cluster.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
 	}
-	req := request{Verb: verbArm, Names: k.Names}
+	req := request{Verb: verbTrackUnsynced, Names: k.Names}
 	if k.Torn {
 		req.Torn = new(float64)
 	}
@@ -166,24 +166,24 @@ func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 
 // Remounts returns a counter that is incremented when a remount of the node's disk begins and when it ends, so it is
 // odd during a remount. [Node.LoseDisk] and [Node.ShutdownDisk] remount the disk.
-func (n *Node) Remounts() int64 { return n.sandbox.remounts.Load() }
+func (n *Node) Remounts() int64 { return n.sandbox.remountCounter.Load() }
 
 // LoseDisk drops all unsynced data, as a power loss does, and remounts the disk, which invalidates open files. If torn
 // >= 0, that fraction of each file's last write survives. The disk must be tracking unsynced data (see [Node.ArmDisk]),
 // and the node's program must be stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn)})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Torn: tornFraction(torn)})
 }
 
 // LoseNames is like [Node.LoseDisk], but also drops every directory entry whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLose, Names: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Names: true})
 }
 
 // LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
 // keeps its size. The lost part reads as zeros.
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn), Names: names, Zeros: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Torn: tornFraction(torn), Names: names, Zeros: true})
 }
 
 // tornFraction returns a pointer to the fraction of a file's last write that survives a power loss. It returns nil if
@@ -196,8 +196,8 @@ func tornFraction(torn float64) *float64 {
 }
 
 func (n *Node) requestPowerLoss(ctx context.Context, req request) (faultfs.Loss, error) {
-	n.sandbox.remounts.Add(1)
-	defer n.sandbox.remounts.Add(1)
+	n.sandbox.remountCounter.Add(1)
+	defer n.sandbox.remountCounter.Add(1)
 	r, err := n.sandbox.call(ctx, req)
 	if err != nil || r.Loss == nil {
 		return faultfs.Loss{}, fmt.Errorf("power loss of %s's disk: %w", n.name, err)

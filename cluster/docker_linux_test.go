@@ -18,16 +18,16 @@ import (
 	"brownout/internal/wire"
 )
 
-func TestSharedMountsAndOutput(t *testing.T) {
+func TestContainersShareMountedFilesAndLogThroughProcess1(t *testing.T) {
 	t.Parallel()
-	image := testImage(t)
-	needs.Supported(t, probeContainers())
+	image := buildTestImage(t)
+	needs.Supported(t, checkContainerSupport())
 	project := t.TempDir()
 	must(t, os.WriteFile(project+"/conf", []byte("old\n"), 0o644))
 	before := describeFiles(project)
 	service := func(mounts ...Mount) Target {
 		c := &Container{Root: image, Mounts: mounts}
-		return shellTarget{main: "exec sleep 1000", options: Furniture{Container: c}}
+		return shellTarget{mainScript: "exec sleep 1000", options: Furniture{Container: c}}
 	}
 	bind := func(target, subpath string) Mount {
 		return Mount{Kind: MountBind, Shared: true, Source: project, Target: target, Subpath: subpath}
@@ -67,7 +67,7 @@ func TestSharedMountsAndOutput(t *testing.T) {
 	}
 }
 
-func TestStaticAddresses(t *testing.T) {
+func TestStaticIPAddressesAreReachableAndCanBePartitioned(t *testing.T) {
 	t.Parallel()
 	r := newTestSwitch(t, 1)
 	ns, err := netns.New()
@@ -103,14 +103,14 @@ func (targetWithDefaultOptions) Furniture() Furniture { return Furniture{} }
 
 // The test checks the paths at which a JVM looks for its cgroup. n2 has a limit on open files, so its program is
 // started through a launcher process, which sets that limit.
-func TestNodeFindsItsCgroup(t *testing.T) {
+func TestNodeSeesItsOwnCgroupUnderSysFsCgroup(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 2, targetWithDefaultOptions{})
 	cfg.Resources = plan.ResourceMap{"n2": {Files: 64}}
 	for _, n := range startCluster(t, cfg).Nodes() {
 		read := func(path string) []string {
-			text, err := askTarget(t.Context(), n, "words "+path)
+			text, err := sendTestCommand(t.Context(), n, "words "+path)
 			must(t, err)
 			return strings.Fields(text)
 		}
@@ -118,7 +118,7 @@ func TestNodeFindsItsCgroup(t *testing.T) {
 		if path, onlyV2 := strings.CutPrefix(read("/proc/self/cgroup")[0], "0::"); onlyV2 {
 			dir = "/sys/fs/cgroup" + path
 		}
-		pid := fmt.Sprint(inspect(t, t.Context(), n).PID)
+		pid := fmt.Sprint(inspectNode(t, t.Context(), n).PID)
 		if got := read(dir + "/cgroup.procs"); !slices.Contains(got, pid) {
 			t.Errorf("%s: %s has the processes %v, want %s", n.Name(), dir, got, pid)
 		}

@@ -23,19 +23,19 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
 	c.downStartedOnce.Do(func() { close(c.downStarted) })
-	if c.audit != nil {
-		c.audit.Stop()
+	if c.auditLog != nil {
+		c.auditLog.Stop()
 	}
 	var errs []error
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		n.sandbox.thaw(ctx)
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if n.sandbox.init != nil {
 			_ = n.sandbox.init.Process.Kill() // this kills every process in init's PID namespace
 		}
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if n.sandbox.init == nil {
 			continue
 		}
@@ -46,7 +46,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		}
 	}
 	errs = append(errs, c.nameService.close(), c.closeSwitch())
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if n.sandbox.init != nil {
 			n.sandbox.conn.Close()
 		}
@@ -59,8 +59,8 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	}
 	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sharedBindsDir)))
 	errs = append(errs, c.cfg.Journal.UnwindTo(c.journalMark), c.releaseCPUs())
-	if c.parent != nil {
-		c.parent.stop()
+	if c.parentThread != nil {
+		c.parentThread.stop()
 	}
 	if c.reaper != nil {
 		errs = append(errs, c.reaper.stop(ctx))
@@ -78,13 +78,13 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 // thaw unfreezes a node's processes, because a process in a frozen v1 cgroup cannot die. It does nothing if the host
 // has no freezer or the node is not frozen.
 func (b *sandbox) thaw(ctx context.Context) {
-	if b.group == nil {
+	if b.cgroup == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, version := range []int{1, 2} {
-		if f, err := b.group.Freezer(version); err == nil {
+		if f, err := b.cgroup.Freezer(version); err == nil {
 			_ = f.Thaw(ctx)
 		}
 	}

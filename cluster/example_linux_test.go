@@ -11,13 +11,13 @@ import (
 )
 
 // sleepTarget is a target whose nodes only sleep. It cannot be queried, so a node is ready while it runs.
-type sleeper struct{}
+type sleepTarget struct{}
 
-func (sleeper) Command(*cluster.Node) cluster.Command {
+func (sleepTarget) Command(*cluster.Node) cluster.Command {
 	return cluster.Command{Argv: []string{"/bin/sleep", "3600"}}
 }
 
-func (sleeper) Status(context.Context, *cluster.Node) (cluster.Status, error) {
+func (sleepTarget) Status(context.Context, *cluster.Node) (cluster.Status, error) {
 	return cluster.Status{}, errors.ErrUnsupported
 }
 
@@ -32,7 +32,7 @@ func Example() {
 	}
 
 	ctx := context.Background()
-	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: "/var/tmp/example", Nodes: 3, Target: sleeper{}})
+	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: "/var/tmp/example", Nodes: 3, Target: sleepTarget{}})
 	if err != nil {
 		log.Fatal(err)
 	}

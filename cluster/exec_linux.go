@@ -18,12 +18,12 @@ func (n *Node) Exec(ctx context.Context, argv ...string) (ExecResult, error) {
 // Poll is like [Node.Exec], but runs the command outside the node's cgroup. It is meant for commands that are repeated
 // during faults, such as health checks.
 func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
-	return n.exec(ctx, verbPoll, argv)
+	return n.exec(ctx, verbExecOutsideCgroup, argv)
 }
 
 // ProbeCPU returns the total CPU time of the finished commands that ran outside the node's cgroup, such as those of
 // [Node.Poll].
-func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPU.Load()) }
+func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPUNanos.Load()) }
 
 func cpuTimeOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }
 
@@ -52,8 +52,8 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	return r.Stdout, fmt.Errorf("run %s on %s: %w", argv[0], n.name, err)
 }
 
-// cancelTimeout bounds the wait for a one-off command to be killed.
-const cancelTimeout = time.Second
+// jobKillTimeout bounds the wait for a one-off command to be killed.
+const jobKillTimeout = time.Second
 
 // exec runs argv with the environment variables of the target's latest start.
 func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, error) {
@@ -77,9 +77,9 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 	r, err := b.call(ctx, request{Verb: v, Run: &cmd, Job: id})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
-		cancelCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+		cancelCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), jobKillTimeout)
 		defer cancel()
-		r, _ = b.call(cancelCtx, request{Verb: verbCancel, Job: id}) // if the request fails, the result has no output
+		r, _ = b.call(cancelCtx, request{Verb: verbCancelJob, Job: id}) // if the request fails, the result has no output
 	}
 	if r.Result == nil {
 		return ExecResult{Code: -1}, err
@@ -97,11 +97,11 @@ type job struct {
 }
 
 // errResponseDeferred is returned by a request handler that sends its response later.
-var errDeferred = errors.New("deferred")
+var errResponseDeferred = errors.New("deferred")
 
-// startJob starts a one-off command. [initProcess.reap] sends the response when the command exits.
+// startJob starts a one-off command. [initProcess.reapChildren] sends the response when the command exits.
 func (in *initProcess) startJob(req request) error {
-	j := &job{id: req.Job, seq: req.Seq, outsideCgroup: req.Verb == verbPoll}
+	j := &job{id: req.Job, seq: req.Seq, outsideCgroup: req.Verb == verbExecOutsideCgroup}
 	var err error
 	if j.stdout, err = newOutputPipe(jobStream{&j.output, true}); err != nil {
 		return err
@@ -111,12 +111,12 @@ func (in *initProcess) startJob(req request) error {
 		return err
 	}
 	defer j.stderr.writeEnd.Close()
-	pid, _, err := in.start(req, j.stdout.writeEnd.Fd(), j.stderr.writeEnd.Fd())
+	pid, _, err := in.startCommand(req, j.stdout.writeEnd.Fd(), j.stderr.writeEnd.Fd())
 	if err != nil {
 		return err
 	}
 	in.jobs[pid] = j
-	return errDeferred
+	return errResponseDeferred
 }
 
 func (j *job) result(code int) *ExecResult {
@@ -143,11 +143,11 @@ func (in *initProcess) killJobs() error {
 	for pid := range in.jobs {
 		groups = append(groups, -pid)
 	}
-	deadline := time.Now().Add(cancelTimeout)
+	deadline := time.Now().Add(jobKillTimeout)
 	for _, group := range groups {
 		for syscall.Kill(group, syscall.SIGKILL) == nil && time.Now().Before(deadline) {
 			<-time.After(time.Millisecond)
-			if err := in.reap(); err != nil {
+			if err := in.reapChildren(); err != nil {
 				return err
 			}
 		}

@@ -19,7 +19,7 @@ import (
 func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	cfg, _ := testConfig(t, 2, shellTarget{main: "exec sleep 1000", options: Furniture{TmpBytes: 8 << 20}})
+	cfg, _ := testConfig(t, 2, shellTarget{mainScript: "exec sleep 1000", options: Furniture{TmpBytes: 8 << 20}})
 	n := startCluster(t, cfg).Nodes()[1]
 	must(t, os.WriteFile(n.Data()+"/"+faultfs.Probing+"-1", nil, 0o600))
 	for _, step := range [][2]string{
@@ -37,10 +37,10 @@ func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 	}
 }
 
-func TestOneOffCommands(t *testing.T) {
+func TestOneOffCommandsRunInTheNodeAndReportExitCodeAndOutput(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", cmd: Command{
+	cfg, _ := testConfig(t, 1, shellTarget{mainScript: "exec sleep 1000", cmd: Command{
 		Files: map[string][]byte{"run/conf": []byte("conf\n")},
 		Init: []string{
 			"sh", "-ec",
@@ -105,14 +105,14 @@ func TestOneOffCommands(t *testing.T) {
 	}
 }
 
-func TestRestartPolicy(t *testing.T) {
+func TestRestartPolicyRestartsACrashedNodeButNotAStoppedOne(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	cfg, ev := testConfig(t, 0, nil)
 	cfg.Groups = []Group{{Name: "store", Count: 1, Serves: true, Target: shellTarget{
-		main: `echo >> /tmp/lives; [ $(wc -l < /tmp/lives) -gt 1 ]; trap 'exit 9' INT
+		mainScript: `echo >> /tmp/lives; [ $(wc -l < /tmp/lives) -gt 1 ]; trap 'exit 9' INT
 			touch /tmp/ready; until rm /tmp/crash 2> /dev/null; do sleep 0.01; done; rm /tmp/ready; exit 5`,
-		ready: "test -e /tmp/ready", cmd: Command{Restart: RestartOnFailure, StopSignal: syscall.SIGINT},
+		readyScript: "test -e /tmp/ready", cmd: Command{Restart: RestartOnFailure, StopSignal: syscall.SIGINT},
 	}}}
 	c := startCluster(t, cfg)
 	n, ctx := c.Nodes()[0], t.Context()
@@ -143,7 +143,7 @@ func TestRestartPolicy(t *testing.T) {
 	}
 }
 
-func TestBackoff(t *testing.T) {
+func TestNextRestartDelayFollowsPolicyAndExponentialBackoff(t *testing.T) {
 	const never = time.Duration(0)
 	for _, tt := range []struct {
 		cmd          Command
@@ -156,11 +156,11 @@ func TestBackoff(t *testing.T) {
 		{Command{Restart: RestartOnFailure}, 2, exitInfo{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
 		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, exitInfo{Code: 1}, 0, never},
 		{Command{Restart: RestartAlways}, 99, exitInfo{}, 0, maxBackoff},
-		{Command{Restart: RestartAlways}, 99, exitInfo{}, stableUptime, firstBackoff},
+		{Command{Restart: RestartAlways}, 99, exitInfo{}, backoffResetUptime, firstBackoff},
 		{Command{Restart: RestartAlways, OneShot: true}, 0, exitInfo{}, 0, never},
 	} {
-		p := process{cmd: tt.cmd, restarts: tt.restarts}
-		if got, ok := p.backoff(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {
+		p := targetProcess{cmd: tt.cmd, restarts: tt.restarts}
+		if got, ok := p.nextRestartDelay(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {
 			t.Errorf("%+v: got %v, %t", tt, got, ok)
 		}
 	}

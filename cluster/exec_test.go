@@ -7,7 +7,7 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-func TestShortCommandShowsNoPartOfASecret(t *testing.T) {
+func TestTruncatedCommandLineShowsNoPartOfASecret(t *testing.T) {
 	const password = "Zq7-horse-battery"
 	var s secret.Set
 	s.Add("PASSWORD", password)

@@ -13,9 +13,9 @@ import (
 type packetFilters struct {
 	prog *bpf.Filters // the eBPF filter program; nil until the first filter is needed
 	// attachedPorts holds the ports to which prog is attached.
-	attached    map[*port]bool
-	pairs       map[[2]int]*filteredPair
-	deviceCount int // number of netem devices created so far
+	attachedPorts map[*port]bool
+	pairs         map[[2]int]*filteredPair
+	deviceCount   int // number of netem devices created so far
 }
 
 // A filteredPair holds the packet filters for the traffic from one port to another.
@@ -23,8 +23,8 @@ type filteredPair struct {
 	slots filterSlots
 	// netemDevices has a device for each combination of filters that a packet can match. The key is a bit mask of slot
 	// indexes.
-	classes map[uint8]*netemDevice
-	matched map[wire.Filter]uint64 // total packets that matched each filter, as of the last call of updateCounts
+	netemDevices   map[uint8]*netemDevice
+	matchedPackets map[wire.Filter]uint64 // total packets that matched each filter, as of the last call of updateCounts
 	// lastCounts holds the eBPF program's packet counter for each slot, as of the last call of updateCounts.
 	lastCounts [bpf.Slots]uint64
 }
@@ -33,9 +33,9 @@ type filteredPair struct {
 // those that have this filter and are applied by the same mechanism, netem or the link emulator. The zero value is a
 // free slot.
 type filterSlot struct {
-	match wire.Filter
-	netem bool
-	imp   wire.Impairment
+	filter    wire.Filter
+	usesNetem bool
+	imp       wire.Impairment
 }
 
 // filterSlots holds the filters for the traffic from one port to another. A filter keeps its index while it is in use,
@@ -47,7 +47,7 @@ func (s filterSlot) action() bpf.Rule {
 	switch {
 	case s.imp == wire.Impairment{}:
 		return bpf.Pass
-	case s.netem:
+	case s.usesNetem:
 		return bpf.Device
 	case s.imp.Partition && s.imp.TooBig == 0:
 		return bpf.Drop
@@ -64,7 +64,7 @@ func (s filterSlot) wireImpairment() wire.Impairment {
 }
 
 // maskOf returns a bit mask of the indexes of the slots that have the given action.
-func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
+func (all filterSlots) maskOf(action bpf.Rule) (mask uint8) {
 	for i, s := range all {
 		if s.action() == action {
 			mask |= 1 << i
@@ -75,7 +75,7 @@ func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 
 // withImpairments returns a copy of the slots in which imps replace the impairments that netem applies or, if netem is
 // false, those that the link emulator applies.
-func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots, error) {
+func (all filterSlots) withImpairments(imps []wire.Impairment, netem bool) (filterSlots, error) {
 	byFilter := map[wire.Filter][]wire.Impairment{}
 	for _, imp := range imps {
 		if err := imp.Validate(); err != nil {
@@ -84,12 +84,12 @@ func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots,
 		byFilter[imp.Match] = append(byFilter[imp.Match], imp)
 	}
 	for i, s := range all {
-		if s.netem == netem && byFilter[s.match] == nil {
+		if s.usesNetem == netem && byFilter[s.filter] == nil {
 			all[i] = filterSlot{}
 		}
 	}
 	for _, imp := range imps {
-		i := slices.IndexFunc(all[:], func(s filterSlot) bool { return s.match == imp.Match && s.netem == netem })
+		i := slices.IndexFunc(all[:], func(s filterSlot) bool { return s.filter == imp.Match && s.usesNetem == netem })
 		if i < 0 {
 			i = slices.Index(all[:], filterSlot{})
 		}
@@ -102,26 +102,26 @@ func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots,
 }
 
 // usesAction reports whether any filter of the pair of ports has the given action.
-func (f *packetFilters) uses(pair [2]int, action bpf.Rule) bool {
-	return f.pairs[pair] != nil && f.pairs[pair].slots.mask(action) != 0
+func (f *packetFilters) usesAction(pair [2]int, action bpf.Rule) bool {
+	return f.pairs[pair] != nil && f.pairs[pair].slots.maskOf(action) != 0
 }
 
 // PrepareFilters loads the packet filter, so that its first use is as fast as later ones. The error is
 // [errors.ErrUnsupported] if the kernel is too old.
 func (s *Switch) PrepareFilters() error {
-	if s.steer == nil {
-		return s.steerErr
+	if s.steering == nil {
+		return s.steeringErr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.filters.prog != nil {
 		return nil
 	}
-	prog, err := s.steer.LoadFilters()
+	prog, err := s.steering.LoadFilters()
 	if err != nil {
 		return err
 	}
-	s.filters = packetFilters{prog: prog, attached: map[*port]bool{}, pairs: map[[2]int]*filteredPair{}}
+	s.filters = packetFilters{prog: prog, attachedPorts: map[*port]bool{}, pairs: map[[2]int]*filteredPair{}}
 	return nil
 }
 
@@ -159,10 +159,10 @@ func (s *Switch) impairFiltered(ctx context.Context, pair [2]int, imps []wire.Im
 	case len(imps) > 0 && (s.ports[pair[0]] == nil || s.ports[pair[1]] == nil):
 		return fmt.Errorf("filter %d to %d: want two connected ports", pair[0], pair[1])
 	case p == nil:
-		p = &filteredPair{classes: map[uint8]*netemDevice{}, matched: map[wire.Filter]uint64{}}
+		p = &filteredPair{netemDevices: map[uint8]*netemDevice{}, matchedPackets: map[wire.Filter]uint64{}}
 		s.filters.pairs[pair] = p
 	}
-	slots, err := p.slots.replace(imps, netem)
+	slots, err := p.slots.withImpairments(imps, netem)
 	if err == nil {
 		err = s.setFilters(ctx, pair, slots)
 	}
@@ -175,12 +175,12 @@ func (s *Switch) impairFiltered(ctx context.Context, pair [2]int, imps []wire.Im
 // setFilters configures the link emulator or netem with the impairments in slots, and then makes the source port send
 // matching packets there.
 func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots) error {
-	pairSlot := filterSlot{imp: s.active[pair]}
-	wired := pairSlot.action() == bpf.Wire || slots.mask(bpf.Wire) != 0
-	if wired && (s.netem.active(pair) || slots.mask(bpf.Device) != 0) {
-		return errTwoProviders
+	pairSlot := filterSlot{imp: s.impairments[pair]}
+	wired := pairSlot.action() == bpf.Wire || slots.maskOf(bpf.Wire) != 0
+	if wired && (s.netem.isActive(pair) || slots.maskOf(bpf.Device) != 0) {
+		return errNetemAndEmulator
 	}
-	devices, err := s.emulateClasses(pair, slots)
+	devices, err := s.configureFilterNetems(pair, slots)
 	if err != nil {
 		return err
 	}
@@ -196,18 +196,18 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 			}
 		}
 		p.slots[i] = slot
-		m := slot.match
+		m := slot.filter
 		table[i] = bpf.Slot{Ports: m.PortList(), Protocol: m.Protocol, Above: m.Above, Action: slot.action()}
 	}
 	if err := s.filters.prog.Set(pair[0], pair[1], table, devices); err != nil {
 		return err
 	}
 	from := s.ports[pair[0]]
-	if from == nil || s.filters.attached[from] {
+	if from == nil || s.filters.attachedPorts[from] {
 		return nil
 	}
 	err = s.filters.prog.Attach(s.conn, firstPortIndex+from.Index)
-	s.filters.attached[from] = err == nil
+	s.filters.attachedPorts[from] = err == nil
 	return err
 }
 
@@ -220,10 +220,10 @@ func (f *packetFilters) updateCounts(pair [2]int) {
 	// filter.
 	packets := map[wire.Filter]uint64{}
 	for i, slot := range p.slots {
-		packets[slot.match] = max(packets[slot.match], now[i]-p.lastCounts[i])
+		packets[slot.filter] = max(packets[slot.filter], now[i]-p.lastCounts[i])
 	}
 	for match, n := range packets {
-		p.matched[match] += n
+		p.matchedPackets[match] += n
 	}
 	p.lastCounts = now
 }
@@ -238,5 +238,5 @@ func (s *Switch) Matched(src, dst int, f wire.Filter) uint64 {
 		return 0
 	}
 	s.filters.updateCounts(pair)
-	return s.filters.pairs[pair].matched[f]
+	return s.filters.pairs[pair].matchedPackets[f]
 }

@@ -11,14 +11,14 @@ import (
 
 // firstFilterNetemIndex is the base of the interface indexes of the netem devices for filtered packets. It lies above
 // the indexes of the devices that impair all traffic between two ports.
-const firstClassIndex = 20_000
+const firstFilterNetemIndex = 20_000
 
 // impairmentsByClass returns the combined impairment for each class of packets. A class is a set of netem filters that
 // one packet can match together, written as a bit mask of slot indexes. A packet passes through only one netem device,
 // so each class also includes pairImp, the impairment of all packets between the two ports.
-func classesOf(slots filterSlots, pairImp wire.Impairment) (map[uint8]wire.Impairment, error) {
+func impairmentsByClass(slots filterSlots, pairImp wire.Impairment) (map[uint8]wire.Impairment, error) {
 	classes := map[uint8]wire.Impairment{}
-	all := slots.mask(bpf.Device)
+	all := slots.maskOf(bpf.Device)
 sets:
 	for set := all; set != 0; set = (set - 1) & all {
 		imps := []wire.Impairment{pairImp}
@@ -27,7 +27,7 @@ sets:
 				continue
 			}
 			for j := range i {
-				if set>>j&1 != 0 && !slot.match.Overlaps(slots[j].match) {
+				if set>>j&1 != 0 && !slot.filter.Overlaps(slots[j].filter) {
 					continue sets
 				}
 			}
@@ -49,27 +49,27 @@ sets:
 
 // configureFilterNetems configures a netem device for each combination of filters that a packet between a pair of ports
 // can match. It returns the device's interface index for each bit mask of slots.
-func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, error) {
+func (s *Switch) configureFilterNetems(pair [2]int, slots filterSlots) (map[uint8]int, error) {
 	var pairImp wire.Impairment
 	if e := s.netem.pairs[pair]; e != nil {
 		pairImp = e.imp
 	}
-	classes, err := classesOf(slots, pairImp)
+	classes, err := impairmentsByClass(slots, pairImp)
 	p := s.filters.pairs[pair]
-	if err != nil || len(classes)+len(p.classes) == 0 {
+	if err != nil || len(classes)+len(p.netemDevices) == 0 {
 		return nil, err
 	}
 	for set := range classes {
-		if p.classes[set] == nil {
+		if p.netemDevices[set] == nil {
 			s.filters.deviceCount++
-			e, err := s.createNetemDevice(fmt.Sprint("f", s.filters.deviceCount), firstClassIndex+s.filters.deviceCount)
+			e, err := s.createNetemDevice(fmt.Sprint("f", s.filters.deviceCount), firstFilterNetemIndex+s.filters.deviceCount)
 			if err != nil {
 				return nil, err
 			}
-			p.classes[set] = e
+			p.netemDevices[set] = e
 		}
 	}
-	for set, e := range p.classes {
+	for set, e := range p.netemDevices {
 		if imp, used := classes[set]; used && imp != e.imp {
 			n := netemParams(imp, s.cfg.MTU)
 			n.Seed = s.cfg.Seed + uint64(pair[0])<<32 + uint64(set)<<16 + uint64(pair[1]) + 1
@@ -80,7 +80,7 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 		e.imp = classes[set]
 	}
 	devices := map[uint8]int{}
-	all := slots.mask(bpf.Device)
+	all := slots.maskOf(bpf.Device)
 	for set := all; set != 0; set = (set - 1) & all {
 		class := set
 		// The filters in this set do not overlap, so a packet matches them all only if its source port matches one
@@ -88,18 +88,18 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 		if _, ok := classes[set]; !ok {
 			class = set & -set
 		}
-		devices[set] = p.classes[class].index
+		devices[set] = p.netemDevices[class].index
 	}
 	return devices, s.updateGSO(pair[0])
 }
 
 // activeNetems returns the netem devices that currently impair the traffic from one port to another.
 func (s *Switch) activeNetems(pair [2]int) (all []*netemDevice) {
-	if s.netem.active(pair) {
+	if s.netem.isActive(pair) {
 		all = append(all, s.netem.pairs[pair])
 	}
 	if p := s.filters.pairs[pair]; p != nil {
-		for _, e := range p.classes {
+		for _, e := range p.netemDevices {
 			if e.imp != (wire.Impairment{}) {
 				all = append(all, e)
 			}

@@ -13,16 +13,16 @@ type Flow = bpf.Flow
 
 // droppedFlows holds the flows that a switch drops, regardless of the impairments of their links.
 type droppedFlows struct {
-	mu         sync.Mutex
-	prog       *bpf.Flows   // the eBPF program that drops the flows; nil until the first flow is dropped
-	ports      map[int]bool // the ports to which prog is attached
-	portByFlow map[Flow]int // the port at which each flow is dropped
+	mu            sync.Mutex
+	prog          *bpf.Flows   // the eBPF program that drops the flows; nil until the first flow is dropped
+	attachedPorts map[int]bool // the ports to which prog is attached
+	portByFlow    map[Flow]int // the port at which each flow is dropped
 }
 
 // CutFlow drops the packets of a flow that port src sends. The eBPF filter is attached only while it is needed.
 func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
-	if s.steer == nil {
-		return s.steerErr
+	if s.steering == nil {
+		return s.steeringErr
 	}
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -36,14 +36,14 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 			return err
 		}
 		c.prog = prog
-		c.ports = map[int]bool{}
+		c.attachedPorts = map[int]bool{}
 		c.portByFlow = map[Flow]int{}
 	}
 	if err := c.prog.Cut(f); err != nil {
 		return err
 	}
 	c.portByFlow[f] = src
-	if c.ports[src] {
+	if c.attachedPorts[src] {
 		return nil
 	}
 	if err := c.prog.Attach(s.conn, firstPortIndex+src); err != nil {
@@ -51,7 +51,7 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 		_ = c.prog.Heal(f) // the error is harmless: the filter is not attached to this port
 		return fmt.Errorf("cut flow at port %d: %w", src, err)
 	}
-	c.ports[src] = true
+	c.attachedPorts[src] = true
 	return nil
 }
 
@@ -77,7 +77,7 @@ func (s *Switch) HealFlow(f Flow) error {
 	if err := c.prog.Detach(s.conn, firstPortIndex+src); err != nil {
 		return err
 	}
-	delete(c.ports, src)
+	delete(c.attachedPorts, src)
 	return nil
 }
 

@@ -49,7 +49,7 @@ type After = plan.After
 
 // startDependencies returns the conditions for g's start. A group whose After field is empty waits for the start of
 // each earlier group whose After field is also empty.
-func dependencies(groups []Group, g Group) (all []After) {
+func startDependencies(groups []Group, g Group) (all []After) {
 	if len(g.After) > 0 {
 		return g.After
 	}
@@ -68,7 +68,7 @@ func dependencies(groups []Group, g Group) (all []After) {
 const CacheName = plan.CacheGroup
 
 // groupsFromShorthand returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
-func shorthandGroups(nodes int, t Target, cache bool) []Group {
+func groupsFromShorthand(nodes int, t Target, cache bool) []Group {
 	groups := []Group{{Name: plan.StoreGroup, Count: nodes, Target: t, Serves: true}}
 	if cache {
 		groups = append(groups, Group{Name: CacheName, Count: 1, Target: t, Hostname: CacheName})
@@ -101,7 +101,7 @@ func validateGroups(groups []Group) (errs []error) {
 			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
 		}
 	}
-	for _, n := range planTarget(groups).Layout() {
+	for _, n := range planTargetOf(groups).Layout() {
 		if owner[n.Name] != 0 && owner[n.Name] != owner[n.Group] {
 			errs = append(errs, fmt.Errorf("groups: name %q is used twice", n.Name))
 		}
@@ -115,8 +115,8 @@ func validateGroups(groups []Group) (errs []error) {
 	return errs
 }
 
-// planTarget returns a [plan.Target] with the groups' names and sizes.
-func planTarget(groups []Group) (t plan.Target) {
+// planTargetOf returns a [plan.Target] with the groups' names and sizes.
+func planTargetOf(groups []Group) (t plan.Target) {
 	for _, g := range groups {
 		t.Groups = append(t.Groups, plan.Group{Name: g.Name, Count: g.Count, Hostname: g.Hostname})
 	}
@@ -136,7 +136,7 @@ func countNumberedNodes(groups []Group) (n int) {
 
 // NewNodes returns the nodes of groups, in order, with names, addresses and paths but without sandboxes.
 func NewNodes(dir string, groups []Group) (all []*Node) {
-	t := planTarget(groups)
+	t := planTargetOf(groups)
 	layout := t.Layout()
 	for i, g := range groups {
 		for range g.Spares {
@@ -161,20 +161,20 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 		all = append(all, n)
 	}
 	for _, n := range all {
-		n.all = all
+		n.allNodes = all
 	}
 	return all
 }
 
 // All returns all nodes of n's cluster in order, including n and the nodes of other groups.
-func (n *Node) All() []*Node { return n.all }
+func (n *Node) All() []*Node { return n.allNodes }
 
 // NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.
 func NewCache(dir string, nodes []*Node) *Node {
-	cache := NewNodes(dir, shorthandGroups(len(nodes), nil, true))[len(nodes)]
-	copy(cache.all, nodes)
+	cache := NewNodes(dir, groupsFromShorthand(len(nodes), nil, true))[len(nodes)]
+	copy(cache.allNodes, nodes)
 	for _, n := range nodes {
-		n.all = cache.all
+		n.allNodes = cache.allNodes
 	}
 	return cache
 }

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGroupsRunDifferentPrograms(t *testing.T) {
+func TestNodeGroupsRunDifferentPrograms(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, ev := testConfig(t, 0, nil)
 	cfg.Disk = DiskPlain
@@ -36,7 +36,7 @@ func TestGroupsRunDifferentPrograms(t *testing.T) {
 	}
 	for _, name := range proxies {
 		n, _ := c.Node(name)
-		if _, err := askTarget(t.Context(), n, "status"); err == nil {
+		if _, err := sendTestCommand(t.Context(), n, "status"); err == nil {
 			t.Errorf("%s runs the store's program", name)
 		}
 		if err := n.Kill(t.Context(), syscall.SIGKILL); err != nil {

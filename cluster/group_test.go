@@ -20,7 +20,7 @@ func (statuslessTarget) Status(context.Context, *Node) (Status, error) {
 	return Status{}, errors.ErrUnsupported
 }
 
-func TestGroupsNameAndAddressTheirNodes(t *testing.T) {
+func TestNodesOfSeveralGroupsGetSequentialNamesAndAddresses(t *testing.T) {
 	nodes := NewNodes("/run", []Group{
 		{Name: "config", Count: 1},
 		{Name: "primary", Count: 1, Serves: true},
@@ -42,7 +42,7 @@ func TestGroupsNameAndAddressTheirNodes(t *testing.T) {
 	}
 }
 
-func TestInvalidGroupsAreRefused(t *testing.T) {
+func TestInvalidNodeGroupsAreRejected(t *testing.T) {
 	store := Group{Name: "store", Count: 20, Target: statuslessTarget(""), Serves: true}
 	for want, cfg := range map[string]Config{
 		`"store" is invalid`:  {Groups: []Group{store, store}},
@@ -60,7 +60,7 @@ func TestInvalidGroupsAreRefused(t *testing.T) {
 	}
 }
 
-func TestSelectByGroup(t *testing.T) {
+func TestSelectFindsNodesByGroupNameAndRoleInGroup(t *testing.T) {
 	st := []Status{
 		{Node: "n1", Group: "primary", Role: RoleLeader, Leader: "n1"},
 		{Node: "n2", Group: "standby", Role: RoleFollower, Leader: "n1"},

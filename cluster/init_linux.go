@@ -36,7 +36,7 @@ func InitMain(args []string) int {
 	// Discard termination signals: init exits only when the supervisor kills it or exits. signal.Ignore is unsuitable,
 	// because the target would inherit the ignored signals.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	if err := closeOnExec(); err != nil {
+	if err := setCloseOnExec(); err != nil {
 		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
 		return 1
 	}
@@ -53,10 +53,10 @@ func InitMain(args []string) int {
 
 // setCloseOnExec keeps the node's program from inheriting the files of the init process. With the cgroup files, the
 // program could escape its limits.
-func closeOnExec() error {
+func setCloseOnExec() error {
 	err := unix.CloseRange(fdControl, ^uint(0), unix.CLOSE_RANGE_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // close_range(2) with this flag needs Linux 5.11
-		for fd := fdControl; fd < fdFirstTasks+64; fd++ {
+		for fd := fdControl; fd < fdFirstTasksFile+64; fd++ {
 			unix.CloseOnExec(fd)
 		}
 		return nil
@@ -66,11 +66,11 @@ func closeOnExec() error {
 
 // An initProcess holds the state of a sandbox's PID 1. Only the goroutine that executes run accesses it.
 type initProcess struct {
-	conn *os.File
-	out  *json.Encoder
-	spec *sandboxSpec
-	disk disk
-	trap *trap // intercepts the target's system calls with seccomp; nil if none are intercepted
+	conn    *os.File
+	encoder *json.Encoder
+	spec    *sandboxSpec
+	disk    diskServer
+	trap    *syscallTrap // intercepts the target's system calls with seccomp; nil if none are intercepted
 	// sidecars holds the PIDs of the extra programs that [Node.StartBeside] has started.
 	sidecars  map[int]bool
 	jobs      map[int]*job // running one-off commands by PID
@@ -88,7 +88,7 @@ type initProcess struct {
 
 // run handles requests until the supervisor is gone.
 func (in *initProcess) run() error {
-	in.out = json.NewEncoder(in.conn)
+	in.encoder = json.NewEncoder(in.conn)
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
 	requests := make(chan request)
@@ -109,36 +109,36 @@ func (in *initProcess) run() error {
 		select {
 		case req := <-requests:
 			rep, err := in.handle(req)
-			if errors.Is(err, errDeferred) {
+			if errors.Is(err, errResponseDeferred) {
 				continue
 			} else if err != nil {
 				rep.Error = err.Error()
 			}
 			rep.Seq = req.Seq
-			if err := in.out.Encode(rep); err != nil {
+			if err := in.encoder.Encode(rep); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 			if req.Verb == verbSetup {
 				if err != nil {
 					return err // the sandbox could not be built, so init exits
 				}
-				diskExited = in.disk.ended
+				diskExited = in.disk.exitErr
 			}
 		case <-children:
-			if err := in.reap(); err != nil {
+			if err := in.reapChildren(); err != nil {
 				return err
 			}
 		case c := <-in.heldCalls:
-			if err := in.out.Encode(response{Held: &c}); err != nil {
+			if err := in.encoder.Encode(response{Held: &c}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 		case r := <-in.clockReplies:
-			if err := in.out.Encode(r); err != nil {
+			if err := in.encoder.Encode(r); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 		case err := <-diskExited:
 			diskExited = nil
-			if err := in.out.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
+			if err := in.encoder.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 		case err := <-readErr:
@@ -154,7 +154,7 @@ func (in *initProcess) run() error {
 func (in *initProcess) handle(req request) (response, error) {
 	switch req.Verb {
 	case verbSetup:
-		return response{}, in.build(req.Setup)
+		return response{}, in.buildSandbox(req.Setup)
 	case verbStart:
 		if in.targetPID != 0 {
 			return response{}, errors.New("already running")
@@ -166,18 +166,18 @@ func (in *initProcess) handle(req request) (response, error) {
 			stderr = in.stderr.writeEnd.Fd()
 		}
 		in.watcher.Started()
-		pid, notes, err := in.start(req, stdout, stderr)
+		pid, notes, err := in.startCommand(req, stdout, stderr)
 		in.targetPID = pid
 		return response{PID: pid, Notes: notes, Layer: in.spec.layer}, err
-	case verbInit:
+	case verbRunInitCommand:
 		in.watcher.Suspend()
 		req.Verb = verbExec
 		fallthrough
-	case verbExec, verbPoll:
+	case verbExec, verbExecOutsideCgroup:
 		return response{}, in.startJob(req)
-	case verbClock:
+	case verbWallClock:
 		return response{}, in.sendClockRequest(req)
-	case verbCancel:
+	case verbCancelJob:
 		return response{Result: in.cancelJob(req.Job)}, nil
 	case verbSignal:
 		if in.targetPID == 0 {
@@ -190,7 +190,7 @@ func (in *initProcess) handle(req request) (response, error) {
 		return response{}, in.trap.setRules(*req.Rules)
 	case verbTrapStats:
 		if len(in.spec.Trap) == 0 {
-			return response{}, errNoTrap
+			return response{}, errNoSeccompFilter
 		}
 		own := map[faultfs.Op]faultfs.Own{}
 		for op, c := range in.trap.counts {
@@ -198,7 +198,7 @@ func (in *initProcess) handle(req request) (response, error) {
 		}
 		return response{Own: own}, nil
 	case verbStartSidecar:
-		pid, notes, err := in.start(req, fdStdout, fdStderr)
+		pid, notes, err := in.startCommand(req, fdStdout, fdStderr)
 		if err == nil {
 			in.sidecars[pid] = true
 		}
@@ -219,36 +219,36 @@ func (in *initProcess) handle(req request) (response, error) {
 			return response{}, err
 		}
 		return response{}, shutdownLoopFS(in.spec.loop, in.spec.UID)
-	case verbSync:
+	case verbSyncDisk:
 		if s := in.disk.server.Load(); s != nil {
 			return response{}, s.MakeDurable()
 		} else if in.spec.Loop {
 			return response{}, syncLoopFS("/")
 		}
 		return response{}, nil
-	case verbArm:
+	case verbTrackUnsynced:
 		if in.trap != nil && in.trap.installErr != nil {
 			return response{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
 				"(use power.loss with provider: ext4): %w", in.trap.installErr)
 		}
-		return response{}, in.disk.arm(faultfs.Keep{Torn: req.Torn != nil, Names: req.Names}, false)
-	case verbLose:
+		return response{}, in.disk.trackUnsynced(faultfs.Keep{Torn: req.Torn != nil, Names: req.Names}, false)
+	case verbLosePower:
 		if in.targetPID != 0 {
 			return response{}, errors.New("the target is still running")
 		}
 		loss, err := in.disk.losePower(req.Torn, req.Names, req.Zeros)
 		return response{Loss: &loss}, err
-	case verbHold:
+	case verbArmTrigger:
 		in.watcher.Arm(int(req.Job), *req.Trigger, func(c faultfs.Call) {
 			// Do not block: the disk's goroutine must keep checking whether the calling process has died.
 			go func() { in.heldCalls <- heldCall{int(req.Job), c} }()
 		})
 		return response{}, nil
-	case verbRelease:
+	case verbReleaseTrigger:
 		return response{Matched: in.watcher.Release(int(req.Job))}, nil
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
-	case verbStats:
+	case verbDiskStats:
 		st := in.disk.server.Load().Stats()
 		if req.Brief {
 			for op, one := range st.Ops {
@@ -262,8 +262,8 @@ func (in *initProcess) handle(req request) (response, error) {
 	return response{}, fmt.Errorf("unknown request %q", req.Verb)
 }
 
-// build creates the sandbox and mounts its disk.
-func (in *initProcess) build(s *sandboxSpec) error {
+// buildSandbox creates the sandbox and mounts its disk.
+func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 	in.spec = s
 	in.sidecars = map[int]bool{}
 	in.jobs = map[int]*job{}
@@ -272,15 +272,15 @@ func (in *initProcess) build(s *sandboxSpec) error {
 		in.disk.paths = s.Container.diskPaths()
 	}
 	if s.Disk == DiskSlowFS || s.Loop {
-		in.trap = newTrap(s.Trap, in.disk.paths, in.disk.syncfs)
+		in.trap = newSyscallTrap(s.Trap, in.disk.paths, in.disk.syncfs)
 	} else if len(s.Trap) > 0 {
-		in.trap = newTrap(s.Trap, in.disk.paths, nil)
+		in.trap = newSyscallTrap(s.Trap, in.disk.paths, nil)
 	}
 	if err := buildRoot(s); err != nil {
 		return fmt.Errorf("build sandbox: %w", err)
 	}
 	if s.Foreign {
-		relaxLimits()
+		relaxPortAndFileLimits()
 		var err1, err2 error
 		in.stdout, err1 = s.newLogPipe("1", secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
 		in.stderr, err2 = s.newLogPipe("2", secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
@@ -305,20 +305,20 @@ func (in *initProcess) build(s *sandboxSpec) error {
 		return fmt.Errorf("mount disk: %w", err)
 	}
 	if s.Keep != nil {
-		return in.disk.arm(*s.Keep, true)
+		return in.disk.trackUnsynced(*s.Keep, true)
 	}
 	return nil
 }
 
-// reap collects every child that has exited, including orphans of the target, and reports the relevant exits to the
+// reapChildren collects every child that has exited, including orphans of the target, and reports the relevant exits to the
 // supervisor.
-func (in *initProcess) reap() error {
+func (in *initProcess) reapChildren() error {
 	for {
 		var ws syscall.WaitStatus
 		var usage syscall.Rusage
 		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, &usage)
 		var resp response
-		switch e, j := exitOf(pid, ws), in.jobs[pid]; {
+		switch e, j := newExitInfo(pid, ws), in.jobs[pid]; {
 		case errors.Is(err, syscall.EINTR):
 			continue
 		case err != nil || pid == 0:
@@ -327,7 +327,7 @@ func (in *initProcess) reap() error {
 			return fmt.Errorf("the clock tracer ended: %s", e)
 		case j != nil:
 			delete(in.jobs, pid)
-			resp = response{Seq: j.seq, Result: j.result(e.shellCode())}
+			resp = response{Seq: j.seq, Result: j.result(e.shellExitCode())}
 			if j.outsideCgroup {
 				resp.ProbeCPU = cpuTimeOf(usage)
 			}
@@ -342,7 +342,7 @@ func (in *initProcess) reap() error {
 		default:
 			continue
 		}
-		if err := in.out.Encode(resp); err != nil {
+		if err := in.encoder.Encode(resp); err != nil {
 			return fmt.Errorf("send response: %w", err)
 		}
 	}

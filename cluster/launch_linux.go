@@ -112,9 +112,9 @@ func (l launchSpec) findProgram() (string, error) {
 	return "", fmt.Errorf("find %s in %s: %w", name, path, os.ErrNotExist)
 }
 
-// inUserNamespace sets attr so that the new process is root in a container's user namespace and has its own mount
+// withUserNamespace sets attr so that the new process is root in a container's user namespace and has its own mount
 // namespace.
-func inUserNamespace(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
+func withUserNamespace(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
 	ids := []syscall.SysProcIDMap{{ContainerID: 0, HostID: ContainerIDBase, Size: ContainerIDs}}
 	attr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS
 	attr.UidMappings = ids
@@ -155,7 +155,7 @@ func (c *containerSpec) enter() error {
 	}
 	var readOnly []string        // made read-only last, because mount points are created inside them
 	for i, m := range c.Mounts { // after the pivot, no symlink in the image can lead out of it
-		at := resolveIn("/", m.Target)
+		at := resolveInRoot("/", m.Target)
 		if err := mount.Attach(trees[i], at); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
@@ -165,7 +165,7 @@ func (c *containerSpec) enter() error {
 			readOnly = append(readOnly, at)
 		}
 	}
-	if err := errors.Join(os.MkdirAll(resolveIn("/", c.Dir), 0o755), os.Chdir(c.Dir)); err != nil {
+	if err := errors.Join(os.MkdirAll(resolveInRoot("/", c.Dir), 0o755), os.Chdir(c.Dir)); err != nil {
 		return fmt.Errorf("working directory: %w", err)
 	}
 	if c.ReadOnly {
@@ -177,7 +177,7 @@ func (c *containerSpec) enter() error {
 		}
 	}
 	for name, limit := range c.Ulimits {
-		if err := syscall.Setrlimit(rlimits[name], allowedLimit(rlimits[name], limit)); err != nil {
+		if err := syscall.Setrlimit(rlimitByName[name], allowedLimit(rlimitByName[name], limit)); err != nil {
 			return fmt.Errorf("set ulimit %s: %w", name, err)
 		}
 	}
@@ -191,7 +191,7 @@ func (c *containerSpec) enter() error {
 	return nil
 }
 
-var rlimits = map[string]int{
+var rlimitByName = map[string]int{
 	"as": unix.RLIMIT_AS, "core": unix.RLIMIT_CORE, "cpu": unix.RLIMIT_CPU, "data": unix.RLIMIT_DATA,
 	"fsize": unix.RLIMIT_FSIZE, "locks": unix.RLIMIT_LOCKS, "memlock": unix.RLIMIT_MEMLOCK,
 	"msgqueue": unix.RLIMIT_MSGQUEUE, "nice": unix.RLIMIT_NICE, "nofile": unix.RLIMIT_NOFILE,
@@ -232,11 +232,11 @@ func enterMain(argv []string) int {
 		go l.send(w)
 		err = (&exec.Cmd{
 			Path: selfPath, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},
-			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, SysProcAttr: inUserNamespace(&syscall.SysProcAttr{}),
+			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, SysProcAttr: withUserNamespace(&syscall.SysProcAttr{}),
 		}).Run()
 	}
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
-		return exitOf(0, ended.Sys().(syscall.WaitStatus)).shellCode()
+		return newExitInfo(0, ended.Sys().(syscall.WaitStatus)).shellExitCode()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "brownout: enter the container:", err)

@@ -33,15 +33,15 @@ const (
 
 // moveContainerFilesToDisks puts the containers' root directories and shared volumes on the nodes' disks. It runs
 // before the disks are mounted.
-func (c *Cluster) moveToDisks() error {
+func (c *Cluster) moveContainerFilesToDisks() error {
 	layers := c.cfg.LayersOnDisk || c.cfg.WatchFiles
 	if (!layers && !c.cfg.Resources.LimitsDisk()) || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
 		return nil
 	}
-	if err := c.moveSharedToOwners(); err != nil || !layers {
+	if err := c.moveSharedDirsToWriters(); err != nil || !layers {
 		return err
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		spec := n.sandbox.container
 		if spec == nil || spec.ReadOnly {
 			continue
@@ -62,7 +62,7 @@ func isWithin(path string, dirs ...string) bool {
 // hiddenPaths returns the host paths of the parts of the image that mounts hide.
 func (c *containerSpec) hiddenPaths() (paths []string) {
 	for _, m := range c.Mounts {
-		paths = append(paths, filepath.Join(c.Root, resolveIn(c.Root, m.Target)))
+		paths = append(paths, filepath.Join(c.Root, resolveInRoot(c.Root, m.Target)))
 	}
 	return paths
 }
@@ -114,13 +114,13 @@ func pathsToKeepInOverlay(top string, hidden []string) (programs []string) {
 
 // isProgram reports whether path is an ELF file or a Java archive.
 func isProgram(path string) bool {
-	return strings.HasSuffix(path, ".jar") || strings.HasPrefix(headOf(os.OpenFile, path), elfMagic)
+	return strings.HasSuffix(path, ".jar") || strings.HasPrefix(readFileHead(os.OpenFile, path), elfMagic)
 }
 
 // copyRoot creates the container's root directory at the host path to, as a copy of the image without the parts that
 // mounts hide.
 func (c *containerSpec) copyRoot(to string) error {
-	err := (&copier{omit: c.hiddenPaths()}).copy(c.Root, to)
+	err := (&treeCopier{omittedPaths: c.hiddenPaths()}).copy(c.Root, to)
 	if err == nil {
 		err = errors.Join(os.Lchown(to, ContainerIDBase, ContainerIDBase), os.Chmod(to, 0o755))
 	}

@@ -86,7 +86,7 @@ func (g ReplicaGroup) allowsManyLeaders() bool {
 // Leaders returns the group's leader, or with [ManyLeaders] every node that claims to lead.
 func (g ReplicaGroup) Leaders() []string {
 	if g.allowsManyLeaders() {
-		return nodesOf(g.Statuses, claimsLeadership)
+		return namesWhere(g.Statuses, claimsLeadership)
 	}
 	if node, _ := leaderOf(g.Statuses); node != "" {
 		return []string{node}
@@ -97,7 +97,7 @@ func (g ReplicaGroup) Leaders() []string {
 // Rivals returns the nodes that claim to be the leader, if several do in a group that should have only one. Otherwise
 // it returns nil.
 func (g ReplicaGroup) Rivals() []string {
-	if claims := nodesOf(g.Statuses, claimsLeadership); len(claims) > 1 && !g.allowsManyLeaders() {
+	if claims := namesWhere(g.Statuses, claimsLeadership); len(claims) > 1 && !g.allowsManyLeaders() {
 		return claims
 	}
 	return nil

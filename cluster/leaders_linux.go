@@ -11,30 +11,30 @@ import (
 // multipleLeadersGracePeriod is how long several nodes must claim to be the same shard's leader before an event reports
 // it. It exceeds the maximum age of a cached reply to a leader query, because an old leader's cached claim can overlap
 // with the next leader's claim.
-const rivalsGracePeriod = 4 * time.Second
+const multipleLeadersGracePeriod = 4 * time.Second
 
 // A leaderState is the last observed leadership of a replica group.
 type leaderState struct {
 	ReplicaGroup
 	// leader is the name of the leader, or "" if there is none. In a group that allows many leaders, it stays the same
 	// node for as long as that node leads.
-	node string
-	term uint64
+	leader string
+	term   uint64
 
-	contestedSince time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
-	rivalsReported bool      // set once an event has reported the current conflict between leaders
+	contestedSince   time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
+	conflictReported bool      // set once an event has reported the current conflict between leaders
 }
 
 // next returns the state that follows prev after the statuses in g were observed at the given time.
 func (prev leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	now := leaderState{ReplicaGroup: g}
-	now.node, now.term = leaderOf(g.Statuses)
-	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), prev.node) {
-		now.node = prev.node
+	now.leader, now.term = leaderOf(g.Statuses)
+	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), prev.leader) {
+		now.leader = prev.leader
 	}
 	if g.Rivals() != nil {
 		now.contestedSince = cmp.Or(prev.contestedSince, at)
-		now.rivalsReported = at.Sub(now.contestedSince) > rivalsGracePeriod
+		now.conflictReported = at.Sub(now.contestedSince) > multipleLeadersGracePeriod
 	}
 	return now
 }
@@ -57,10 +57,10 @@ func (c *Cluster) recordLeaders(st []Status) {
 		was := c.leaders[i]
 		now := was.next(g, time.Now())
 		c.leaders[i] = now
-		if now.rivalsReported && !was.rivalsReported {
+		if now.conflictReported && !was.conflictReported {
 			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
 		}
-		if slices.Equal(now.Leaders(), was.Leaders()) && (now.node == "" || now.term == was.term) {
+		if slices.Equal(now.Leaders(), was.Leaders()) && (now.leader == "" || now.term == was.term) {
 			continue
 		}
 		d := run.LeaderData{Term: now.term}
@@ -70,7 +70,7 @@ func (c *Cluster) recordLeaders(st []Status) {
 		if g.Set != "" {
 			d.Set = g.Name
 		}
-		e := run.Event{Type: run.LeaderChanged, Node: now.node, Data: run.Pack(d)}
+		e := run.Event{Type: run.LeaderChanged, Node: now.leader, Data: run.Pack(d)}
 		if g.allowsManyLeaders() {
 			e.Nodes = g.Leaders()
 		}
@@ -104,7 +104,7 @@ func (c *Cluster) Leaders() []string {
 	defer c.mu.Unlock()
 	names := make([]string, max(1, len(c.leaders)))
 	for i, l := range c.leaders {
-		names[i] = l.node
+		names[i] = l.leader
 	}
 	return names
 }

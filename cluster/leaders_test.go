@@ -13,7 +13,7 @@ import (
 
 // replicaSetStatuses returns the statuses of a replica set. In nodes, a leader is written as NAME, and a follower as
 // NAME>LEADER.
-func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
+func replicaSetStatuses(set string, leaders Leadership, nodes ...string) (st []Status) {
 	for _, n := range nodes {
 		s := Status{Node: n, Leader: n, Role: RoleLeader, Ready: true, Set: set, Leaders: leaders}
 		if name, leader, ok := strings.Cut(n, ">"); ok {
@@ -26,19 +26,19 @@ func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	return st
 }
 
-func TestDisagreementFindsGroupsWithoutAnAgreedLeader(t *testing.T) {
-	east := replicaSet("east", OneLeader, "a", "b>a")
+func TestDisagreementFindsReplicaGroupsWithoutAnAgreedLeader(t *testing.T) {
+	east := replicaSetStatuses("east", OneLeader, "a", "b>a")
 	for _, tt := range []struct {
 		name string
 		st   []Status
 		want string
 	}{
-		{"each set has its leader", slices.Concat(east, replicaSet("west", OneLeader, "c>d", "d")), ""},
-		{"many leaders", replicaSet("", ManyLeaders, "a", "b", "c>b"), ""},
-		{"none of many", replicaSet("", ManyLeaders, "a>b", "b>a"), "a follows b, b follows a"},
-		{"three claims", replicaSet("", "", "a", "b", "c"), "a, b and c all claim to be the leader"},
+		{"each set has its leader", slices.Concat(east, replicaSetStatuses("west", OneLeader, "c>d", "d")), ""},
+		{"many leaders", replicaSetStatuses("", ManyLeaders, "a", "b", "c>b"), ""},
+		{"none of many", replicaSetStatuses("", ManyLeaders, "a>b", "b>a"), "a follows b, b follows a"},
+		{"three claims", replicaSetStatuses("", "", "a", "b", "c"), "a, b and c all claim to be the leader"},
 		{
-			"two claims in the second set", slices.Concat(east, replicaSet("west", OneLeader, "c", "d")),
+			"two claims in the second set", slices.Concat(east, replicaSetStatuses("west", OneLeader, "c", "d")),
 			"c and d both claim to be the leader in west",
 		},
 	} {
@@ -49,9 +49,9 @@ func TestDisagreementFindsGroupsWithoutAnAgreedLeader(t *testing.T) {
 	}
 }
 
-func TestSelectWithinAReplicaSet(t *testing.T) {
-	st := slices.Concat(replicaSet("east", OneLeader, "a>b", "b", "c>b"),
-		replicaSet("west", ManyLeaders, "x", "y", "z>x"))
+func TestSelectResolvesRolesAndQuorumsWithinOneReplicaSet(t *testing.T) {
+	st := slices.Concat(replicaSetStatuses("east", OneLeader, "a>b", "b", "c>b"),
+		replicaSetStatuses("west", ManyLeaders, "x", "y", "z>x"))
 	for words, want := range map[string]string{ // want lists the distinct results over all seeds
 		"leader": "b", "leaders": "bxy", "leader of west": "x y", "leaders of west": "xy", "followers": "ac",
 		"all but leader of west": "z", "minority": "a b c", "majority of west": "xy xz yz", "west": "xyz",
@@ -72,7 +72,7 @@ func TestSelectWithinAReplicaSet(t *testing.T) {
 	}
 }
 
-func TestStartWaitReportsOnlyLongWaits(t *testing.T) {
+func TestProgressMessagesAreEmittedOnlyDuringLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []string
 		for _, length := range []time.Duration{2 * time.Second, 20 * time.Second} {

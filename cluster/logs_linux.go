@@ -16,16 +16,16 @@ func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: 
 func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
 
 // exitReasonFromLog returns the log line that explains why the process exited, or "" if no line seems to explain it.
-func (n *Node) lastError(t *process) string {
+func (n *Node) exitReasonFromLog(t *targetProcess) string {
 	return n.log().ExitReason(t.logOffsets, t.exit.Signal == 0 && t.exit.Code != 0)
 }
 
 // LogTail returns the last lines of the target's stderr, or of its stdout if stderr is empty.
 func (n *Node) LogTail(lines int) string {
-	if t := tailOf(filepath.Join(n.dir, "stderr.log"), lines); t != "" {
+	if t := readLastLines(filepath.Join(n.dir, "stderr.log"), lines); t != "" {
 		return t
 	}
-	return tailOf(filepath.Join(n.dir, "stdout.log"), lines)
+	return readLastLines(filepath.Join(n.dir, "stdout.log"), lines)
 }
 
 // lastLogLine returns the last line of the target's stderr or stdout, whichever it wrote to last; "" if both are empty.
@@ -35,14 +35,14 @@ func (n *Node) lastLogLine() (line string) {
 		path := filepath.Join(n.dir, name)
 		if st, err := os.Stat(path); err == nil && st.Size() > 0 && st.ModTime().After(newest) {
 			newest = st.ModTime()
-			line = strings.TrimSpace(tailOf(path, 1))
+			line = strings.TrimSpace(readLastLines(path, 1))
 		}
 	}
 	return secret.Mask(line) // mask secrets before a caller truncates the line
 }
 
-// tailOf returns the last lines of a file. It reads at most the last 16 KiB.
-func tailOf(path string, lines int) string {
+// readLastLines returns the last lines of a file. It reads at most the last 16 KiB.
+func readLastLines(path string, lines int) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""

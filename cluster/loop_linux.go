@@ -19,8 +19,8 @@ import (
 // With [Config.Loop], each node has its own ext4 in an image file on a loop device. The kernel detaches the device when
 // its last users, the sandbox's init and its mount, are gone.
 const (
-	loopImage = "disk.img"
-	loopBytes = 1 << 30 // size of loopImage, which is sparse
+	loopImageFile  = "disk.img"
+	loopImageBytes = 1 << 30 // size of loopImageFile, which is sparse
 )
 
 // ProbeLoop returns an error unless the host supports [Config.Loop].
@@ -50,14 +50,14 @@ const (
 	ProbeFileBytes = 64 << 10
 )
 
-func probeFile(root string, i int) string {
+func probeFilePath(root string, i int) string {
 	return filepath.Join(root, backingDir, fmt.Sprint("probe-", i%probeFileCount))
 }
 
 // ProbeFile returns the path of a durable file with which a disk fault can be verified. The file is on the node's own
 // file system, but the node cannot see it. Overwriting it and calling fdatasync makes nothing else durable. There are
 // only a few such files, so the paths repeat as i grows.
-func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
+func (n *Node) ProbeFile(i int) string { return probeFilePath(n.Root(), i) }
 
 // mountLoop mounts a loop device's file system below a node's root. It binds the file system's data directory, which
 // the node's user owns, to /data.
@@ -70,8 +70,8 @@ func mountLoop(dev *dm.Loop, root string, uid int) error {
 	errs := []error{os.MkdirAll(data, 0o700), os.Lchown(data, uid, uid)}
 	for i := range probeFileCount {
 		// The stat also loads the inode. If the inode were loaded later, its first fdatasync would commit the journal.
-		if _, err := os.Stat(probeFile(root, i)); err != nil {
-			errs = append(errs, os.WriteFile(probeFile(root, i), make([]byte, ProbeFileBytes), 0o600))
+		if _, err := os.Stat(probeFilePath(root, i)); err != nil {
+			errs = append(errs, os.WriteFile(probeFilePath(root, i), make([]byte, ProbeFileBytes), 0o600))
 		}
 	}
 	return errors.Join(append(errs, syncLoopFS(root), mount.Bind(data, filepath.Join(root, "data")))...)
@@ -89,7 +89,7 @@ func syncLoopFS(root string) error {
 
 // Constants of the shutdown ioctl of ext4 and XFS.
 const (
-	fsShutdown         = 0x8004587d // FS_IOC_SHUTDOWN
+	shutdownIoctl      = 0x8004587d // FS_IOC_SHUTDOWN
 	shutdownNoLogFlush = 2          // discard the journal entries that are not yet on the device
 )
 
@@ -101,7 +101,7 @@ func shutdownLoopFS(dev *dm.Loop, uid int) error {
 		return err
 	}
 	how := uint32(shutdownNoLogFlush)
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, dir.Fd(), fsShutdown, uintptr(unsafe.Pointer(&how)))
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, dir.Fd(), shutdownIoctl, uintptr(unsafe.Pointer(&how)))
 	dir.Close()
 	if errno != 0 {
 		return fmt.Errorf("shut the file system down: %w", errno)
@@ -124,13 +124,13 @@ func shutdownLoopFS(dev *dm.Loop, uid int) error {
 // ShutdownDisk drops what the node's ext4 has not written to its device, as a power loss does, and remounts it. The
 // target must be stopped. It returns [errors.ErrUnsupported] without [Config.Loop].
 func (n *Node) ShutdownDisk(ctx context.Context) error {
-	if !n.sandbox.c.cfg.Loop {
+	if !n.sandbox.cluster.cfg.Loop {
 		return fmt.Errorf("shut down the disk of %s: it is not on a loop device: %w", n.name, errors.ErrUnsupported)
 	}
-	n.sandbox.remounts.Add(1)
-	defer n.sandbox.remounts.Add(1)
+	n.sandbox.remountCounter.Add(1)
+	defer n.sandbox.remountCounter.Add(1)
 	return n.sendRequest(ctx, "shut down the disk", request{Verb: verbShutdownDisk})
 }
 
 // OwnDisk reports whether the node has its own file system; see [Config.Loop].
-func (n *Node) OwnDisk() bool { return n.sandbox.c.cfg.Loop }
+func (n *Node) OwnDisk() bool { return n.sandbox.cluster.cfg.Loop }

@@ -21,7 +21,7 @@ import (
 
 // mountTempDirs mounts a separate tmpfs at each of /tmp, /var and /dev/shm, so that filling one affects neither the
 // others nor /run.
-func mountScratch(r string, s *sandboxSpec) error {
+func mountTempDirs(r string, s *sandboxSpec) error {
 	const worldWritable = 0o777 | fs.ModeSticky
 	for _, d := range []struct {
 		path  string
@@ -141,9 +141,9 @@ func identityFiles(s *sandboxSpec) map[string]string {
 	}
 }
 
-// relaxLimits lets any user bind any port and send pings, and raises the limit on open files, as container runtimes do.
+// relaxPortAndFileLimits lets any user bind any port and send pings, and raises the limit on open files, as container runtimes do.
 // A setting that the host refuses keeps its default.
-func relaxLimits() {
+func relaxPortAndFileLimits() {
 	_ = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
 	_ = os.WriteFile("/proc/sys/net/ipv4/ping_group_range", []byte("0 2147483647"), 0)
 	var files syscall.Rlimit

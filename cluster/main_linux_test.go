@@ -45,9 +45,9 @@ func TestMain(m *testing.M) {
 
 // A testTarget runs this binary on the nodes. By default, n1 is always the leader.
 type testTarget struct {
-	args   []string // arguments for targetMain
-	env    []string
-	leader *atomic.Pointer[Status] // if set, the leader and term that all nodes report
+	args           []string // arguments for targetMain
+	env            []string
+	reportedLeader *atomic.Pointer[Status] // if set, the leader and term that all nodes report
 }
 
 func (t testTarget) Command(n *Node) Command {
@@ -59,13 +59,13 @@ func (t testTarget) Command(n *Node) Command {
 }
 
 func (t testTarget) Status(ctx context.Context, n *Node) (Status, error) {
-	answer, err := askTarget(ctx, n, "status")
+	answer, err := sendTestCommand(ctx, n, "status")
 	if err != nil {
 		return Status{}, err
 	}
 	st := Status{Ready: answer == "ready", Role: RoleFollower, Leader: "n1", Term: 1}
-	if t.leader != nil {
-		st.Leader, st.Term = t.leader.Load().Leader, t.leader.Load().Term
+	if t.reportedLeader != nil {
+		st.Leader, st.Term = t.reportedLeader.Load().Leader, t.reportedLeader.Load().Term
 	}
 	if n.Name() == st.Leader {
 		st.Role = RoleLeader
@@ -73,8 +73,8 @@ func (t testTarget) Status(ctx context.Context, n *Node) (Status, error) {
 	return st, nil
 }
 
-// askTarget sends one command line to a node's test target and returns its reply.
-func askTarget(ctx context.Context, n *Node, command string) (string, error) {
+// sendTestCommand sends one command line to a node's test target and returns its reply.
+func sendTestCommand(ctx context.Context, n *Node, command string) (string, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", n.Admin())
 	if err != nil {
 		return "", err
@@ -113,7 +113,7 @@ type sandboxView struct {
 	PeersReachable map[string]string
 }
 
-// targetMain is the program of a testTarget. It serves the commands of askTarget on /run/admin.sock.
+// targetMain is the program of a testTarget. It serves the commands of sendTestCommand on /run/admin.sock.
 func targetMain(args []string) int {
 	if len(args) > 0 && args[0] == "crash" {
 		fmt.Fprintln(os.Stderr, "starting", "\nbad configuration: no such thing")

@@ -33,7 +33,7 @@ func (n *Node) IsMember() bool {
 }
 
 // isInStoreConfig reports whether the store's configuration lists the node.
-func (n *Node) inStoreConfig() bool { return n.IsMember() || (n.Serves() && n.Membership() == Down) }
+func (n *Node) isInStoreConfig() bool { return n.IsMember() || (n.Serves() && n.Membership() == Down) }
 
 // Founder reports whether the node is one of the store's initial members and still has its data from the first start. A
 // node that is not a founder must not bootstrap a cluster: it is a spare, or was wiped in order to be added again.
@@ -46,10 +46,10 @@ func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }
 // Replicas returns all nodes that are, were or may become members of n's replica set, in order. If n is not a replica,
 // it returns the nodes of all replica sets. Unlike the result of [Node.Peers], the result never changes.
 func (n *Node) Replicas() []*Node {
-	return slices.DeleteFunc(servingNodes(n.all), func(o *Node) bool { return n.Serves() && o.Set() != n.Set() })
+	return slices.DeleteFunc(servingNodes(n.allNodes), func(o *Node) bool { return n.Serves() && o.Set() != n.Set() })
 }
 
-func members(all []*Node) []*Node {
+func currentMembers(all []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.IsMember() })
 }
 

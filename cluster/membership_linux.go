@@ -28,7 +28,7 @@ func (n *Node) Status(ctx context.Context) Status { return n.status(ctx) }
 
 // PeerStatuses returns the statuses from [Cluster.Statuses] that belong to n's replica set.
 func (n *Node) PeerStatuses(ctx context.Context) []Status {
-	return InSet(n.sandbox.c.Statuses(ctx), n.Set())
+	return InSet(n.sandbox.cluster.Statuses(ctx), n.Set())
 }
 
 // RunsWith returns an error unless a process of the node has all these arguments on its command line.
@@ -103,7 +103,7 @@ func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var maxApplied uint64
 	for _, s := range Shard(n.PeerStatuses(ctx), shard) {
 		if s.Node != n.name && s.Ready && !s.Absent && (best == nil || s.Applied > maxApplied) {
-			best, _ = n.sandbox.c.Node(s.Node)
+			best, _ = n.sandbox.cluster.Node(s.Node)
 			maxApplied = s.Applied
 		}
 	}

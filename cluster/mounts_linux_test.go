@@ -43,7 +43,7 @@ func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 	}
 }
 
-func TestImageReplacesTheHostsPrograms(t *testing.T) {
+func TestNodeWithAnImageSeesItsFilesInsteadOfTheHostsPrograms(t *testing.T) {
 	needs.Host(t, needs.Root)
 	image := t.TempDir()
 	for name, text := range map[string]string{"app/version": "7\n", "etc/store.conf": "x\n"} {

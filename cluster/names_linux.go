@@ -18,15 +18,15 @@ import (
 // servers run in this process, with their sockets in the nodes' namespaces, so link faults do not affect them and they
 // end with the process.
 type nameService struct {
-	mu      sync.Mutex // guards the fields below, and orders the updates of zones and files
-	servers map[*Node]*nameserver.Server
-	files   []*os.File // the hosts files that are rewritten when an address changes; see [Cluster.UpdateHosts]
+	mu         sync.Mutex // guards the fields below, and orders the updates of zones and files
+	servers    map[*Node]*nameserver.Server
+	hostsFiles []*os.File // the hosts files that are rewritten when an address changes; see [Cluster.UpdateHosts]
 }
 
 // UseDNS enables [Config.DNS] in a running cluster. A running program may keep using its cached /etc/hosts for a few
 // seconds. UseDNS is idempotent.
 func (c *Cluster) UseDNS(ctx context.Context) error {
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if _, err := n.NameServer(ctx); err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func (c *Cluster) UseDNS(ctx context.Context) error {
 
 // NameServer returns the node's DNS server. The first call starts it, and makes the node use it.
 func (n *Node) NameServer(ctx context.Context) (*nameserver.Server, error) {
-	c := n.sandbox.c
+	c := n.sandbox.cluster
 	c.nameService.mu.Lock()
 	defer c.nameService.mu.Unlock()
 	if s := c.nameService.servers[n]; s != nil {
@@ -72,7 +72,7 @@ func (n *Node) configureResolver() error {
 	for _, file := range []struct{ path, content string }{
 		{"/etc/resolv.conf", "nameserver " + nameserver.IP + "\noptions ndots:0\n"},
 		{"/etc/nsswitch.conf", "hosts: files dns\n"},
-		{"/etc/hosts", extraHosts(f) + string(HostsFile(nil))},
+		{"/etc/hosts", extraHostsLines(f) + string(HostsFile(nil))},
 	} {
 		path := file.path
 		if spec := n.sandbox.container; spec != nil {
@@ -94,8 +94,8 @@ func (n *Node) configureResolver() error {
 // dnsZone returns the same names as [clusterHostsFile], with the addresses that each node had at its latest start.
 func (c *Cluster) dnsZone() (z nameserver.Zone) {
 	client := countNumberedNodes(c.cfg.Groups)
-	for _, n := range c.all {
-		addrs := n.prefixesAfter(n.publishedChanges.Load())
+	for _, n := range c.allNodes {
+		addrs := n.prefixesAfterChanges(n.publishedAddrChanges.Load())
 		z = append(z, hostLines(addrs[0].Addr(), addrs[1].Addr(), n.hostNames())...)
 	}
 	return append(z, hostLines(IP4(client), IP6(client), []string{ClientName})...)
@@ -113,26 +113,26 @@ func (c *Cluster) UpdateHosts(path string) error {
 	}
 	c.nameService.mu.Lock()
 	defer c.nameService.mu.Unlock()
-	c.nameService.files = append(c.nameService.files, f)
+	c.nameService.hostsFiles = append(c.nameService.hostsFiles, f)
 	return nil
 }
 
 // publishAddresses makes the node's names resolve to its current addresses.
 func (n *Node) publishAddresses() error {
-	c := n.sandbox.c
+	c := n.sandbox.cluster
 	c.nameService.mu.Lock()
 	defer c.nameService.mu.Unlock()
 	changes := n.addrChanges.Load()
-	if n.publishedChanges.Swap(changes) == changes {
+	if n.publishedAddrChanges.Swap(changes) == changes {
 		return nil
 	}
 	zone := c.dnsZone()
 	for _, s := range c.nameService.servers {
 		s.SetZone(zone)
 	}
-	text := HostsFile(c.all)
+	text := HostsFile(c.allNodes)
 	var errs []error
-	for _, f := range c.nameService.files {
+	for _, f := range c.nameService.hostsFiles {
 		_, err := f.WriteAt(text, 0)
 		errs = append(errs, err, f.Truncate(int64(len(text))))
 	}
@@ -142,7 +142,7 @@ func (n *Node) publishAddresses() error {
 func (ns *nameService) close() error {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	closeAll(ns.files...)
+	closeAll(ns.hostsFiles...)
 	var errs []error
 	for _, s := range ns.servers {
 		errs = append(errs, s.Close())

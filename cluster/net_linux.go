@@ -20,8 +20,8 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.sw.probeAddrs = c.cfg.NewAddresses
-	c.background.Go(c.monitorWire(c.sw))
+	c.sw.hasProbeAddrs = c.cfg.NewAddresses
+	c.background.Go(c.newEmulatorMonitor(c.sw))
 	if c.clientNS, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
 	}
@@ -32,11 +32,11 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 
 // newEmulatorMonitor returns a function that waits for the link emulator to exit. If that happens before the cluster
 // goes down, the function emits an event that reports a testbed failure.
-func (c *Cluster) monitorWire(s *Switch) func() {
+func (c *Cluster) newEmulatorMonitor(s *Switch) func() {
 	return func() {
 		select {
 		case <-s.WireDone():
-			if !c.goingDown() {
+			if !c.isGoingDown() {
 				c.emit(run.Event{Type: run.TestbedFailed, Text: fmt.Sprintf("the wire ended: %v", s.WireErr())})
 			}
 		case <-c.downStarted:

@@ -32,23 +32,23 @@ type netemDevice struct {
 	imp   wire.Impairment // the active impairment
 }
 
-var errTwoProviders = errors.New(
+var errNetemAndEmulator = errors.New(
 	"the pair is impaired by netem and by the wire at once; give both faults the same provider")
 
 // firstPairNetemIndex is the base of the interface indexes of the netem devices that impair all traffic between two
 // ports. It lies above the indexes of the switch ports.
-const firstPairIndex = 10_000
+const firstPairNetemIndex = 10_000
 
 // isActive reports whether netem impairs the traffic from one port of the pair to the other.
-func (e *netemState) active(pair [2]int) bool {
+func (e *netemState) isActive(pair [2]int) bool {
 	p := e.pairs[pair]
 	return p != nil && p.imp != wire.Impairment{}
 }
 
 // steeringRule returns the eBPF rule for a pair of ports that has no impairment other than netem's. The rule sends the
 // frames to the pair's netem device if that is active, and passes them otherwise.
-func (e *netemState) rule(pair [2]int) bpf.Rule {
-	if e.active(pair) {
+func (e *netemState) steeringRule(pair [2]int) bpf.Rule {
+	if e.isActive(pair) {
 		return bpf.To(e.pairs[pair].index)
 	}
 	return bpf.Pass
@@ -125,23 +125,23 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts || src == dst {
 		return fmt.Errorf("want two different ports in 0..%d", MaxPorts-1)
 	}
-	if s.steer == nil {
-		return s.steerErr
+	if s.steering == nil {
+		return s.steeringErr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pair := [2]int{src, dst}
-	other := s.active[pair]
+	other := s.impairments[pair]
 	healthy := wire.Impairment{}
-	if imp != healthy && ((other != healthy && !other.Partition) || s.filters.uses(pair, bpf.Wire)) {
-		return errTwoProviders
+	if imp != healthy && ((other != healthy && !other.Partition) || s.filters.usesAction(pair, bpf.Wire)) {
+		return errNetemAndEmulator
 	}
 	p := s.netem.pairs[pair]
 	switch {
 	case p == nil && imp == healthy:
 		return nil
 	case p == nil:
-		if p, err = s.createNetemDevice(fmt.Sprintf("%d-%d", src, dst), firstPairIndex+MaxPorts*src+dst); err != nil {
+		if p, err = s.createNetemDevice(fmt.Sprintf("%d-%d", src, dst), firstPairNetemIndex+MaxPorts*src+dst); err != nil {
 			return err
 		}
 		s.netem.pairs[pair] = p
@@ -166,7 +166,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	if other.Partition {
 		return nil
 	}
-	return s.steer.Set(src, dst, s.netem.rule(pair))
+	return s.steering.Set(src, dst, s.netem.steeringRule(pair))
 }
 
 // Emulated returns the active netem impairment from port src to port dst.
@@ -193,7 +193,7 @@ func (s *Switch) createNetemDevice(name string, index int) (*netemDevice, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.steer.AttachOut(s.conn, out); err != nil {
+	if err := s.steering.AttachOut(s.conn, out); err != nil {
 		return nil, errors.Join(err, s.conn.Delete(p.index))
 	}
 	return p, nil
@@ -215,16 +215,16 @@ func (s *Switch) updateGSO(src int) error {
 	saved, limited := s.netem.savedGSOSegments[src]
 	switch {
 	case needsGSOOff && !limited:
-		saved, err := port.conn.Segments(port.eth0)
+		saved, err := port.conn.Segments(port.eth0Index)
 		if err != nil {
 			return err
 		}
-		if err := port.conn.SetSegments(port.eth0, 1); err != nil {
+		if err := port.conn.SetSegments(port.eth0Index, 1); err != nil {
 			return err
 		}
 		s.netem.savedGSOSegments[src] = saved
 	case !needsGSOOff && limited:
-		if err := port.conn.SetSegments(port.eth0, saved); err != nil {
+		if err := port.conn.SetSegments(port.eth0Index, saved); err != nil {
 			return err
 		}
 		delete(s.netem.savedGSOSegments, src)

@@ -16,13 +16,13 @@ const ClientName = "client"
 // constant for the cluster's lifetime, and so are its addresses unless a fault changes them. Methods that can block
 // take a context.
 type Node struct {
-	name    string
-	index   int
-	dir     string // host directory with the node's logs and data
-	group   Group
-	all     []*Node // the nodes of all groups, including this one
-	sandbox sandbox
-	ownCPUs int
+	name             string
+	index            int
+	dir              string // host directory with the node's logs and data
+	group            Group
+	allNodes         []*Node // the nodes of all groups, including this one
+	sandbox          sandbox
+	numDedicatedCPUs int
 
 	instance Instance
 
@@ -33,12 +33,12 @@ type Node struct {
 	addrChanges   atomic.Int32 // number of address changes so far
 	// publishedAddrChanges is the value of addrChanges at the node's latest start. It selects the addresses to which
 	// the node's names resolve.
-	publishedChanges atomic.Int32
+	publishedAddrChanges atomic.Int32
 
-	membership    atomic.Int32 // the node's [Membership]
-	mayExit       atomic.Bool  // set if an exit of the node's processes is expected; see [Node.AllowExit]
-	addedLater    atomic.Bool  // set if the node is not one of the store's initial members; see [Node.Founder]
-	reportingWait atomic.Bool  // set while a wait for the node's readiness emits progress events
+	membership      atomic.Int32 // the node's [Membership]
+	mayExit         atomic.Bool  // set if an exit of the node's processes is expected; see [Node.AllowExit]
+	addedLater      atomic.Bool  // set if the node is not one of the store's initial members; see [Node.Founder]
+	isReportingWait atomic.Bool  // set while a wait for the node's readiness emits progress events
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
@@ -47,12 +47,12 @@ func NodeName(i int) string { return plan.NodeName(i) }
 // NewNode returns the replica at index in a cluster of the given size, without a sandbox. It is for tests of targets;
 // see [NewNodes].
 func NewNode(dir string, index, nodes int) *Node {
-	return NewNodes(dir, shorthandGroups(nodes, nil, false))[index]
+	return NewNodes(dir, groupsFromShorthand(nodes, nil, false))[index]
 }
 
 // OwnCPUs returns the number of CPUs that are dedicated to the node, or 0 if it shares the host's CPUs. See
 // [Config.Place].
-func (n *Node) OwnCPUs() int { return n.ownCPUs }
+func (n *Node) OwnCPUs() int { return n.numDedicatedCPUs }
 
 // GroupName returns the name of the node's [Group].
 func (n *Node) GroupName() string { return n.group.Name }
@@ -74,7 +74,7 @@ func (n *Node) Serves() bool { return n.group.Serves }
 
 // Members returns the nodes of the group called name, in order.
 func (n *Node) Members(name string) []*Node {
-	return slices.DeleteFunc(slices.Clone(n.all), func(o *Node) bool { return o.group.Name != name })
+	return slices.DeleteFunc(slices.Clone(n.allNodes), func(o *Node) bool { return o.group.Name != name })
 }
 
 // Name returns the node's host name, such as n1, which all nodes and the client can resolve.
@@ -90,7 +90,7 @@ func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)
 	}
-	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.inStoreConfig() })
+	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.isInStoreConfig() })
 }
 
 // Rank returns the node's position in [Node.Peers].

@@ -14,7 +14,7 @@ import (
 const oomPollInterval = 200 * time.Millisecond
 
 // An oomWatcher detects the OOM kills in a node's cgroup, including kills of child processes that the node survives.
-type oomWatch struct {
+type oomWatcher struct {
 	startOnce sync.Once
 
 	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
@@ -26,7 +26,7 @@ type oomWatch struct {
 }
 
 // observe records a reading of the cgroup's OOM counters and reports whether it shows a new kill.
-func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
+func (w *oomWatcher) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 	kills := now.Kills - w.last.Kills
 	killed = kills > w.allowedProbeKills
 	w.allowedProbeKills -= min(kills, w.allowedProbeKills)
@@ -67,20 +67,20 @@ func (n *Node) watchOOM() {
 		case <-n.sandbox.initExited:
 			return
 		case <-tick.C:
-			n.checkOOMWith(files)
+			n.checkOOMWithReader(files)
 		}
 	}
 }
 
 // checkOOM emits an event if the kernel has killed a process of the running node since the last check.
-func (n *Node) checkOOM() { n.checkOOMWith(nil) }
+func (n *Node) checkOOM() { n.checkOOMWithReader(nil) }
 
 // checkOOMWithReader is like checkOOM, but reads the cgroup's counters with the reader files, which may be nil.
-func (n *Node) checkOOMWith(files *proc.Reader) {
+func (n *Node) checkOOMWithReader(files *proc.Reader) {
 	b := &n.sandbox
 	b.oom.mu.Lock()
 	defer b.oom.mu.Unlock()
-	now, err := b.group.OOM(files)
+	now, err := b.cgroup.OOM(files)
 	if err != nil { // there is no memory controller, or the cgroup is being removed
 		return
 	}
@@ -88,7 +88,7 @@ func (n *Node) checkOOMWith(files *proc.Reader) {
 	b.mu.Lock()
 	expected := b.target == nil || b.target.exitExpected
 	b.mu.Unlock()
-	if !killed || expected || b.c.goingDown() {
+	if !killed || expected || b.cluster.isGoingDown() {
 		return
 	}
 	text := "a process was OOM-killed: the host or an outer cgroup ran out of memory"

@@ -24,7 +24,7 @@ type OutsideFile struct {
 // OutsideFiles returns the files outside the disk that the node changed while it was ready, or has mapped for writing.
 // It omits programs, the node's redirected output, and a container's tmpfs, which each start empties.
 func (n *Node) OutsideFiles() (files []OutsideFile) {
-	if _, foreign := n.sandboxOptions(); !foreign {
+	if _, isExternal := n.sandboxOptions(); !isExternal {
 		return nil
 	}
 	mapped, output := n.filesInUse()
@@ -40,7 +40,7 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 			if st.Size() == 0 || output[path] || (!mapped[path] && n.sandbox.wasStarting(st.ModTime())) {
 				return
 			}
-			if head := headOf(root.OpenFile, name); !strings.HasPrefix(head, elfMagic) {
+			if head := readFileHead(root.OpenFile, name); !strings.HasPrefix(head, elfMagic) {
 				files = append(files, OutsideFile{path, head, time.Unix(st.Sys().(*syscall.Stat_t).Atim.Unix())})
 			}
 		})
@@ -57,7 +57,7 @@ func (n *Node) writableMounts() map[string]string {
 		return map[string]string{".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm", notesDir: "/notes"}
 	}
 	layer := containerRoot // without an overlay, the root is a copy of the image
-	switch n.sandbox.c.containerLayer() {
+	switch n.sandbox.cluster.containerLayer() {
 	case overlayOnDisk:
 		layer = containerDir + "/upper"
 	case overlayInMemory:
@@ -65,8 +65,8 @@ func (n *Node) writableMounts() map[string]string {
 	}
 	places := map[string]string{layer[1:]: "/"}
 	for _, m := range c.Mounts {
-		if (m.Kind == MountShared || m.Kind == MountBind) && !m.ReadOnly && !m.onDisk() {
-			places[filepath.Join(m.From[1:], m.Subpath)] = resolveIn(c.Root, m.Target)
+		if (m.Kind == MountShared || m.Kind == MountBind) && !m.ReadOnly && !m.isOnDisk() {
+			places[filepath.Join(m.From[1:], m.Subpath)] = resolveInRoot(c.Root, m.Target)
 		}
 	}
 	return places
@@ -131,7 +131,7 @@ const elfMagic = "\x7fELF"
 
 // readFileHead returns the first KiB of a file without changing its access time. It returns "" if the file cannot be
 // read.
-func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) string {
+func readFileHead(open func(string, int, fs.FileMode) (*os.File, error), name string) string {
 	f, err := open(name, os.O_RDONLY|unix.O_NOATIME|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return ""
@@ -144,22 +144,22 @@ func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) 
 
 // A startupPeriod is the time from a start of the node until it is ready. The first period lasts until the cluster is
 // up. end is zero while the period lasts.
-type startupPeriod struct{ from, to time.Time }
+type startupPeriod struct{ start, end time.Time }
 
 // setStarting records the beginning or the end of a period in which the node is starting up.
 func (b *sandbox) setStarting(starting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch last := len(b.startups) - 1; {
+	switch last := len(b.startupPeriods) - 1; {
 	case !b.clusterUp.Load():
 	case last < 0:
-		b.startups = []startupPeriod{{to: time.Now()}}
-	case starting && !b.startups[last].to.IsZero():
+		b.startupPeriods = []startupPeriod{{end: time.Now()}}
+	case starting && !b.startupPeriods[last].end.IsZero():
 		var now unix.Timespec
 		_ = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now) // file times use this clock, which lags behind time.Now
-		b.startups = append(b.startups, startupPeriod{from: time.Unix(now.Unix())})
-	case !starting && b.startups[last].to.IsZero():
-		b.startups[last].to = time.Now()
+		b.startupPeriods = append(b.startupPeriods, startupPeriod{start: time.Unix(now.Unix())})
+	case !starting && b.startupPeriods[last].end.IsZero():
+		b.startupPeriods[last].end = time.Now()
 	}
 }
 
@@ -168,7 +168,7 @@ func (b *sandbox) setStarting(starting bool) {
 func (b *sandbox) wasStarting(at time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.ContainsFunc(b.startups, func(s startupPeriod) bool {
-		return !at.Before(s.from) && (s.to.IsZero() || at.Before(s.to))
+	return slices.ContainsFunc(b.startupPeriods, func(s startupPeriod) bool {
+		return !at.Before(s.start) && (s.end.IsZero() || at.Before(s.end))
 	})
 }

@@ -18,8 +18,8 @@ import (
 func BenchmarkHealthyPair(b *testing.B) {
 	r := newTestSwitch(b, 3)
 	bare := newTestSwitch(b, 0)
-	bare.steer.Close()
-	bare.steer = nil
+	bare.steering.Close()
+	bare.steering = nil
 	bare.addPort(b, 0)
 	bare.addPort(b, 1)
 	with, without := r.newPingPong(b, 0, 1), bare.newPingPong(b, 0, 1)

@@ -24,18 +24,18 @@ import (
 
 // cpuClaims records the CPU assignments of this process's clusters, which share the CPUs. While it holds any
 // assignment, clusters of other processes cannot pin their nodes to the same CPUs.
-var placements struct {
+var cpuClaims struct {
 	sync.Mutex
 	lock io.Closer // a host-wide lock, held as an abstract Unix socket so that it disappears with the process
 	// testbedCPUs holds the CPUs that each cluster leaves for brownout's own processes.
-	testbed map[*Cluster][]int
+	testbedCPUs map[*Cluster][]int
 }
 
 // assignCPUs assigns CPUs to the nodes and moves this process to the remaining CPUs, or records why it cannot.
-func (c *Cluster) placeOnCPUs() {
+func (c *Cluster) assignCPUs() {
 	allowed := proc.AllowedCPUs()
 	c.placement = run.Placement{Allowed: plan.FormatCPUs(allowed)}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		n.sandbox.cpus = allowed
 	}
 	l, err := c.planCPULayout(allowed)
@@ -48,8 +48,8 @@ func (c *Cluster) placeOnCPUs() {
 	}
 	c.placement.Testbed = plan.FormatCPUs(l.testbed)
 	c.placement.Nodes = map[string]string{}
-	for i, n := range c.all {
-		n.sandbox.cpus, n.ownCPUs, c.placement.Nodes[n.name] = l.nodes[i], len(l.nodes[i]), plan.FormatCPUs(l.nodes[i])
+	for i, n := range c.allNodes {
+		n.sandbox.cpus, n.numDedicatedCPUs, c.placement.Nodes[n.name] = l.nodes[i], len(l.nodes[i]), plan.FormatCPUs(l.nodes[i])
 	}
 }
 
@@ -61,14 +61,14 @@ func (c *Cluster) planCPULayout(allowed []int) (cpuLayout, error) {
 		return cpuLayout{}, errors.New("not requested")
 	}
 	minCPUs := 1
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		minCPUs = max(minCPUs, int(math.Ceil(n.Limits().CPUs)))
 	}
-	return assignCores(readCores("/sys/devices/system/cpu", allowed), len(c.all), minCPUs)
+	return assignCores(readCores("/sys/devices/system/cpu", allowed), len(c.allNodes), minCPUs)
 }
 
 // readCores groups CPUs into cores. A CPU whose topology is unknown is a core of its own.
-func readCores(dir string, cpus []int) (cores []core) {
+func readCores(dir string, cpus []int) (cores []physicalCore) {
 	index := map[string]int{}
 	for _, cpu := range cpus {
 		at := filepath.Join(dir, "cpu"+strconv.Itoa(cpu))
@@ -77,9 +77,9 @@ func readCores(dir string, cpus []int) (cores []core) {
 			cores[i].cpus = append(cores[i].cpus, cpu)
 			continue
 		}
-		c := core{cpus: []int{cpu}}
+		c := physicalCore{cpus: []int{cpu}}
 		if links, _ := filepath.Glob(filepath.Join(at, "node[0-9]*")); links != nil {
-			c.numa, _ = strconv.Atoi(strings.TrimPrefix(filepath.Base(links[0]), "node"))
+			c.numaNode, _ = strconv.Atoi(strings.TrimPrefix(filepath.Base(links[0]), "node"))
 		}
 		index[string(siblings)] = len(cores)
 		cores = append(cores, c)
@@ -90,44 +90,44 @@ func readCores(dir string, cpus []int) (cores []core) {
 // claimCPUs moves this process to the CPUs in testbed. It fails if another process has pinned a cluster to the same
 // CPUs.
 func (c *Cluster) claimCPUs(testbed []int) error {
-	placements.Lock()
-	defer placements.Unlock()
-	if placements.lock == nil {
+	cpuClaims.Lock()
+	defer cpuClaims.Unlock()
+	if cpuClaims.lock == nil {
 		lock, err := net.Listen("unix", fmt.Sprintf("@bo-cpus-%x", crc32.ChecksumIEEE([]byte(c.placement.Allowed))))
 		if err != nil {
 			return fmt.Errorf("another cluster on this host has these CPUs (%w)", err)
 		}
-		placements.lock = lock
-		placements.testbed = map[*Cluster][]int{}
+		cpuClaims.lock = lock
+		cpuClaims.testbedCPUs = map[*Cluster][]int{}
 	}
-	placements.testbed[c] = testbed
-	if err := pinTestbed(); err != nil {
-		delete(placements.testbed, c)
-		return errors.Join(err, pinTestbed())
+	cpuClaims.testbedCPUs[c] = testbed
+	if err := pinToUnassignedCPUs(); err != nil {
+		delete(cpuClaims.testbedCPUs, c)
+		return errors.Join(err, pinToUnassignedCPUs())
 	}
 	return nil
 }
 
 // releaseCPUs lets this process use the CPUs of the cluster's nodes again.
 func (c *Cluster) releaseCPUs() error {
-	placements.Lock()
-	defer placements.Unlock()
-	if placements.testbed[c] == nil {
+	cpuClaims.Lock()
+	defer cpuClaims.Unlock()
+	if cpuClaims.testbedCPUs[c] == nil {
 		return nil
 	}
-	delete(placements.testbed, c)
-	return pinTestbed()
+	delete(cpuClaims.testbedCPUs, c)
+	return pinToUnassignedCPUs()
 }
 
-// pinTestbed moves this process to the CPUs that are assigned to no node. Every layout leaves at least the first core.
-func pinTestbed() error {
+// pinToUnassignedCPUs moves this process to the CPUs that are assigned to no node. Every layout leaves at least the first core.
+func pinToUnassignedCPUs() error {
 	cpus := proc.AllowedCPUs()
-	for _, testbed := range placements.testbed {
+	for _, testbed := range cpuClaims.testbedCPUs {
 		cpus = slices.DeleteFunc(cpus, func(cpu int) bool { return !slices.Contains(testbed, cpu) })
 	}
-	if len(placements.testbed) == 0 {
-		placements.lock.Close()
-		placements.lock = nil
+	if len(cpuClaims.testbedCPUs) == 0 {
+		cpuClaims.lock.Close()
+		cpuClaims.lock = nil
 	}
 	return proc.Pin(os.Getpid(), cpus)
 }

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestReadCores(t *testing.T) {
+func TestReadCoresGroupsSiblingCPUsIntoPhysicalCores(t *testing.T) {
 	dir := t.TempDir()
 	for cpu, siblings := range []string{"0,2", "1,3", "0,2", "1,3"} {
 		at := filepath.Join(dir, fmt.Sprint("cpu", cpu))
@@ -32,7 +32,7 @@ func TestReadCores(t *testing.T) {
 	}
 }
 
-func TestPlacementSurvivesARestartAndEndsWithTheCluster(t *testing.T) {
+func TestCPUPinningSurvivesANodeRestartAndEndsWithTheCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Place = true

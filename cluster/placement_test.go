@@ -10,10 +10,10 @@ import (
 
 // fakeHostCores returns the cores of a simulated host. It numbers CPUs as Linux does on x86: all cores first, then
 // their SMT siblings.
-func hostCores(cpus, smt, numa int) (cores []core) {
+func fakeHostCores(cpus, smt, numa int) (cores []physicalCore) {
 	count := cpus / smt
 	for i := range count {
-		c := core{numa: i * numa / count}
+		c := physicalCore{numaNode: i * numa / count}
 		for k := range smt {
 			c.cpus = append(c.cpus, i+k*count)
 		}
@@ -22,7 +22,7 @@ func hostCores(cpus, smt, numa int) (cores []core) {
 	return cores
 }
 
-func TestAssignCores(t *testing.T) {
+func TestCPUCoresAreDividedBetweenNodesAndTestbed(t *testing.T) {
 	for _, tt := range []struct {
 		cpus, smt, numa, nodes, minCPUs int
 		want                            string // the CPUs of the testbed and then of each node, or the error message
@@ -35,7 +35,7 @@ func TestAssignCores(t *testing.T) {
 		{16, 2, 1, 3, 4, "[0-1,8-9 2-3,10-11 4-5,12-13 6-7,14-15]"},
 		{32, 1, 2, 4, 1, "[0-3,16-19 4-9 10-15 20-25 26-31]"},
 	} {
-		l, err := assignCores(hostCores(tt.cpus, tt.smt, tt.numa), tt.nodes, tt.minCPUs)
+		l, err := assignCores(fakeHostCores(tt.cpus, tt.smt, tt.numa), tt.nodes, tt.minCPUs)
 		lists := []string{plan.FormatCPUs(l.testbed)}
 		for _, cpus := range l.nodes {
 			lists = append(lists, plan.FormatCPUs(cpus))
@@ -50,14 +50,14 @@ func TestAssignCores(t *testing.T) {
 	}
 }
 
-func TestAssignCoresOnHostsOf2To128CPUs(t *testing.T) {
+func TestNodesGetEqualSharesOfWholeCoresOnHostsOf2To128CPUs(t *testing.T) {
 	for cpus := 2; cpus <= 128; cpus++ {
 		for _, shape := range [][2]int{{1, 1}, {2, 1}, {1, 2}, {2, 2}, {2, 4}} {
 			for _, nodes := range []int{1, 2, 3, 5, 9, 25} {
 				if cpus%shape[0] != 0 {
 					continue
 				}
-				if why := placementViolation(hostCores(cpus, shape[0], shape[1]), nodes); why != "" {
+				if why := placementViolation(fakeHostCores(cpus, shape[0], shape[1]), nodes); why != "" {
 					t.Errorf("%d CPUs, SMT %d, %d NUMA nodes, %d nodes: %s", cpus, shape[0], shape[1], nodes, why)
 				}
 			}
@@ -66,7 +66,7 @@ func TestAssignCoresOnHostsOf2To128CPUs(t *testing.T) {
 }
 
 // placementViolation describes the first invariant that assignCores violates for these cores, or returns "".
-func placementViolation(cores []core, nodes int) string {
+func placementViolation(cores []physicalCore, nodes int) string {
 	l, err := assignCores(cores, nodes, 1)
 	if (err == nil) != (len(cores) > nodes) {
 		return fmt.Sprint("error: ", err)

@@ -20,7 +20,7 @@ import (
 //
 // Load tools, client programs and check commands stay under the host's profiles: they run as root on the host's files,
 // for which those profiles were written.
-func (c *Cluster) leaveAppArmor() bool {
+func (c *Cluster) exemptNodesFromAppArmor() bool {
 	if !lsm.AppArmorEnabled() {
 		return false
 	}
@@ -29,7 +29,7 @@ func (c *Cluster) leaveAppArmor() bool {
 		return lsm.CreateNamespace(name)
 	})
 	if err == nil {
-		err = c.parent.do(func() error { return lsm.ExecIn(name) })
+		err = c.parentThread.do(func() error { return lsm.ExecIn(name) })
 	}
 	if err != nil {
 		c.setMechanism("apparmor", "the host's profiles apply: "+err.Error())
@@ -46,14 +46,14 @@ func (c *Cluster) watchDenials(nodesExempt bool) {
 		return
 	}
 	var err error
-	if c.audit, err = lsm.OpenAuditLog(); err != nil {
+	if c.auditLog, err = lsm.OpenAuditLog(); err != nil {
 		c.setMechanism("denials", err.Error())
 		return
 	}
 	c.background.Go(func() {
 		const minInterval = time.Second // minimum time between two events about the same profile
 		recorded := map[string]time.Time{}
-		c.audit.Watch(func(d lsm.Denial) {
+		c.auditLog.Watch(func(d lsm.Denial) {
 			if time.Since(recorded[d.Profile]) < minInterval || !mayBeDescendant(d.PID) {
 				return
 			}
@@ -84,10 +84,10 @@ func mayBeDescendant(pid int) bool {
 // execute.
 func (c *Cluster) reportUnusableFiles() {
 	seen := map[string]bool{}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		f, _ := n.sandboxOptions()
 		for _, path := range f.Show {
-			if why := whyUnusable(path); why != "" && !seen[path] {
+			if why := unusableReason(path); why != "" && !seen[path] {
 				seen[path] = true
 				data := run.DenialData{Policy: "permissions", Nodes: true}
 				c.emit(run.Event{Type: run.PolicyDenied, Text: why, Data: run.Pack(data)})
@@ -98,7 +98,7 @@ func (c *Cluster) reportUnusableFiles() {
 
 // unusableReason returns the reason why a node cannot use a file of the host, together with a remedy. It returns "" if
 // the node can use the file.
-func whyUnusable(path string) string {
+func unusableReason(path string) string {
 	st, err := os.Stat(path)
 	switch {
 	case err != nil:

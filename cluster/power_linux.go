@@ -27,7 +27,7 @@ func (n *Node) PowerOff() error {
 	if b.poweredOff {
 		return nil
 	}
-	if err := b.c.sw.mute(n.index, true); err != nil {
+	if err := b.cluster.sw.setMuted(n.index, true); err != nil {
 		return fmt.Errorf("power off %s: %w", n.name, err)
 	}
 	b.poweredOff = true
@@ -44,16 +44,16 @@ func (n *Node) PowerOn() error {
 		return nil
 	}
 	// do this while the node's frames are still dropped, because the kernel sends an RST for each socket
-	err := n.dropOrphans()
-	if err == nil && b.c.cfg.ResetClients {
-		n.resetClients()
+	err := n.destroyOrphanedSockets()
+	if err == nil && b.cluster.cfg.ResetClients {
+		n.resetClientConnections()
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		b.c.setMechanism("power", "a node's closing sockets survive its power loss: "+err.Error())
+		b.cluster.setMechanism("power", "a node's closing sockets survive its power loss: "+err.Error())
 		err = nil
 	}
 	if err == nil {
-		err = b.c.sw.mute(n.index, false)
+		err = b.cluster.sw.setMuted(n.index, false)
 	}
 	if err != nil {
 		return fmt.Errorf("power on %s: %w", n.name, err)
@@ -68,7 +68,7 @@ func (n *Node) PowerOn() error {
 
 // destroyOrphanedSockets destroys the TCP sockets that the kernel is still closing for processes that have exited.
 // Those sockets would otherwise retransmit their queued data and their FIN.
-func (n *Node) dropOrphans() error {
+func (n *Node) destroyOrphanedSockets() error {
 	diag, err := tcpdiag.Open(n.NetNS())
 	if err != nil {
 		return err
@@ -90,9 +90,9 @@ func (n *Node) dropOrphans() error {
 	return unsupported
 }
 
-// resetClients destroys the clients' connections to the node. A connection that cannot be destroyed times out as usual.
-func (n *Node) resetClients() {
-	diag, err := tcpdiag.Open(n.sandbox.c.clientNS)
+// resetClientConnections destroys the clients' connections to the node. A connection that cannot be destroyed times out as usual.
+func (n *Node) resetClientConnections() {
+	diag, err := tcpdiag.Open(n.sandbox.cluster.clientNS)
 	if err != nil {
 		return
 	}
@@ -108,21 +108,21 @@ func (n *Node) resetClients() {
 // setMuted starts or stops dropping the frames that a port's namespace sends. The frames are dropped at that
 // namespace's own device, so the impairments between ports and the frames in transit are not affected. Without eBPF,
 // setMuted takes the port out of the bridge instead.
-func (s *Switch) mute(index int, on bool) error {
+func (s *Switch) setMuted(index int, on bool) error {
 	s.mu.Lock()
 	p := s.ports[index]
 	s.mu.Unlock()
 	switch {
 	case p == nil:
 		return fmt.Errorf("nothing is connected to port %d", index)
-	case s.steer == nil && on:
+	case s.steering == nil && on:
 		return s.conn.SetBridge(firstPortIndex+index, 0)
-	case s.steer == nil:
+	case s.steering == nil:
 		return s.conn.SetBridge(firstPortIndex+index, bridgeIndex)
 	case on:
-		return bpf.Mute(p.conn, p.eth0, netns.ProbeMark)
+		return bpf.Mute(p.conn, p.eth0Index, netns.ProbeMark)
 	}
-	return p.conn.RemoveEgress(p.eth0)
+	return p.conn.RemoveEgress(p.eth0Index)
 }
 
 // DialNode opens a TCP connection from the clients' namespace, for a probe that verifies a fault. If the node at addr
@@ -130,14 +130,14 @@ func (s *Switch) mute(index int, on bool) error {
 // waits for a reply would never notice that the node has lost the connection.
 func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 	to, _ := netip.ParseAddrPort(addr) // Dial reports an invalid address
-	i := slices.IndexFunc(c.all, func(n *Node) bool { return slices.Contains(n.ReservedAddrs(), to.Addr()) })
+	i := slices.IndexFunc(c.allNodes, func(n *Node) bool { return slices.Contains(n.ReservedAddrs(), to.Addr()) })
 	if i < 0 {
 		return netns.Dial(ctx, c.clientNS, "tcp", addr)
 	}
 	for {
-		boot := c.all[i].sandbox.untilReboot()
+		boot := c.allNodes[i].sandbox.contextUntilReboot()
 		if to.Addr().Is4() { // the node may have a new address
-			addr = c.all[i].Addr(int(to.Port()))
+			addr = c.allNodes[i].Addr(int(to.Port()))
 		}
 		attempt, cancel := context.WithCancel(ctx)
 		stop := context.AfterFunc(boot, cancel)
@@ -156,16 +156,16 @@ func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 // A nodeConn is a connection that is closed when its node reboots.
 type nodeConn struct {
 	net.Conn
-	stop func() bool
+	stopWatchingReboot func() bool
 }
 
 func (c nodeConn) Close() error {
-	c.stop()
+	c.stopWatchingReboot()
 	return c.Conn.Close()
 }
 
 // contextUntilReboot returns a context that ends when the node is next powered on.
-func (b *sandbox) untilReboot() context.Context {
+func (b *sandbox) contextUntilReboot() context.Context {
 	b.powerMu.Lock()
 	defer b.powerMu.Unlock()
 	if b.bootCtx == nil {

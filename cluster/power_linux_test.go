@@ -52,7 +52,7 @@ func connectToNode(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, no
 	return client, node
 }
 
-func TestNodeWithoutPowerSendsNothing(t *testing.T) {
+func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
 	delay := wire.Impairment{Delay: 5 * time.Millisecond}
 	for name, prepare := range map[string]func(*testing.T, *Switch){
 		"healthy link": func(*testing.T, *Switch) {},
@@ -66,9 +66,9 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			mustSucceed(t, s.Emulate(t.Context(), 0, 1, delay))
 		},
 		"no eBPF": func(t *testing.T, s *Switch) {
-			steer := s.steer
-			s.steer = nil
-			t.Cleanup(func() { s.steer = steer })
+			steer := s.steering
+			s.steering = nil
+			t.Cleanup(func() { s.steering = steer })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -150,7 +150,7 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 	}
 }
 
-func TestProbeConnectsDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
+func TestProbeConnectionOpensDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
 	c, n := startPlainNode(t)
 	needs.Supported(t, ProbeSwitch(t.Context()))
 	l, err := netns.ListenProbe(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(n.IP4(), 0).String())
@@ -168,11 +168,11 @@ func TestProbeConnectsDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
 	}
 }
 
-func TestNodeIsDownWhenItsLastProcessIsGone(t *testing.T) {
+func TestKillReturnsOnlyAfterAllProcessesOfTheNodeHaveExited(t *testing.T) {
 	_, n := startPlainNode(t)
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		for range 12 {
-			_, err := askTarget(t.Context(), n, "child")
+			_, err := sendTestCommand(t.Context(), n, "child")
 			mustSucceed(t, err)
 		}
 		pids, err := n.Pids()

@@ -16,7 +16,7 @@ import (
 
 // handleTargetExit handles the exit of the main process of the node's program. The node counts as running until its
 // last process is gone.
-func (n *Node) targetEnded(e exitInfo, cause string) {
+func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := b.target
@@ -28,11 +28,11 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 	expect := t.exitExpected || n.mayExit.Load()
 	oomsBefore := t.oomKillsAtStart
 	b.mu.Unlock()
-	faulted := b.c.hasActiveFault(n)
+	faulted := b.cluster.hasActiveFault(n)
 	n.checkOOM()
 	t.outOfMemory = false
 	if e.Signal == syscall.SIGKILL {
-		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {
+		if ooms, err := b.cgroup.OOMKills(); err == nil && ooms > oomsBefore {
 			cause += " (out of memory)"
 			t.outOfMemory = true
 		}
@@ -41,11 +41,11 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 		return
 	}
 	// Kill the target's remaining processes, so that they cannot interfere with a restart.
-	n.killLeftovers()
+	n.killLeftoverProcesses()
 	b.mu.Lock()
 	t.exit, t.cause, b.lastExited = e, cause, t
-	wait, willRestart := t.backoff(e, time.Since(t.startedAt))
-	willRestart = willRestart && !expect && !b.c.goingDown()
+	wait, willRestart := t.nextRestartDelay(e, time.Since(t.startedAt))
+	willRestart = willRestart && !expect && !b.cluster.isGoingDown()
 	if !willRestart {
 		b.target = nil
 	}
@@ -53,10 +53,10 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 	if willRestart {
 		cause += " (its restart policy starts it again)"
 	}
-	if !b.c.goingDown() {
+	if !b.cluster.isGoingDown() {
 		// An exit with a restart is expected during startup: services that start together crash until their
 		// dependencies are up.
-		n.emitExit(t, cause, expect || t.completed() || (willRestart && (faulted || !b.clusterUp.Load())), willRestart)
+		n.emitExit(t, cause, expect || t.hasCompleted() || (willRestart && (faulted || !b.clusterUp.Load())), willRestart)
 	}
 	if willRestart && n.restart(t, wait) {
 		return
@@ -70,7 +70,7 @@ func (n *Node) targetEnded(e exitInfo, cause string) {
 }
 
 // emitExit emits the event for t's latest exit. The event of an unexpected exit includes the end of the node's log.
-func (n *Node) emitExit(t *process, cause string, expected, restarted bool) {
+func (n *Node) emitExit(t *targetProcess, cause string, expected, restarted bool) {
 	d := run.ExitData{
 		Expected: expected, Code: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
 	}
@@ -79,7 +79,7 @@ func (n *Node) emitExit(t *process, cause string, expected, restarted bool) {
 	}
 	e := run.Event{Type: run.NodeExited, Text: cause}
 	if !expected {
-		d.LogError = n.lastError(t)
+		d.LogError = n.exitReasonFromLog(t)
 		e.Tail = run.Lines(n.LogTail(10))
 	}
 	if d.LogError != "" {
@@ -102,7 +102,7 @@ func (n *Node) Crashed() bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.target == nil && b.lastExited != nil && !b.lastExited.exitExpected && !b.lastExited.completed()
+	return b.target == nil && b.lastExited != nil && !b.lastExited.exitExpected && !b.lastExited.hasCompleted()
 }
 
 // Completed reports whether a [Command.OneShot] target has exited with code 0.
@@ -110,7 +110,7 @@ func (n *Node) Completed() bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.target == nil && b.lastExited != nil && b.lastExited.completed()
+	return b.target == nil && b.lastExited != nil && b.lastExited.hasCompleted()
 }
 
 // Lives returns how many times the target has been started.
@@ -118,21 +118,21 @@ func (n *Node) Lives() int {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.starts
+	return b.startCount
 }
 
 // startReplyTimeout is how long a start still waits for the response of the sandbox's init process after its context
 // has ended.
-const startGrace = 5 * time.Second
+const startReplyTimeout = 5 * time.Second
 
 // Start powers the node on, runs [Command.Init] if the node's disk is empty, and executes the node's program. It does
 // not wait for readiness (see [Node.WaitReady]). It fails if the program is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
-	t := &process{cmd: n.command(), done: make(chan struct{}), signalled: make(chan struct{})}
+	t := &targetProcess{cmd: n.command(), done: make(chan struct{}), signalled: make(chan struct{})}
 	n.checkOOM() // attribute earlier OOM kills to the previous process
 	b.oom.startOnce.Do(func() { go n.watchOOM() })
-	t.oomKillsAtStart, _ = b.group.OOMKills()
+	t.oomKillsAtStart, _ = b.cgroup.OOMKills()
 	t.logOffsets = n.logSizes()
 	b.mu.Lock()
 	if b.target != nil {
@@ -140,7 +140,7 @@ func (n *Node) Start(ctx context.Context) error {
 		return fmt.Errorf("start %s: already running", n.name)
 	}
 	b.target = t
-	b.starts++
+	b.startCount++
 	last := b.lastExited
 	b.mu.Unlock()
 	if last != nil {
@@ -164,7 +164,7 @@ func (n *Node) Start(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	n.abandon(t)
+	n.markStartFailed(t)
 	if _, failed := errors.AsType[*StepError](err); !failed {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	} else if t.wasSignalled() { // a fault killed the init command; the node starts again when the fault ends
@@ -174,7 +174,7 @@ func (n *Node) Start(ctx context.Context) error {
 }
 
 // execute asks the sandbox's init process to start t's command.
-func (n *Node) execute(ctx context.Context, t *process) error {
+func (n *Node) execute(ctx context.Context, t *targetProcess) error {
 	b := &n.sandbox
 	b.mu.Lock()
 	t.startedAt = time.Now()
@@ -184,27 +184,27 @@ func (n *Node) execute(ctx context.Context, t *process) error {
 	// be recorded as not running.
 	replyCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(startReplyTimeout, func() { cancel(context.Cause(ctx)) }) })()
 	r, err := b.call(replyCtx, request{Verb: verbStart, Run: &t.cmd, Offset: offset})
 	if err != nil {
 		return err
 	}
 	for _, note := range r.Notes {
-		b.c.setMechanism("uid", note)
+		b.cluster.setMechanism("uid", note)
 	}
 	if r.Layer.Kind != "" {
-		b.c.setMechanism("container root", r.Layer.String())
-		b.c.layerKind.Store(&r.Layer.Kind)
+		b.cluster.setMechanism("container root", r.Layer.String())
+		b.cluster.layerKind.Store(&r.Layer.Kind)
 	}
 	n.emit(run.Event{Type: run.NodeStarted})
 	if t.wasSignalled() { // the signal may have come before the process existed
-		return b.group.Kill()
+		return b.cgroup.Kill()
 	}
 	return nil
 }
 
 // markStartFailed marks a process as exited after its command could not be executed.
-func (n *Node) abandon(t *process) {
+func (n *Node) markStartFailed(t *targetProcess) {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -251,7 +251,7 @@ func (n *Node) ExpectEnd() (<-chan struct{}, error) {
 }
 
 // signalExit sends a signal to the target and marks the resulting exit as expected.
-func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*process, error) {
+func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*targetProcess, error) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := b.target
@@ -266,7 +266,7 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*process, er
 		return nil, ErrNotRunning
 	}
 	if sig == syscall.SIGKILL {
-		return t, b.group.Kill()
+		return t, b.cgroup.Kill()
 	}
 	if sig == syscall.SIGTERM {
 		sig = cmp.Or(t.cmd.StopSignal, sig)
@@ -279,10 +279,10 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*process, er
 }
 
 // stopGracePeriod is how long a node's program has to exit after SIGTERM, and again after the SIGKILL that follows.
-const stopGrace = 5 * time.Second
+const stopGracePeriod = 5 * time.Second
 
 // Stop calls [Node.Terminate] with a grace period of 5 s.
-func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGrace) }
+func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGracePeriod) }
 
 // Terminate sends SIGTERM, and then SIGKILL after the grace period or when ctx ends. It returns nil if the node's
 // program is not running.
@@ -293,7 +293,7 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	if err == nil || errors.Is(err, ErrNotRunning) {
 		return nil
 	}
-	kill, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
+	kill, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGracePeriod)
 	defer cancel()
 	if err := n.Kill(kill, syscall.SIGKILL); err != nil && !errors.Is(err, ErrNotRunning) {
 		return err
@@ -301,9 +301,9 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	return nil
 }
 
-// leftoverTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit before the
+// killedProcessExitTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit before the
 // disk is healed.
-const leftoverTimeout = 3 * time.Second
+const killedProcessExitTimeout = 3 * time.Second
 
 // killLeftoverProcesses kills the processes that outlived the main process of the node's program, and waits until the
 // sandbox's init process has reaped them. Until then they hold ports, locks and shared memory that the next start
@@ -311,19 +311,19 @@ const leftoverTimeout = 3 * time.Second
 //
 // The cgroup stops listing a process as soon as its exit begins, so the function polls init's children instead. Once
 // the main process is gone, all other processes of the program descend from those children.
-func (n *Node) killLeftovers() {
-	_ = n.sandbox.group.Kill()
+func (n *Node) killLeftoverProcesses() {
+	_ = n.sandbox.cgroup.Kill()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for timeout := time.After(leftoverTimeout); ; {
-		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.isLeftover) {
+	for timeout := time.After(killedProcessExitTimeout); ; {
+		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.isLeftoverProcess) {
 			return
 		}
 		select {
 		case <-tick.C:
 		case <-timeout:
 			return
-		case <-n.sandbox.c.downStarted:
+		case <-n.sandbox.cluster.downStarted:
 			return
 		}
 	}
@@ -331,9 +331,9 @@ func (n *Node) killLeftovers() {
 
 // isLeftoverProcess reports whether a child of the sandbox's init process is in the node's cgroup or is exiting. Cgroup
 // v1 reports no group for an exiting process, so such a process is recognized by its empty command line.
-func (n *Node) isLeftover(pid int) bool {
+func (n *Node) isLeftoverProcess(pid int) bool {
 	groups, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	if bytes.Contains(groups, []byte("/"+n.sandbox.group.Name()+"\n")) {
+	if bytes.Contains(groups, []byte("/"+n.sandbox.cgroup.Name()+"\n")) {
 		return true
 	}
 	args, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))

@@ -48,27 +48,27 @@ type request struct {
 type verb string
 
 const (
-	verbSetup        verb = "setup"   // build the sandbox; always the first request
-	verbStart        verb = "start"   // run the target
-	verbSignal       verb = "signal"  // send the target a signal
-	verbDiskRules    verb = "rules"   // replace the disk's fault rules
-	verbStats        verb = "stats"   // return the disk's statistics
-	verbTrapRules    verb = "trap"    // replace the fault rules for intercepted system calls
-	verbTrapStats    verb = "trapped" // return how many intercepted calls the fault rules affected
-	verbStartSidecar verb = "beside"  // start another program outside the node's cgroup
-	verbKillSidecar  verb = "kill"    // kill a program that verbStartSidecar started
-	verbExec         verb = "exec"    // run a one-off command in the node's cgroup; the response is sent when it exits
-	verbPoll         verb = "poll"    // run a one-off command outside the node's cgroup
-	verbCancel       verb = "cancel"  // kill a one-off command
-	verbShutdownDisk verb = "shut"    // shut down and remount the ext4 on the loop device
-	verbArm          verb = "arm"     // start tracking unsynced changes for a power loss
-	verbSync         verb = "sync"    // make everything on the disk durable
-	verbLose         verb = "lose"    // drop the unsynced changes and remount the disk
-	verbHold         verb = "hold"    // arm a trigger that pauses a file operation
-	verbRelease      verb = "release" // disarm a trigger and let its paused operation continue
-	verbClock        verb = "clock"   // skew or read the wall clock
-	verbInit         verb = "init"    // run [Command.Init] like verbExec, and suspend the triggers until the next start
-	verbFileOps      verb = "fileops" // list the kinds of file operation that the node has performed
+	verbSetup             verb = "setup"   // build the sandbox; always the first request
+	verbStart             verb = "start"   // run the target
+	verbSignal            verb = "signal"  // send the target a signal
+	verbDiskRules         verb = "rules"   // replace the disk's fault rules
+	verbDiskStats         verb = "stats"   // return the disk's statistics
+	verbTrapRules         verb = "trap"    // replace the fault rules for intercepted system calls
+	verbTrapStats         verb = "trapped" // return how many intercepted calls the fault rules affected
+	verbStartSidecar      verb = "beside"  // start another program outside the node's cgroup
+	verbKillSidecar       verb = "kill"    // kill a program that verbStartSidecar started
+	verbExec              verb = "exec"    // run a one-off command in the node's cgroup; the response is sent when it exits
+	verbExecOutsideCgroup verb = "poll"    // run a one-off command outside the node's cgroup
+	verbCancelJob         verb = "cancel"  // kill a one-off command
+	verbShutdownDisk      verb = "shut"    // shut down and remount the ext4 on the loop device
+	verbTrackUnsynced     verb = "arm"     // start tracking unsynced changes for a power loss
+	verbSyncDisk          verb = "sync"    // make everything on the disk durable
+	verbLosePower         verb = "lose"    // drop the unsynced changes and remount the disk
+	verbArmTrigger        verb = "hold"    // arm a trigger that pauses a file operation
+	verbReleaseTrigger    verb = "release" // disarm a trigger and let its paused operation continue
+	verbWallClock         verb = "clock"   // skew or read the wall clock
+	verbRunInitCommand    verb = "init"    // run [Command.Init] like verbExec, and suspend the triggers until the next start
+	verbFileOps           verb = "fileops" // list the kinds of file operation that the node has performed
 )
 
 // A sandboxSpec describes the sandbox that a node's init process builds.
@@ -115,9 +115,9 @@ const (
 	fdControl = 3 + iota // init's end of the socket pair to the supervisor
 	fdStdout             // the target's stdout.log
 	fdStderr
-	fdExe        // a detached mount of this binary, which init attaches inside the sandbox
-	fdCgroup     // directory of the target's v2 cgroup, or /dev/null
-	fdFirstTasks // first of the tasks files of the target's v1 cgroups
+	fdExe            // a detached mount of this binary, which init attaches inside the sandbox
+	fdCgroup         // directory of the target's v2 cgroup, or /dev/null
+	fdFirstTasksFile // first of the tasks files of the target's v1 cgroups
 )
 
 // A response answers a request, or notifies the supervisor of an event.
@@ -156,15 +156,15 @@ type exitInfo struct {
 	Core   bool           `json:"core,omitempty"`
 }
 
-func exitOf(pid int, ws syscall.WaitStatus) exitInfo {
+func newExitInfo(pid int, ws syscall.WaitStatus) exitInfo {
 	if ws.Signaled() {
 		return exitInfo{PID: pid, Signal: ws.Signal(), Core: ws.CoreDump()}
 	}
 	return exitInfo{PID: pid, Code: ws.ExitStatus()}
 }
 
-// shellCode returns the exit code as a shell reports it.
-func (e exitInfo) shellCode() int {
+// shellExitCode returns the exit code as a shell reports it.
+func (e exitInfo) shellExitCode() int {
 	if e.Signal != 0 {
 		return 128 + int(e.Signal)
 	}

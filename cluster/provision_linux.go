@@ -13,25 +13,25 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// sandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
-func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
-	f, foreign := n.sandboxOptions()
+// newSandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
+func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandboxSpec {
+	f, isExternal := n.sandboxOptions()
 	s := sandboxSpec{
 		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
-		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
-		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
+		Keep: c.cfg.Keep, Hosts: extraHostsLines(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
+		Hostname: cmp.Or(f.Hostname, n.name), Foreign: isExternal, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
 		Volume: n.diskLimits(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
-	if foreign { // the built-in kvserver sees no cgroup, so that its Go runtime does not adapt to a CPU fault
-		s.Cgroups = n.sandbox.group.Views()
+	if isExternal { // the built-in kvserver sees no cgroup, so that its Go runtime does not adapt to a CPU fault
+		s.Cgroups = n.sandbox.cgroup.Views()
 	}
 	return s
 }
 
 // extraHostsLines returns the lines that a target adds to its nodes' /etc/hosts.
-func extraHosts(f Furniture) (lines string) {
+func extraHostsLines(f Furniture) (lines string) {
 	for _, line := range f.ExtraHosts {
 		lines += line + "\n"
 	}
@@ -40,22 +40,22 @@ func extraHosts(f Furniture) (lines string) {
 
 // makeContainers validates the nodes' containers and creates their shared volumes.
 func (c *Cluster) makeContainers() error {
-	probe := sync.OnceValue(probeContainers)
-	for _, n := range c.all {
+	probe := sync.OnceValue(checkContainerSupport)
+	for _, n := range c.allNodes {
 		f, _ := n.sandboxOptions()
 		if f.Container == nil {
 			continue
 		}
-		if c.cfg.noSpareUsers {
+		if c.cfg.simulateNoFreeUIDs {
 			return userNamespaceError(syscall.EPERM)
 		}
 		if err := probe(); err != nil {
 			return err
 		}
-		names := extraHosts(f) + clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
+		names := extraHostsLines(f) + clusterHostsFile(c.allNodes, countNumberedNodes(c.cfg.Groups))
 		spec, err := newContainerSpec(f, cmp.Or(f.Hostname, n.name), names, c.cfg.Dir)
 		if err == nil {
-			err = spec.makeShared()
+			err = spec.makeSharedMounts()
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
@@ -72,18 +72,18 @@ func (c *Cluster) makeDirs() error {
 		return err
 	}
 	c.setMechanism("uid", fmt.Sprintf("own, from %d", uidBase))
-	for i, n := range c.all {
+	for i, n := range c.allNodes {
 		uid := uidBase + i
 		if n.sandbox.container != nil {
 			uid = ContainerIDBase
 		}
 		err := n.makeDirs(uid)
-		if c.cfg.noSpareUsers {
+		if c.cfg.simulateNoFreeUIDs {
 			err = syscall.EPERM
 		}
 		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
 			c.setMechanism("uid", fmt.Sprintf("root without capabilities (%v)", err))
-			for _, n := range c.all {
+			for _, n := range c.allNodes {
 				if err := n.makeDirs(0); err != nil {
 					return err
 				}
@@ -94,7 +94,7 @@ func (c *Cluster) makeDirs() error {
 			return err
 		}
 	}
-	return c.moveToDisks()
+	return c.moveContainerFilesToDisks()
 }
 
 // makeCgroups makes the cgroups of the run and of its nodes.
@@ -107,7 +107,7 @@ func (c *Cluster) makeCgroups() (err error) {
 	if c.runCgroup, err = host.Create(c.owner.String()); err != nil {
 		return err
 	}
-	weight := len(c.all)
+	weight := len(c.allNodes)
 	if c.cfg.Parallel {
 		weight = 1
 	}
@@ -115,12 +115,12 @@ func (c *Cluster) makeCgroups() (err error) {
 		// The nodes then get less CPU on a busy host, which shows up in the measured host noise.
 		c.setMechanism("cpu weight", err.Error())
 	}
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		n.sandbox.pendingReplies = map[int]chan response{}
-		if n.sandbox.group, err = c.runCgroup.Child(n.name); err != nil {
+		if n.sandbox.cgroup, err = c.runCgroup.Child(n.name); err != nil {
 			return err
 		}
-		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(n.Limits())); err != nil {
+		if err := n.sandbox.cgroup.SetBaseline(cgroup.Baseline(n.Limits())); err != nil {
 			return fmt.Errorf("limits of %s: %w", n.name, err)
 		}
 	}

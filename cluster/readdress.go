@@ -31,8 +31,8 @@ func reserveAddresses(nodes []*Node, ports int) {
 	for range maxReservedAddresses {
 		for _, n := range nodes {
 			var set []netip.Prefix
-			for _, first := range n.prefixesAfter(0) {
-				set = append(set, takeAddress(first, taken))
+			for _, first := range n.prefixesAfterChanges(0) {
+				set = append(set, takeFreeAddress(first, taken))
 			}
 			if !slices.Contains(set, netip.Prefix{}) {
 				n.reservedAddrs = append(n.reservedAddrs, set)
@@ -41,9 +41,9 @@ func reserveAddresses(nodes []*Node, ports int) {
 	}
 }
 
-// takeAddress marks the next free address in p's subnet as taken and returns it, or the zero value if there is none.
+// takeFreeAddress marks the next free address in p's subnet as taken and returns it, or the zero value if there is none.
 // The subnet's first address, its conventional gateway and its last address are never free.
-func takeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
+func takeFreeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 	for _, addr := range []netip.Addr{p.Addr(), p.Masked().Addr().Next().Next()} {
 		for ; p.Contains(addr.Next()); addr = addr.Next() {
 			if !taken[addr] {
@@ -57,7 +57,7 @@ func takeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 
 // prefixesAfterChanges returns the addresses that the node has after the given number of address changes, in the order
 // of [portPrefixes].
-func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
+func (n *Node) prefixesAfterChanges(changes int32) []netip.Prefix {
 	if changes == 0 {
 		return portPrefixes(n.index, n.instance)
 	}
@@ -65,10 +65,10 @@ func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 }
 
 // prefixes returns the node's current addresses with their subnet lengths.
-func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfter(n.addrChanges.Load()) }
+func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfterChanges(n.addrChanges.Load()) }
 
 // FirstIP4 returns the IPv4 address that the node had when the cluster started.
-func (n *Node) FirstIP4() netip.Addr { return n.prefixesAfter(0)[0].Addr() }
+func (n *Node) FirstIP4() netip.Addr { return n.prefixesAfterChanges(0)[0].Addr() }
 
 // ReservedAddrs returns every address that the node has, had or may get; no other node ever gets one of them. The first
 // is the address for link probes, which always reaches the node. Without [Config.NewAddresses] the result equals
@@ -77,7 +77,7 @@ func (n *Node) ReservedAddrs() (all []netip.Addr) {
 	if n.probeIP.IsValid() {
 		all = append(all, n.probeIP)
 	}
-	for _, p := range append(n.prefixesAfter(0), slices.Concat(n.reservedAddrs...)...) {
+	for _, p := range append(n.prefixesAfterChanges(0), slices.Concat(n.reservedAddrs...)...) {
 		all = append(all, p.Addr())
 	}
 	return all
@@ -91,7 +91,7 @@ func (n *Node) NextAddrs(changes int) (all []netip.Addr) {
 	}
 	now := n.addrChanges.Load()
 	for i := range int32(1 + min(changes, len(n.reservedAddrs))) {
-		for _, p := range n.prefixesAfter(now + i) {
+		for _, p := range n.prefixesAfterChanges(now + i) {
 			all = append(all, p.Addr())
 		}
 	}

@@ -40,7 +40,7 @@ func (c *Cluster) ProbeAddr(name string) netip.Addr {
 // Host returns the host by which peers should address the node. This is its name if the cluster was started with
 // [Config.NewAddresses] and [Config.DNS], and its IPv4 address otherwise.
 func (n *Node) Host() string {
-	c := n.sandbox.c
+	c := n.sandbox.cluster
 	if c != nil && c.cfg.NewAddresses && c.cfg.DNS {
 		return n.name
 	}
@@ -50,7 +50,7 @@ func (n *Node) Host() string {
 // ChangeAddress replaces all addresses of a stopped node. Packets to the old addresses get no reply. The node's names
 // resolve to the new addresses from its next [Node.Start] on. ChangeAddress needs [Config.NewAddresses].
 func (n *Node) ChangeAddress(ctx context.Context) error {
-	c := n.sandbox.c
+	c := n.sandbox.cluster
 	if !c.cfg.NewAddresses {
 		return fmt.Errorf("change the address of %s: the cluster was started without NewAddresses", n.name)
 	}
@@ -60,11 +60,11 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 	c.plugMu.Lock()
 	defer c.plugMu.Unlock()
 	next := n.addrChanges.Load() + 1
-	if len(n.reservedAddrs) == 0 || slices.Equal(n.prefixesAfter(next), n.prefixes()) {
+	if len(n.reservedAddrs) == 0 || slices.Equal(n.prefixesAfterChanges(next), n.prefixes()) {
 		return fmt.Errorf("change the address of %s: a subnet of %v has no free address; use a larger one",
 			n.name, n.prefixes())
 	}
-	if err := c.sw.readdress(ctx, n.index, n.NetNS(), n.prefixesAfter(next)); err != nil {
+	if err := c.sw.replaceAddresses(ctx, n.index, n.NetNS(), n.prefixesAfterChanges(next)); err != nil {
 		return fmt.Errorf("change the address of %s: %w", n.name, err)
 	}
 	n.addrChanges.Store(next)
@@ -74,7 +74,7 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 // replaceAddresses replaces a port's IP addresses. Its MAC address stays the same, so the faults on its links stay
 // active. The other ports keep their neighbour entries for the old addresses, so their packets arrive and are dropped
 // without an ICMP error.
-func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
+func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
 	const conf = "ipv4/conf/" + eth0Name
 	err := link.Sysctl(portNS,
 		// Without promote_secondaries, removing the old address would also remove the new one.
@@ -95,7 +95,7 @@ func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addr
 	}
 	var errs []error
 	for _, prefix := range old {
-		errs = append(errs, p.conn.RemoveAddress(p.eth0, prefix), p.conn.Neighbour(p.eth0, prefix.Addr(), p.MAC))
+		errs = append(errs, p.conn.RemoveAddress(p.eth0Index, prefix), p.conn.Neighbour(p.eth0Index, prefix.Addr(), p.MAC))
 	}
 	for _, prefix := range s.prefixes(p) {
 		errs = append(errs, p.conn.Local(ctx, prefix.Addr()))
@@ -113,5 +113,5 @@ func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addr
 func addProbeRoute(p, q *port) error {
 	from := probeIP(p.Index)
 	to := probeIP(q.Index)
-	return errors.Join(p.conn.Neighbour(p.eth0, to, q.MAC), p.conn.HiddenRoute(p.eth0, from, to, p.Congestion))
+	return errors.Join(p.conn.Neighbour(p.eth0Index, to, q.MAC), p.conn.HiddenRoute(p.eth0Index, from, to, p.Congestion))
 }

@@ -18,7 +18,7 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 		{"a full subnet", 2, "172.28.0.2/30", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			nodes := NewNodes(".", shorthandGroups(tt.nodes, nil, false))
+			nodes := NewNodes(".", groupsFromShorthand(tt.nodes, nil, false))
 			if tt.static != "" {
 				nodes[0].instance.Addresses = []netip.Prefix{netip.MustParsePrefix(tt.static)}
 			}

@@ -6,7 +6,7 @@ import (
 )
 
 // allAgreeOnLeaders reports whether all nodes are ready and each replica group agrees on its leaders.
-func agreed(st []Status) bool {
+func allAgreeOnLeaders(st []Status) bool {
 	_, found := Disagreement(st)
 	return !found
 }

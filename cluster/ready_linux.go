@@ -20,16 +20,16 @@ import (
 // WaitReady waits until all nodes are ready and the store's replicas agree on a leader. It fails at once if a node's
 // program has exited; the error names the node.
 func (c *Cluster) WaitReady(ctx context.Context) error {
-	st, err := c.waitAgreed(ctx, func(n *Node) { n.emit(run.Event{Type: run.NodeReady}) })
+	st, err := c.waitForAgreement(ctx, func(n *Node) { n.emit(run.Event{Type: run.NodeReady}) })
 	if err != nil {
 		return err
 	}
 	c.recordLeaders(st)
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		if _, probes := n.Target().(Prober); n.Serves() && (!probes || !n.IsMember()) {
 			continue
 		}
-		if err := n.waitFor(ctx, n.readiness); err != nil {
+		if err := n.waitUntilReady(ctx, n.readinessStatus); err != nil {
 			return err
 		}
 		if !n.Serves() {
@@ -41,7 +41,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 
 // waitForAgreement waits until the store's replicas are ready and agree on a leader. It calls onReady once for each
 // replica.
-func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status, error) {
+func (c *Cluster) waitForAgreement(ctx context.Context, onReady func(*Node)) ([]Status, error) {
 	began := time.Now()
 	wait := StartWait(c.emit, "the nodes to be ready")
 	defer wait.End()
@@ -61,14 +61,14 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 				onReady(n)
 			}
 		}
-		if agreed(st) {
+		if allAgreeOnLeaders(st) {
 			return st, nil
 		}
 		wait.describeLazily(func() string { return c.describeWait(st) })
 		for _, s := range st {
 			if n, _ := c.Node(s.Node); errors.Is(s.Err, ErrNotRunning) {
 				return nil, n.notReadyError(n.exitError())
-			} else if isPermanent(s.Err) {
+			} else if isPermanentError(s.Err) {
 				return nil, s.Err
 			}
 		}
@@ -93,8 +93,8 @@ func (c *Cluster) describeWait(st []Status) string {
 		if hinted, ok := errors.AsType[*HintError](first.Err); ok {
 			first.Err = hinted.Err
 		}
-		why, _, _ := strings.Cut(whyNotReady(first), "\n")
-		text := fmt.Sprintf("%s to be ready: %s", strings.Join(nodesOf(st, isNotReady), ", "), secret.Cut(why, 220))
+		why, _, _ := strings.Cut(notReadyReason(first), "\n")
+		text := fmt.Sprintf("%s to be ready: %s", strings.Join(namesWhere(st, isNotReady), ", "), secret.Cut(why, 220))
 		if n, ok := c.Node(first.Node); ok {
 			if line := n.lastLogLine(); line != "" {
 				text += fmt.Sprintf("; %s last logged: %s", n.name, line)
@@ -112,7 +112,7 @@ func isNotReady(s Status) bool { return s.Err != nil || !s.Ready }
 func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	if i := slices.IndexFunc(st, isNotReady); i >= 0 {
 		n, _ := c.Node(st[i].Node)
-		return n.timedOut(ctx, st[i])
+		return n.notReadyTimeoutError(ctx, st[i])
 	}
 	g, _ := Disagreement(st)
 	e := &NotReadyError{Group: &g}
@@ -125,11 +125,11 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	return e
 }
 
-// watchPollInterval is the base time between two queries of a node's role. watchPollPhase shifts the queries, so that
+// watchPollInterval is the base time between two queries of a node's role. watchPollOffset shifts the queries, so that
 // they do not coincide with the sampling of the node's threads.
 const (
 	watchPollInterval = 100 * time.Millisecond
-	watchPollPhase    = watchPollInterval / 2
+	watchPollOffset   = watchPollInterval / 2
 )
 
 // Watch polls the role of each replica, and emits an event for each change of leader or term. Each node is polled
@@ -174,7 +174,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			reports++
 			if reports >= len(c.nodes) { // wait for as many reports as there are nodes
 				c.recordLeaders(last)
-				stable.Store(!c.leaderChangeLikely(last))
+				stable.Store(!c.isLeaderChangeLikely(last))
 			}
 		}
 	}
@@ -182,7 +182,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 
 // isLeaderChangeLikely reports whether a member is not ready or is a candidate, or several nodes claim to be the only
 // leader.
-func (c *Cluster) leaderChangeLikely(last []Status) bool {
+func (c *Cluster) isLeaderChangeLikely(last []Status) bool {
 	for i, st := range last {
 		if c.nodes[i].IsMember() && (!st.Ready || st.Role == RoleCandidate) {
 			return true
@@ -202,7 +202,7 @@ func (c *Cluster) WatchInterval() time.Duration {
 // pollStatus passes the node's status to report at each interval until ctx ends. While stable returns true, it skips
 // every second poll of a running node. It reports on time even if the target ignores the query's timeout.
 func (n *Node) pollStatus(ctx context.Context, interval time.Duration, stable func() bool, report func(Status)) {
-	tick := beat.New(interval, watchPollPhase)
+	tick := beat.New(interval, watchPollOffset)
 	defer tick.Stop()
 	for {
 		select {
@@ -239,9 +239,9 @@ const maxSlowQueryPause = 15 * time.Millisecond
 func (n *Node) WaitReady(ctx context.Context) error {
 	getStatus := n.status
 	if !n.Serves() {
-		getStatus = n.readiness
+		getStatus = n.readinessStatus
 	}
-	err := n.waitFor(ctx, getStatus)
+	err := n.waitUntilReady(ctx, getStatus)
 	if err == nil {
 		n.sandbox.setStarting(false)
 		n.emit(run.Event{Type: run.NodeReady})
@@ -250,11 +250,11 @@ func (n *Node) WaitReady(ctx context.Context) error {
 }
 
 // waitUntilReady polls getStatus until the node is ready.
-func (n *Node) waitFor(ctx context.Context, getStatus func(context.Context) Status) error {
+func (n *Node) waitUntilReady(ctx context.Context, getStatus func(context.Context) Status) error {
 	emit := func(run.Event) {}
-	if n.reportingWait.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
-		defer n.reportingWait.Store(false)
-		emit = n.sandbox.c.emit
+	if n.isReportingWait.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
+		defer n.isReportingWait.Store(false)
+		emit = n.sandbox.cluster.emit
 	}
 	wait := StartWait(emit, n.name+" to be ready")
 	defer wait.End()
@@ -271,13 +271,13 @@ func (n *Node) waitFor(ctx context.Context, getStatus func(context.Context) Stat
 			return nil
 		case !running:
 			return n.notReadyError(n.exitError())
-		case isPermanent(st.Err):
+		case isPermanentError(st.Err):
 			return st.Err
 		}
-		wait.describeLazily(func() string { return n.sandbox.c.describeWait([]Status{st}) })
+		wait.describeLazily(func() string { return n.sandbox.cluster.describeWait([]Status{st}) })
 		select {
 		case <-ctx.Done():
-			return n.timedOut(ctx, last)
+			return n.notReadyTimeoutError(ctx, last)
 		case <-time.After(max(pollDelay(began), min(2*time.Since(asked), maxSlowQueryPause))):
 		}
 	}
@@ -301,7 +301,7 @@ func (n *Node) notReadyError(err error) error {
 }
 
 // notReadyTimeoutError returns the error for a wait that ended while the node's status was st.
-func (n *Node) timedOut(ctx context.Context, st Status) error {
+func (n *Node) notReadyTimeoutError(ctx context.Context, st Status) error {
 	_, unmatched := errors.AsType[*MismatchError](st.Err)
 	return &NotReadyError{Node: n.name, Err: n.notReadyCause(ctx, st), Auxiliary: !n.Serves(), Unmatched: unmatched}
 }
@@ -314,14 +314,14 @@ func (n *Node) exitError() error {
 		return fmt.Errorf("%s: %w", n.name, ErrNotRunning)
 	}
 	cause := n.sandbox.lastExited.cause
-	if why := n.lastError(n.sandbox.lastExited); why != "" {
+	if why := n.exitReasonFromLog(n.sandbox.lastExited); why != "" {
 		cause += ": " + why
 	}
-	return n.withLog(fmt.Errorf("%s exited before it was ready: %s", n.name, cause))
+	return n.withLogTail(fmt.Errorf("%s exited before it was ready: %s", n.name, cause))
 }
 
 // notReadyReason describes why a node with the status st is not ready.
-func whyNotReady(st Status) string {
+func notReadyReason(st Status) string {
 	why := "it reports not ready"
 	if st.Role == RoleCandidate && st.Leader != "" && st.Leader != st.Node {
 		why = "it has not rejoined, and does not follow the leader " + st.Leader
@@ -340,16 +340,16 @@ func whyNotReady(st Status) string {
 }
 
 func (n *Node) notReadyCause(ctx context.Context, st Status) error {
-	why := whyNotReady(st)
+	why := notReadyReason(st)
 	cause := context.Cause(ctx)
 	if cause != nil && why == cause.Error() {
-		return n.withLog(fmt.Errorf("%s is not ready: %w", n.name, cause))
+		return n.withLogTail(fmt.Errorf("%s is not ready: %w", n.name, cause))
 	}
-	return n.withLog(fmt.Errorf("%s is not ready: %s: %w", n.name, why, cause))
+	return n.withLogTail(fmt.Errorf("%s is not ready: %s: %w", n.name, why, cause))
 }
 
-// withLog adds the end of the node's log to an error.
-func (n *Node) withLog(err error) error {
+// withLogTail adds the end of the node's log to an error.
+func (n *Node) withLogTail(err error) error {
 	return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: n.LogTail(20)}}
 }
 
@@ -377,7 +377,7 @@ func (n *Node) withGroupInfo(st Status) Status {
 }
 
 // readinessStatus is like status, but ignores the node's role if the target has a separate readiness probe.
-func (n *Node) readiness(ctx context.Context) Status {
+func (n *Node) readinessStatus(ctx context.Context) Status {
 	p, probes := n.Target().(Prober)
 	switch {
 	case n.Completed(), n.Membership() == Down:
@@ -400,7 +400,7 @@ func (n *Node) queryWithTimeout(ctx context.Context, getStatus func(context.Cont
 	ctx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 	defer cancel()
 	answer := make(chan Status, 1)
-	n.sandbox.c.background.Go(func() { answer <- n.callStatus(ctx, getStatus) })
+	n.sandbox.cluster.background.Go(func() { answer <- n.callStatus(ctx, getStatus) })
 	select {
 	case st := <-answer:
 		return st

@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-func TestRoleOnlyNodesNeedExactlyOneLeaderClaim(t *testing.T) {
+func TestNodesThatDoNotNameTheirLeaderNeedExactlyOneNodeToClaimLeadership(t *testing.T) {
 	leader := func(n string) Status { return Status{Node: n, Ready: true, Role: RoleLeader, Leader: n} }
 	silent := Status{Node: "n3", Ready: true, Role: RoleFollower, RoleOnly: true}
 	for name, tt := range map[string]struct {
@@ -15,7 +15,7 @@ func TestRoleOnlyNodesNeedExactlyOneLeaderClaim(t *testing.T) {
 		"no roles":         {[]Status{{Ready: true, RoleOnly: true}}, true},
 		"must name leader": {[]Status{leader("n1"), {Ready: true, Role: RoleFollower}}, false},
 	} {
-		if got := agreed(tt.st); got != tt.want {
+		if got := allAgreeOnLeaders(tt.st); got != tt.want {
 			t.Errorf("%s: agreed = %t", name, got)
 		}
 	}

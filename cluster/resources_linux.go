@@ -7,10 +7,10 @@ import (
 
 // Resources returns the resource limits that [Config.Resources] sets for the node.
 func (n *Node) Resources() plan.Resources {
-	if n.sandbox.c == nil {
+	if n.sandbox.cluster == nil {
 		return plan.Resources{}
 	}
-	return n.sandbox.c.cfg.Resources.Of(n.name, n.group.Name)
+	return n.sandbox.cluster.cfg.Resources.Of(n.name, n.group.Name)
 }
 
 // Limits returns the resource limits that the node has while no fault is active. Each is the lower of its container's

@@ -12,9 +12,9 @@ import (
 // A [RestartPolicy] backs off as Docker does: the delay doubles with each restart, and is reset once a process has run
 // for backoffResetUptime.
 const (
-	firstBackoff = 100 * time.Millisecond
-	maxBackoff   = time.Minute
-	stableUptime = 10 * time.Second
+	firstBackoff       = 100 * time.Millisecond
+	maxBackoff         = time.Minute
+	backoffResetUptime = 10 * time.Second
 )
 
 // RestartHooks connect the restart policies to the fault injector.
@@ -48,13 +48,13 @@ func (n *Node) command() Command {
 
 // nextRestartDelay returns the delay before the restart policy restarts a process that exited on its own after running
 // for uptime, and counts that restart. ok is false if the policy does not restart the process.
-func (t *process) backoff(e exitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
-	if uptime >= stableUptime {
+func (t *targetProcess) nextRestartDelay(e exitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
+	if uptime >= backoffResetUptime {
 		t.restarts = 0
 	}
 	switch c := t.cmd; {
-	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.shellCode() == 0),
-		c.OneShot && e.shellCode() == 0,
+	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.shellExitCode() == 0),
+		c.OneShot && e.shellExitCode() == 0,
 		c.MaxRestarts > 0 && t.restarts >= c.MaxRestarts:
 		return 0, false
 	}
@@ -65,7 +65,7 @@ func (t *process) backoff(e exitInfo, uptime time.Duration) (wait time.Duration,
 
 // restart starts t's command again after the duration wait. It returns false, without a restart, if the node is killed
 // or its sandbox exits during the wait.
-func (n *Node) restart(t *process, wait time.Duration) bool {
+func (n *Node) restart(t *targetProcess, wait time.Duration) bool {
 	b := &n.sandbox
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -76,7 +76,7 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	case <-b.initExited:
 		return false
 	}
-	ooms, _ := b.group.OOMKills()
+	ooms, _ := b.cgroup.OOMKills()
 	logs := n.logSizes()
 	cmd := n.Target().Command(n)
 	b.mu.Lock()
@@ -86,15 +86,15 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	t.exited = false
 	t.oomKillsAtStart = ooms
 	t.logOffsets = logs
-	b.starts++
-	startCount := b.starts
+	b.startCount++
+	startCount := b.startCount
 	b.mu.Unlock()
 	// no timeout is needed: the call returns if the sandbox exits
 	if err := n.execute(context.Background(), t); err != nil {
-		if !b.c.goingDown() {
+		if !b.cluster.isGoingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))
 		}
-		n.abandon(t)
+		n.markStartFailed(t)
 	} else if b.clusterUp.Load() {
 		go n.announceRestart(startCount)
 	}
@@ -104,19 +104,19 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 // announceRestart calls the Restarted hook and emits [run.NodeReady] once the restarted process is ready. startCount
 // identifies that process, and announceRestart returns when the process exits.
 func (n *Node) announceRestart(startCount int) {
-	c := n.sandbox.c
+	c := n.sandbox.cluster
 	if h := c.restartHooks.Load(); h != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), startGrace)
+		ctx, cancel := context.WithTimeout(context.Background(), startReplyTimeout)
 		h.Restarted(ctx, n.name)
 		cancel()
 	}
 	tick := time.NewTicker(watchPollInterval)
 	defer tick.Stop()
-	for ; n.Lives() == startCount && n.Running() && !c.goingDown(); <-tick.C {
+	for ; n.Lives() == startCount && n.Running() && !c.isGoingDown(); <-tick.C {
 		ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 		st := n.callStatus(ctx, n.Target().Status)
 		cancel()
-		if st.Ready && !c.goingDown() {
+		if st.Ready && !c.isGoingDown() {
 			n.emit(run.Event{Type: run.NodeReady})
 			return
 		}
@@ -125,8 +125,8 @@ func (n *Node) announceRestart(startCount int) {
 
 // markStartupDone records that the cluster's startup has ended. During startup, an exit that is followed by a restart
 // by the [RestartPolicy] counts as expected.
-func (c *Cluster) markUp() {
-	for _, n := range c.all {
+func (c *Cluster) markStartupDone() {
+	for _, n := range c.allNodes {
 		n.sandbox.clusterUp.Store(true)
 		n.sandbox.setStarting(false)
 	}

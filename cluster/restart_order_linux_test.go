@@ -13,11 +13,11 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHoldFileOpSkipsInitCommandAndPausesTheTarget(t *testing.T) {
+func TestFileOperationTriggerIgnoresInitCommandAndPausesTheMainProgram(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	cfg, _ := testConfig(t, 1, shellTarget{
-		main: "mkdir /data/db/store; exec sleep 1000", ready: "test -e /data/db/store",
+		mainScript: "mkdir /data/db/store; exec sleep 1000", readyScript: "test -e /data/db/store",
 		cmd: Command{Init: []string{"mkdir", "/data/db"}},
 	})
 	cfg.WatchFiles = true
@@ -37,10 +37,10 @@ func TestHoldFileOpSkipsInitCommandAndPausesTheTarget(t *testing.T) {
 	must(t, <-started)
 }
 
-func TestAnExitIsRecordedBeforeTheNextStart(t *testing.T) {
+func TestNodeExitIsRecordedBeforeItsNextStart(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
-	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000"})
+	cfg, _ := testConfig(t, 1, shellTarget{mainScript: "exec sleep 1000"})
 	exiting := make(chan struct{}, 1)
 	var recorded atomic.Bool
 	cfg.Emit = func(e run.Event) {

@@ -38,7 +38,7 @@ func buildRoot(s *sandboxSpec) error {
 	var layer *os.File
 	if s.Container != nil {
 		var err error
-		if s.layer, err = s.Container.build(filepath.Join(r, layerDir)); err == nil {
+		if s.layer, err = s.Container.createLayerDir(filepath.Join(r, layerDir)); err == nil {
 			layer, err = mount.Clone(filepath.Join(r, layerDir))
 		}
 		if err != nil {
@@ -47,7 +47,7 @@ func buildRoot(s *sandboxSpec) error {
 		defer layer.Close()
 	}
 	if s.Block != "" {
-		if err := mountBlock(s.Block, filepath.Join(r, "data")); err != nil {
+		if err := mountBlockDevice(s.Block, filepath.Join(r, "data")); err != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func buildRoot(s *sandboxSpec) error {
 	}
 	defer data.Close()
 	if s.Loop {
-		if s.loop, err = dm.Attach(filepath.Join(r, loopImage)); err != nil {
+		if s.loop, err = dm.Attach(filepath.Join(r, loopImageFile)); err != nil {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ func buildRoot(s *sandboxSpec) error {
 	for _, step := range []func() error{
 		func() error { return mount.Tmpfs(r, rootBytes, 0o755) },
 		func() error { return makeRootDirs(r, s) },
-		func() error { return mountScratch(r, s) },
+		func() error { return mountTempDirs(r, s) },
 		func() error { return mountSys(r, s) },
 		func() error { return mountPrograms(r, s) },
 		func() error {
@@ -92,7 +92,7 @@ func buildRoot(s *sandboxSpec) error {
 		func() error { return makeDevLinks(at("dev")) },
 		func() error { return mountTerminals(at("dev")) },
 		func() error { return mount.Proc(at("proc")) },
-		func() error { return attachSelf(at(selfPath)) },
+		func() error { return mountOwnBinary(at(selfPath)) },
 		func() error {
 			if s.loop != nil {
 				return mountLoop(s.loop, r, s.UID)
@@ -168,9 +168,9 @@ func makeRootDirs(r string, s *sandboxSpec) error {
 	return nil
 }
 
-// attachSelf mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace, which
+// mountOwnBinary mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace, which
 // cannot be bind-mounted here, so the supervisor passes a detached mount as fdExe.
-func attachSelf(at string) error {
+func mountOwnBinary(at string) error {
 	if err := os.WriteFile(at, nil, 0o555); err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func attachSelf(at string) error {
 		return fmt.Errorf("mount this binary: %w", err)
 	}
 	if st.Mode&0o005 != 0o005 { // other users cannot run it, as after a build with a umask of 027
-		return attachCopy(at, st.Size)
+		return mountCopyOfOwnBinary(at, st.Size)
 	}
 	if err := unix.MoveMount(fdExe, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
 		return fmt.Errorf("mount this binary: %w", err)
@@ -188,8 +188,8 @@ func attachSelf(at string) error {
 	return nil
 }
 
-// attachCopy mounts a copy of this binary, which the node's user may execute.
-func attachCopy(at string, size int64) error {
+// mountCopyOfOwnBinary mounts a copy of this binary, which the node's user may execute.
+func mountCopyOfOwnBinary(at string, size int64) error {
 	dir := filepath.Join(filepath.Dir(at), privateDir, "bin")
 	if err := errors.Join(os.Mkdir(dir, 0o700), mount.Tmpfs(dir, size, 0o700)); err != nil {
 		return err

@@ -28,29 +28,29 @@ var ErrNotRunning = errors.New("not running")
 
 // A sandbox is the supervisor's record of a node: its init process and the state of its program.
 type sandbox struct {
-	block      *blockDevice // the block device with the node's data; nil if the data is on the host's file system
-	c          *Cluster
-	group      *cgroup.Group
-	logFiles   []*os.File // log files, closed when the cluster goes down
-	netns      *os.File
-	init       *exec.Cmd
-	initExited chan struct{} // closed when init has exited
-	initErr    error         // result of waiting for init; valid once initExited is closed
-	uid        int           // user ID of the node's program; 0 if it has no user of its own
-	conn       *os.File
-	cpus       []int // the CPUs on which the node runs when no fault is active
+	blockDevice *blockDevice // the block device with the node's data; nil if the data is on the host's file system
+	cluster     *Cluster
+	cgroup      *cgroup.Group
+	logFiles    []*os.File // log files, closed when the cluster goes down
+	netns       *os.File
+	init        *exec.Cmd
+	initExited  chan struct{} // closed when init has exited
+	initErr     error         // result of waiting for init; valid once initExited is closed
+	uid         int           // user ID of the node's program; 0 if it has no user of its own
+	conn        *os.File
+	cpus        []int // the CPUs on which the node runs when no fault is active
 
 	container *containerSpec // nil if the node runs a program of the host
 	// set if the last prepareDisk did not finish; needs no lock, because starts never overlap
 	prepareIncomplete bool
 
-	remounts  atomic.Int64 // incremented when a remount of the disk begins and when it ends
-	lastJobID atomic.Int64 // ID of the latest one-off command or trigger
-	triggers  sync.Map     // maps the ID of each armed trigger to its func(faultfs.Call); see [Node.HoldFileOp]
-	clusterUp atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
-	probeCPU  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
+	remountCounter atomic.Int64 // incremented when a remount of the disk begins and when it ends
+	lastJobID      atomic.Int64 // ID of the latest one-off command or trigger
+	triggers       sync.Map     // maps the ID of each armed trigger to its func(faultfs.Call); see [Node.HoldFileOp]
+	clusterUp      atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
+	probeCPUNanos  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
 
-	oom oomWatch
+	oom oomWatcher
 
 	powerMu    sync.Mutex      // guards the next three fields
 	poweredOff bool            // set from [Node.PowerOff] until [Node.PowerOn]
@@ -58,18 +58,18 @@ type sandbox struct {
 	cancelBoot context.CancelFunc
 
 	mu             sync.Mutex
-	seq            int
+	lastRequestSeq int
 	setupReply     chan response // receives the response to the setup request
 	pendingReplies map[int]chan response
-	target         *process // the running process; nil if there is none
-	lastExited     *process // the process that exited most recently
-	starts         int
-	startups       []startupPeriod
+	target         *targetProcess // the running process; nil if there is none
+	lastExited     *targetProcess // the process that exited most recently
+	startCount     int
+	startupPeriods []startupPeriod
 	clockOffset    time.Duration // offset of the monotonic and boot clocks for the next start
 }
 
-// A process is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
-type process struct {
+// A targetProcess is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
+type targetProcess struct {
 	cmd       Command
 	done      chan struct{} // closed after the final exit
 	signalled chan struct{} // closed when a signal is sent to end the process
@@ -92,7 +92,7 @@ type process struct {
 }
 
 // wasSignalled reports whether a signal was sent to end the process.
-func (t *process) wasSignalled() bool {
+func (t *targetProcess) wasSignalled() bool {
 	select {
 	case <-t.signalled:
 		return true
@@ -102,7 +102,9 @@ func (t *process) wasSignalled() bool {
 }
 
 // hasCompleted reports whether the process is a one-shot command whose latest exit had code 0.
-func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
+func (t *targetProcess) hasCompleted() bool {
+	return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0
+}
 
 // uidBase is the user ID of the first node. It lies in a range that distributions and container managers leave unused
 // (systemd.io/UIDS-GIDS).
@@ -154,16 +156,16 @@ func (n *Node) startInit(s sandboxSpec) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	cgroupDir, err := b.group.V2Dir()
+	cgroupDir, err := b.cgroup.V2Dir()
 	if err != nil {
 		return err
 	}
-	tasksFiles, err := b.group.TasksFiles()
+	tasksFiles, err := b.cgroup.TasksFiles()
 	if err != nil {
 		return err
 	}
 	defer closeAll(append(tasksFiles, cgroupDir)...)
-	procs, err := b.group.ProcsFiles()
+	procs, err := b.cgroup.ProcsFiles()
 	if err != nil {
 		return err
 	}
@@ -177,20 +179,20 @@ func (n *Node) startInit(s sandboxSpec) error {
 		}
 		defer cgroupDir.Close()
 	}
-	exe, err := detachedMount(b.c.cfg.Exe)
+	exe, err := detachedMount(b.cluster.cfg.Exe)
 	if err != nil {
 		return err
 	}
 	defer exe.Close()
 	// The setup request waits in the socket's buffer until init reads it.
-	b.seq = 1
+	b.lastRequestSeq = 1
 	b.setupReply = make(chan response, 1)
-	b.pendingReplies[b.seq] = b.setupReply
-	if err := b.send(request{Seq: b.seq, Verb: verbSetup, Setup: &s}); err != nil {
+	b.pendingReplies[b.lastRequestSeq] = b.setupReply
+	if err := b.send(request{Seq: b.lastRequestSeq, Verb: verbSetup, Setup: &s}); err != nil {
 		return err
 	}
-	b.init = exec.Command(b.c.cfg.Exe, "_init", n.name)
-	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.c.owner.String())
+	b.init = exec.Command(b.cluster.cfg.Exe, "_init", n.name)
+	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.cluster.owner.String())
 	b.init.Dir = "/"
 	b.init.Stderr = initLog
 	b.init.ExtraFiles = slices.Concat([]*os.File{childEnd, stdout, stderr, exe, cgroupDir}, tasksFiles, procs)
@@ -200,12 +202,12 @@ func (n *Node) startInit(s sandboxSpec) error {
 		Pdeathsig: syscall.SIGKILL,
 		Setsid:    true, // Ctrl-C must reach only the supervisor, which stops its nodes in order
 	}
-	if err := b.c.parent.start(b.init); err != nil {
+	if err := b.cluster.parentThread.start(b.init); err != nil {
 		b.init = nil
 		return fmt.Errorf("start init in new namespaces: %w", err)
 	}
 	b.initExited = make(chan struct{})
-	b.c.background.Go(func() {
+	b.cluster.background.Go(func() {
 		n.readResponses() // returns at EOF, so all responses are delivered before initExited is closed
 		b.initErr = b.init.Wait()
 		close(b.initExited)
@@ -236,8 +238,8 @@ func (b *sandbox) send(req request) error {
 func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
-	b.seq++
-	req.Seq = b.seq
+	b.lastRequestSeq++
+	req.Seq = b.lastRequestSeq
 	b.pendingReplies[req.Seq] = reply
 	err := b.send(req)
 	b.mu.Unlock()
@@ -299,12 +301,12 @@ func (n *Node) readResponses() {
 		if err := dec.Decode(&r); err != nil {
 			return
 		}
-		b.probeCPU.Add(int64(r.ProbeCPU))
+		b.probeCPUNanos.Add(int64(r.ProbeCPU))
 		switch {
 		case r.Exit != nil:
 			// Do not block this loop: handleTargetExit waits for processes, which may in turn wait for a request to
 			// init.
-			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
+			b.cluster.background.Go(func() { n.handleTargetExit(*r.Exit, r.Exit.String()) })
 		case r.Held != nil:
 			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
 				held.(func(faultfs.Call))(r.Held.Call)
@@ -312,7 +314,7 @@ func (n *Node) readResponses() {
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-			b.c.recordFailure(errors.New(text)) // this makes any wait for the node's readiness fail
+			b.cluster.recordFailure(errors.New(text)) // this makes any wait for the node's readiness fail
 		default:
 			b.mu.Lock()
 			if reply, ok := b.pendingReplies[r.Seq]; ok {
@@ -327,22 +329,22 @@ func (n *Node) readResponses() {
 // handleInitExit handles the exit of the sandbox's init. Unless the cluster is going down, that is a testbed failure.
 func (n *Node) handleInitExit() {
 	b := &n.sandbox
-	if b.c.goingDown() {
-		n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
+	if b.cluster.isGoingDown() {
+		n.handleTargetExit(exitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
 		return
 	}
 	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.initErr))
-	if tail := tailOf(filepath.Join(n.dir, "box.log"), 20); tail != "" {
+	if tail := readLastLines(filepath.Join(n.dir, "box.log"), 20); tail != "" {
 		text += "\n" + tail
 	}
 	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-	b.c.recordFailure(errors.New(text))
-	n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
+	b.cluster.recordFailure(errors.New(text))
+	n.handleTargetExit(exitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
 }
 
 func (n *Node) emit(e run.Event) {
 	e.Node = n.name
-	n.sandbox.c.emit(e)
+	n.sandbox.cluster.emit(e)
 }
 
 // NetNS returns the node's network namespace, which is open for the cluster's lifetime.
@@ -362,10 +364,10 @@ func (n *Node) Data() string { return n.Root() + "/data" }
 func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
 
 // Group returns the node's cgroup, which holds the target's processes and the commands of [Node.Exec], but not init.
-func (n *Node) Group() *cgroup.Group { return n.sandbox.group }
+func (n *Node) Group() *cgroup.Group { return n.sandbox.cgroup }
 
 // Pids returns the host PIDs of the target's processes.
-func (n *Node) Pids() ([]int, error) { return n.sandbox.group.Pids() }
+func (n *Node) Pids() ([]int, error) { return n.sandbox.cgroup.Pids() }
 
 // A parentThread is an OS thread that lives as long as the cluster. All sandboxes
 // are its children, because the kernel sends a parent-death signal when the

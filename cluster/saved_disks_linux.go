@@ -16,7 +16,7 @@ import (
 )
 
 // shutdownBeforeSaveTimeout is how long a node may take to shut down before its disk is saved.
-const saveGrace = 15 * time.Second
+const shutdownBeforeSaveTimeout = 15 * time.Second
 
 // SaveDisks starts the nodes for the first time and shuts them down, so that cfg.Dir can be the [Config.DisksFrom] of
 // other clusters. It runs no setup step, since a step may change only a node's memory.
@@ -34,7 +34,7 @@ func SaveDisks(ctx context.Context, cfg Config, copyGroups []Group) (first, copi
 	var needed []string
 	first, err = withCluster(ctx, cfg, func(c *Cluster) error {
 		running := c.filesOutsideDisks()
-		err := c.stopInReverse(ctx)
+		err := c.stopNodesInReverseOrder(ctx)
 		needed = slices.DeleteFunc(c.filesOutsideDisks(), func(file string) bool { return !hasFile(running, file) })
 		return err
 	})
@@ -85,14 +85,14 @@ func (n *Node) checkSavable() error {
 	return nil
 }
 
-// stopInReverse shuts the nodes down one at a time. The first node stops last, so it has the latest state when it
+// stopNodesInReverseOrder shuts the nodes down one at a time. The first node stops last, so it has the latest state when it
 // bootstraps the cluster again.
-func (c *Cluster) stopInReverse(ctx context.Context) error {
-	for _, n := range slices.Backward(c.all) {
+func (c *Cluster) stopNodesInReverseOrder(ctx context.Context) error {
+	for _, n := range slices.Backward(c.allNodes) {
 		if n.isSpare() {
 			continue
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, saveGrace, fmt.Errorf("timeout after %v", saveGrace))
+		ctx, cancel := context.WithTimeoutCause(ctx, shutdownBeforeSaveTimeout, fmt.Errorf("timeout after %v", shutdownBeforeSaveTimeout))
 		err := n.Kill(ctx, syscall.SIGTERM)
 		cancel()
 		if err != nil {
@@ -106,7 +106,7 @@ func (c *Cluster) stopInReverse(ctx context.Context) error {
 func (c *Cluster) filesOutsideDisks() (files []string) {
 	layer := c.containerLayer()
 	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // an overlay's upper directory holds all changes
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		f, _ := n.sandboxOptions()
 		skipped := append([]string{containerDir + "/work", containerDir + "/memory/work"}, f.Show...)
 		if inOverlay {
@@ -139,7 +139,7 @@ func hasFile(sorted []string, file string) bool {
 // uses cp, which keeps owners, modes, times, links, holes and attributes, and shares blocks where the file system can.
 func (c *Cluster) restoreDisks(ctx context.Context) error {
 	for i, saved := range NewNodes(c.cfg.DisksFrom, c.cfg.Groups) {
-		to := filepath.Join(c.all[i].dir, "data")
+		to := filepath.Join(c.allNodes[i].dir, "data")
 		if err := os.RemoveAll(to); err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (c *Cluster) restoreDisks(ctx context.Context) error {
 		cp := exec.CommandContext(ctx, "cp", "-a", "--", filepath.Join(saved.dir, "data"), to)
 		cp.Stderr = &output
 		cp.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
-		err := c.parent.start(cp)
+		err := c.parentThread.start(cp)
 		if err == nil {
 			err = cp.Wait()
 		}

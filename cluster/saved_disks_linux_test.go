@@ -8,10 +8,10 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestSavedDisksOfAContainer(t *testing.T) {
+func TestContainerStartsFromSavedDisksOnlyIfAllItsStateIsOnThem(t *testing.T) {
 	t.Parallel()
-	image := testImage(t)
-	needs.Supported(t, probeContainers())
+	image := buildTestImage(t)
+	needs.Supported(t, checkContainerSupport())
 	for _, tt := range []struct {
 		name, firstStart string
 		layers, shared   bool
@@ -29,11 +29,11 @@ func TestSavedDisksOfAContainer(t *testing.T) {
 			}
 			const script = "cd /var/lib/db; test -e lives || %s; echo life >> lives; echo > /run/up; exec sleep 1000"
 			target := shellTarget{
-				main: fmt.Sprintf(script, tt.firstStart), ready: "test -e /run/up",
+				mainScript: fmt.Sprintf(script, tt.firstStart), readyScript: "test -e /run/up",
 				options: Furniture{Container: &Container{Root: image, Mounts: []Mount{volume}}},
 			}
 			saved, _ := testConfig(t, 0, nil)
-			saved.Groups = shorthandGroups(1, target, false)
+			saved.Groups = groupsFromShorthand(1, target, false)
 			saved.LayersOnDisk = tt.layers
 			_, _, err := SaveDisks(t.Context(), saved, saved.Groups)
 			if tt.refusal != "" {

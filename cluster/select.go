@@ -37,7 +37,7 @@ func Select(words string, st []Status, rng *rand.Rand) ([]string, error) {
 func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, error) {
 	var names []string
 	for _, w := range s.Words {
-		picked, err := selectWord(w, st, rng)
+		picked, err := selectTerm(w, st, rng)
 		if err != nil {
 			return nil, fmt.Errorf("select %q: %w", s.Text, err)
 		}
@@ -63,7 +63,7 @@ func SplitShard(word string) (role string, shard int, given bool) {
 }
 
 // selectTerm resolves one comma-separated term of a selector.
-func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
+func selectTerm(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
 		return nil, fmt.Errorf("%s cannot take a shard; only roles can, as in leader of shard 1", w.Name)
 	}
@@ -88,8 +88,8 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		}
 	}
 	st = slices.DeleteFunc(Shard(st, shard), func(s Status) bool { return !slices.Contains(scope, s.Node) })
-	leaders := nodesOf(st, func(s Status) bool { return leading[s.Node] })
-	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
+	leaders := namesWhere(st, func(s Status) bool { return leading[s.Node] })
+	followers := namesWhere(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
 	switch name {
 	case selector.All:
 		return replicas, nil
@@ -109,7 +109,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		if len(st) == 0 || nodes.InSet(st[0].Set).Where(led) == nil {
 			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
-		return nodesOf(st, func(s Status) bool { return !leading[s.Node] }), nil
+		return namesWhere(st, func(s Status) bool { return !leading[s.Node] }), nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
 			return nil, fmt.Errorf("no follower: %s", describeStatuses(st))
@@ -130,7 +130,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 }
 
 // namesWhere returns the names of the nodes whose status satisfies keep.
-func nodesOf(st []Status, keep func(Status) bool) (names []string) {
+func namesWhere(st []Status, keep func(Status) bool) (names []string) {
 	for _, s := range st {
 		if keep(s) {
 			names = append(names, s.Node)
@@ -143,14 +143,14 @@ func nodesOf(st []Status, keep func(Status) bool) (names []string) {
 // values are guaranteed to be stable across Go releases.
 func randomSubset(names []string, n int, rng *rand.Rand) []string {
 	left := slices.Clone(names)
-	var drawn []string
+	var chosen []string
 	for range n {
 		i := int(rng.Uint64() % uint64(len(left))) // with at most 25 names, the modulo bias is below 2^-59
-		drawn = append(drawn, left[i])
+		chosen = append(chosen, left[i])
 		left = slices.Delete(left, i, i+1)
 	}
-	slices.SortFunc(drawn, func(a, b string) int { return slices.Index(names, a) - slices.Index(names, b) })
-	return drawn
+	slices.SortFunc(chosen, func(a, b string) int { return slices.Index(names, a) - slices.Index(names, b) })
+	return chosen
 }
 
 // describeStatuses summarizes the nodes' roles for an error message.

@@ -10,7 +10,7 @@ import (
 )
 
 // fiveNodeStatuses returns the statuses of five nodes whose leader is n2.
-func fiveNodes() []Status {
+func fiveNodeStatuses() []Status {
 	st := make([]Status, 5)
 	for i := range st {
 		st[i] = Status{Node: NodeName(i), Ready: true, Role: RoleFollower, Leader: "n2", Term: 7}
@@ -20,8 +20,8 @@ func fiveNodes() []Status {
 }
 
 // threeShardStatuses returns the statuses of five nodes, of which n2, n3 and n4 each lead one shard.
-func threeShards() []Status {
-	st := fiveNodes()
+func threeShardStatuses() []Status {
+	st := fiveNodeStatuses()
 	for i := range st {
 		for shard := range 3 {
 			one := ShardStatus{Role: RoleFollower, Leader: NodeName(1 + shard), Term: uint64(7 + shard)}
@@ -41,52 +41,52 @@ func withStatus(st []Status, i int, s Status) []Status {
 	return st
 }
 
-func TestSelect(t *testing.T) {
+func TestSelectResolvesNodeNamesRolesAndShards(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		words string
 		st    []Status
 		want  string // the selected names, or "error: " and a part of the error message
 	}{
-		{"a node is itself", "n3", fiveNodes(), "n3"},
-		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", fiveNodes(), "n1 n3"},
-		{"all are all", "all", fiveNodes(), "n1 n2 n3 n4 n5"},
-		{"the leader is who says so", "leader", fiveNodes(), "n2"},
-		{"a deposed leader that does not know it is not the leader", "leader", withStatus(fiveNodes(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
-		{"a new leader wins over who has not heard yet", "leader", withStatus(fiveNodes(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
-		{"a leader that does not answer is who the others follow", "leader", withStatus(fiveNodes(), 1, Status{Err: errors.New("timeout")}), "n2"},
+		{"a node is itself", "n3", fiveNodeStatuses(), "n3"},
+		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", fiveNodeStatuses(), "n1 n3"},
+		{"all are all", "all", fiveNodeStatuses(), "n1 n2 n3 n4 n5"},
+		{"the leader is who says so", "leader", fiveNodeStatuses(), "n2"},
+		{"a deposed leader that does not know it is not the leader", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
+		{"a new leader wins over who has not heard yet", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
+		{"a leader that does not answer is who the others follow", "leader", withStatus(fiveNodeStatuses(), 1, Status{Err: errors.New("timeout")}), "n2"},
 		{
 			"a leader that stepped down is none, whatever the others still believe", "leader",
-			withStatus(fiveNodes(), 1, Status{Role: RoleFollower, Term: 7}), "error: no leader: ",
+			withStatus(fiveNodeStatuses(), 1, Status{Role: RoleFollower, Term: 7}), "error: no leader: ",
 		},
-		{"followers follow", "followers", fiveNodes(), "n1 n3 n4 n5"},
-		{"a candidate does not follow", "followers", withStatus(fiveNodes(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
-		{"a node that cannot be asked is not known to follow", "followers", withStatus(fiveNodes(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
-		{"all but the leader include who does not answer", "all but leader", withStatus(fiveNodes(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
-		{"spaces do not matter", " all  but  leader ", fiveNodes(), "n1 n3 n4 n5"},
-		{"leader and a node are united", "leader,n1", fiveNodes(), "n1 n2"},
-		{"the client is no node and comes last", "client,n5", fiveNodes(), "n5 client"},
-		{"one node has no minority", "minority", fiveNodes()[:1], ""},
-		{"one node is its majority", "majority", fiveNodes()[:1], "n1"},
+		{"followers follow", "followers", fiveNodeStatuses(), "n1 n3 n4 n5"},
+		{"a candidate does not follow", "followers", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
+		{"a node that cannot be asked is not known to follow", "followers", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
+		{"all but the leader include who does not answer", "all but leader", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
+		{"spaces do not matter", " all  but  leader ", fiveNodeStatuses(), "n1 n3 n4 n5"},
+		{"leader and a node are united", "leader,n1", fiveNodeStatuses(), "n1 n2"},
+		{"the client is no node and comes last", "client,n5", fiveNodeStatuses(), "n5 client"},
+		{"one node has no minority", "minority", fiveNodeStatuses()[:1], ""},
+		{"one node is its majority", "majority", fiveNodeStatuses()[:1], "n1"},
 		{"nobody leads", "leader", []Status{{Node: "n1", Role: RoleCandidate, Term: 3}, {
 			Node: "n2",
 			Err:  errors.New("timeout"),
 		}}, "error: no leader: n1 is candidate in term 3, n2 did not respond (timeout)"},
 		{"no roles at all", "follower", []Status{{Node: "n1", Ready: true}}, "error: no follower: n1 has no role"},
-		{"a node that is not there", "n6", fiveNodes(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
-		{"a shard's leader", "leader of shard 1", threeShards(), "n3"},
-		{"shard 0's, if none is named", "leader", threeShards(), "n2"},
-		{"leaders of several shards", "leader of  shard 2, leader of shard 0", threeShards(), "n2 n4"},
-		{"a shard's followers", "followers of shard 2", threeShards(), "n1 n2 n3 n5"},
-		{"all but a shard's leader", "all but leader of shard 1", threeShards(), "n1 n2 n4 n5"},
-		{"the one shard of who has no others", "leader of shard 0", fiveNodes(), "n2"},
+		{"a node that is not there", "n6", fiveNodeStatuses(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
+		{"a shard's leader", "leader of shard 1", threeShardStatuses(), "n3"},
+		{"shard 0's, if none is named", "leader", threeShardStatuses(), "n2"},
+		{"leaders of several shards", "leader of  shard 2, leader of shard 0", threeShardStatuses(), "n2 n4"},
+		{"a shard's followers", "followers of shard 2", threeShardStatuses(), "n1 n2 n3 n5"},
+		{"all but a shard's leader", "all but leader of shard 1", threeShardStatuses(), "n1 n2 n4 n5"},
+		{"the one shard of who has no others", "leader of shard 0", fiveNodeStatuses(), "n2"},
 		{
-			"a shard that is not there", "leader of shard 3", threeShards(),
+			"a shard that is not there", "leader of shard 3", threeShardStatuses(),
 			"error: no leader: n1 did not respond (it has no shard 3)",
 		},
-		{"a shard of who has no role", "minority of shard 1", threeShards(), "error: minority cannot take a shard"},
-		{"a word that does not exist", "bosses", fiveNodes(), `error: "bosses" is not a node`},
-		{"nothing", "", fiveNodes(), `error: "" is not a node`},
+		{"a shard of who has no role", "minority of shard 1", threeShardStatuses(), "error: minority cannot take a shard"},
+		{"a word that does not exist", "bosses", fiveNodeStatuses(), `error: "bosses" is not a node`},
+		{"nothing", "", fiveNodeStatuses(), `error: "" is not a node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Select(tt.words, tt.st, seed.Stream(1, "select"))
@@ -103,7 +103,7 @@ func TestSelect(t *testing.T) {
 	}
 }
 
-func TestRandomSelectorsAreUniformAndRepeatable(t *testing.T) {
+func TestRandomNodeSelectionIsUniformAndRepeatable(t *testing.T) {
 	for _, tt := range []struct {
 		words string
 		size  int
@@ -119,12 +119,12 @@ func TestRandomSelectorsAreUniformAndRepeatable(t *testing.T) {
 			count := map[string]int{}
 			const rounds = 4000
 			for range rounds {
-				got, err := Select(tt.words, fiveNodes(), rng)
+				got, err := Select(tt.words, fiveNodeStatuses(), rng)
 				if err != nil || len(got) != tt.size || !slices.IsSorted(got) ||
 					len(slices.Compact(slices.Clone(got))) != tt.size {
 					t.Fatalf("Select(%q) = %v, %v; want %d different nodes in order", tt.words, got, err, tt.size)
 				}
-				if same, _ := Select(tt.words, fiveNodes(), again); !slices.Equal(got, same) {
+				if same, _ := Select(tt.words, fiveNodeStatuses(), again); !slices.Equal(got, same) {
 					t.Fatalf("the same stream drew %v and %v", got, same)
 				}
 				for _, n := range got {
@@ -145,27 +145,27 @@ func TestRandomSelectorsAreUniformAndRepeatable(t *testing.T) {
 	}
 }
 
-func TestAgreedRequiresReadyNodesWithOneLeader(t *testing.T) {
+func TestAgreementRequiresReadyNodesThatFollowOneLeader(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		st   []Status
 		want bool
 	}{
-		{"all follow one", fiveNodes(), true},
-		{"one is not ready", withStatus(fiveNodes(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
-		{"one follows another", withStatus(fiveNodes(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
-		{"all follow one in each shard", threeShards(), true},
+		{"all follow one", fiveNodeStatuses(), true},
+		{"one is not ready", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
+		{"one follows another", withStatus(fiveNodeStatuses(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
+		{"all follow one in each shard", threeShardStatuses(), true},
 		{"one follows another in one shard", func() []Status {
-			st := threeShards()
+			st := threeShardStatuses()
 			st[0].Shards[2].Leader = "n1"
 			return st
 		}(), false},
-		{"one cannot be asked", withStatus(fiveNodes(), 4, Status{Err: errors.New("refused")}), false},
+		{"one cannot be asked", withStatus(fiveNodeStatuses(), 4, Status{Err: errors.New("refused")}), false},
 		{"nobody leads yet", []Status{{Node: "n1", Ready: true, Role: RoleFollower}}, false},
 		{"a target without roles is agreed when it lives", []Status{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := agreed(tt.st); got != tt.want {
+			if got := allAgreeOnLeaders(tt.st); got != tt.want {
 				t.Errorf("agreed(%+v) = %v, want %v", tt.st, got, tt.want)
 			}
 		})

@@ -21,7 +21,7 @@ const sharedBindsDir = "bo-binds"
 
 // makeSharedMounts creates the container's shared volumes and shared bind mounts, unless another node has already
 // created them.
-func (c *containerSpec) makeShared() error {
+func (c *containerSpec) makeSharedMounts() error {
 	for _, m := range c.Mounts {
 		if _, err := os.Lstat(m.Host); m.Host == "" || err == nil {
 			continue
@@ -33,8 +33,8 @@ func (c *containerSpec) makeShared() error {
 	return nil
 }
 
-// attachShared mounts the host's file or directory at a new path.
-func attachShared(host, at string) error {
+// attachSharedMount mounts the host's file or directory at a new path.
+func attachSharedMount(host, at string) error {
 	mount.AllowExec(host)
 	tree, err := mount.Clone(host)
 	if err != nil {
@@ -90,7 +90,7 @@ type sharedMount struct {
 // sharedMounts returns the shared mounts of all nodes, parent directories first. The results point into the containers'
 // mount lists, so they are valid only until a mount is added.
 func (c *Cluster) sharedMounts() (uses []sharedMount) {
-	for _, n := range c.all {
+	for _, n := range c.allNodes {
 		spec := n.sandbox.container
 		if spec == nil {
 			continue
@@ -99,7 +99,7 @@ func (c *Cluster) sharedMounts() (uses []sharedMount) {
 			if m.Host != "" {
 				uses = append(uses, sharedMount{
 					&spec.Mounts[i], n,
-					filepath.Join(m.Host, resolveIn(m.Host, m.Subpath)),
+					filepath.Join(m.Host, resolveInRoot(m.Host, m.Subpath)),
 				})
 			}
 		}
@@ -108,16 +108,16 @@ func (c *Cluster) sharedMounts() (uses []sharedMount) {
 	return uses
 }
 
-// moveSharedToOwners moves each shared directory that only one node writes to that node's disk, where disk faults
+// moveSharedDirsToWriters moves each shared directory that only one node writes to that node's disk, where disk faults
 // affect it. The other nodes mount the disk's backing files.
-func (c *Cluster) moveSharedToOwners() error {
+func (c *Cluster) moveSharedDirsToWriters() error {
 	before := c.sharedMounts()
 	for _, u := range before {
-		u.soleWriter = u.isSoleWriter(before)
+		u.hasSoleWriter = u.isSoleWriter(before)
 	}
 	for {
 		uses := c.sharedMounts()
-		i := slices.IndexFunc(uses, func(u sharedMount) bool { return u.soleWriter })
+		i := slices.IndexFunc(uses, func(u sharedMount) bool { return u.hasSoleWriter })
 		if i < 0 {
 			return nil
 		}
@@ -163,7 +163,7 @@ func (u sharedMount) moveToDisk(all []sharedMount) error {
 		case isWithin(o.path, u.path):
 			o.Subpath = strings.TrimPrefix(strings.TrimPrefix(o.path, u.path), "/")
 			o.Host = backingPath
-			o.soleWriter = false
+			o.hasSoleWriter = false
 			if o.node == u.node {
 				o.Host = ""
 				o.From = at

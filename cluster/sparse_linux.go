@@ -10,9 +10,9 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// minPunchBytes is the size of the smallest file that punchHoles processes. Searching a file for holes starts a
+// minHolePunchFileBytes is the size of the smallest file that punchHoles processes. Searching a file for holes starts a
 // write-back, which is not worth it for smaller files.
-const minPunchBytes = 1 << 20
+const minHolePunchFileBytes = 1 << 20
 
 // punchHoles frees the space that a stopped node has allocated but never written, as in log files that are preallocated
 // with 64 MiB. The files' contents do not change. Errors are ignored, because they only leave the run directory larger
@@ -27,15 +27,15 @@ func punchHoles(data string, evict bool) {
 		if err != nil || !e.Type().IsRegular() {
 			return nil
 		}
-		if st, err := e.Info(); err == nil && st.Size() >= minPunchBytes {
-			punchUnwritten(path, evict)
+		if st, err := e.Info(); err == nil && st.Size() >= minHolePunchFileBytes {
+			punchHolesInFile(path, evict)
 		}
 		return nil
 	})
 }
 
 // punchHolesInFile deallocates the ranges of one file that hold no data; see punchHoles.
-func punchUnwritten(path string, evict bool) {
+func punchHolesInFile(path string, evict bool) {
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return

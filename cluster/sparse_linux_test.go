@@ -12,7 +12,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestPunchHolesFreesUnwrittenSpace(t *testing.T) {
+func TestPunchHolesFreesPreallocatedSpaceAndKeepsFileContent(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "wal", "1")
 	if err := os.Mkdir(filepath.Dir(path), 0o755); err != nil {

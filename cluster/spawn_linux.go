@@ -19,15 +19,15 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// start runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb decides
+// startCommand runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb decides
 // whether the command runs in the node's cgroup, under its seccomp trap and in its container:
 //
 //	                  cgroup  trap  container
 //	verbStart         yes     yes   yes
 //	verbExec          yes     yes   yes
-//	verbPoll          no      no    yes
+//	verbExecOutsideCgroup          no      no    yes
 //	verbStartSidecar  no      yes   no
-func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, notes []string, err error) {
+func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid int, notes []string, err error) {
 	s := in.spec
 	l, err := in.prepareLaunch(req)
 	if err != nil {
@@ -46,13 +46,13 @@ func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, note
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	}
 	if l.Container != nil {
-		inUserNamespace(attr.Sys)
+		withUserNamespace(attr.Sys)
 	} else if s.UID != 0 {
 		attr.Sys.Credential = &syscall.Credential{Uid: uint32(s.UID), Gid: uint32(s.UID)}
 	}
 	trap := in.trap
 	numTasksFiles := 0
-	if req.Verb == verbPoll {
+	if req.Verb == verbExecOutsideCgroup {
 		trap = nil
 	}
 	path := selfPath
@@ -126,7 +126,7 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 	}
 	if s.Container == nil || req.Verb == verbStartSidecar {
 		for name, content := range c.Files {
-			if err := writeFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {
+			if err := writeCommandFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {
 				return launchSpec{}, err
 			}
 		}
@@ -143,7 +143,7 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 // joinCgroup moves a launcher process (see launchSpec) into the node's cgroup. If that fails, it kills the process.
 func (in *initProcess) joinCgroup(pid int) error {
 	for i := range in.spec.Procs {
-		if _, err := syscall.Write(fdFirstTasks+in.spec.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
+		if _, err := syscall.Write(fdFirstTasksFile+in.spec.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
@@ -183,10 +183,10 @@ func shiftClocks(offset time.Duration) error {
 // cgroups through their tasks files (60 µs for seven hierarchies). It cannot join a v2 cgroup on its own, so the child
 // is cloned into that cgroup (clone3 with CLONE_INTO_CGROUP).
 func spawn(
-	path string, argv []string, attr *syscall.ProcAttr, numTasksFiles int, cpus []int, trap *trap,
+	path string, argv []string, attr *syscall.ProcAttr, numTasksFiles int, cpus []int, trap *syscallTrap,
 ) (pid int, notes []string, err error) {
 	for i := range numTasksFiles {
-		if _, err := syscall.Write(fdFirstTasks+i, []byte("0")); err != nil {
+		if _, err := syscall.Write(fdFirstTasksFile+i, []byte("0")); err != nil {
 			return 0, nil, fmt.Errorf("join cgroup: %w", err)
 		}
 	}
@@ -237,7 +237,7 @@ func withDefaultEnv(env []string) []string {
 
 // writeCommandFile writes one of the files in [Command.Files]. On slowfs it refuses paths in /data: init must not use a
 // file system that it serves, and must not change the backing files without the kernel's cache noticing.
-func writeFile(name string, content []byte, uid int, onSlowFS bool) error {
+func writeCommandFile(name string, content []byte, uid int, onSlowFS bool) error {
 	p := filepath.Join("/", name)
 	if onSlowFS && strings.HasPrefix(p, "/data/") {
 		return fmt.Errorf("write %s: /data is reserved for the target; put generated files in /run", name)

@@ -20,7 +20,7 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 	if n.isSpare() {
 		return nil
 	}
-	for _, after := range dependencies(c.cfg.Groups, n.group) {
+	for _, after := range startDependencies(c.cfg.Groups, n.group) {
 		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).isSpare) {
 			select {
 			case <-started[other]:
@@ -30,7 +30,7 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 			if after.Until == plan.UntilStarted {
 				continue
 			}
-			if err := other.waitFor(ctx, other.readiness); err != nil {
+			if err := other.waitUntilReady(ctx, other.readinessStatus); err != nil {
 				return err
 			}
 		}
@@ -46,7 +46,7 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 	}
 	close(started[n])
 	if limit > 0 || c.hasReadinessDependents(n.group.Name) {
-		return n.waitFor(ctx, n.readiness)
+		return n.waitUntilReady(ctx, n.readinessStatus)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 // group is then checked for readiness from its own start on, because the schedule of a readiness probe counts from that
 // moment.
 func (c *Cluster) hasReadinessDependents(group string) bool {
-	return slices.ContainsFunc(c.all, func(n *Node) bool {
+	return slices.ContainsFunc(c.allNodes, func(n *Node) bool {
 		return !n.isSpare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
 	})
 }
@@ -67,12 +67,12 @@ func (c *Cluster) runSetup(ctx context.Context) error {
 	if len(c.cfg.Setup) == 0 {
 		return nil
 	}
-	if err := c.awaitSetup(ctx); err != nil {
+	if err := c.awaitReadyForSetup(ctx); err != nil {
 		return err
 	}
 	rng := rand.New(rand.NewPCG(c.cfg.Seed, 0))
 	for _, step := range c.cfg.Setup {
-		names, err := c.stepNodes(ctx, step.On, rng)
+		names, err := c.selectStepNodes(ctx, step.On, rng)
 		if err != nil {
 			return fmt.Errorf("%s: %w", step.Name, err)
 		}
@@ -90,9 +90,9 @@ func (c *Cluster) runSetup(ctx context.Context) error {
 }
 
 // awaitReadyForSetup waits until all nodes are ready for the setup steps.
-func (c *Cluster) awaitSetup(ctx context.Context) error {
-	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).isSpare) {
-		if err := n.waitFor(ctx, n.readiness); err != nil {
+func (c *Cluster) awaitReadyForSetup(ctx context.Context) error {
+	for _, n := range slices.DeleteFunc(slices.Clone(c.allNodes), (*Node).isSpare) {
+		if err := n.waitUntilReady(ctx, n.readinessStatus); err != nil {
 			return err
 		}
 	}
@@ -101,14 +101,14 @@ func (c *Cluster) awaitSetup(ctx context.Context) error {
 
 // selectStepNodes returns the nodes that the selector of a setup step selects. If the selector names a role, it first
 // waits until there is a leader.
-func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]string, error) {
+func (c *Cluster) selectStepNodes(ctx context.Context, on string, rng *rand.Rand) ([]string, error) {
 	if on == "" {
 		return []string{c.nodes[0].name}, nil
 	}
 	s := selector.Parse(on)
-	isRole := func(w selector.Word) bool { return w.Kind == selector.Role && len(c.all[0].Members(w.Text)) == 0 }
+	isRole := func(w selector.Word) bool { return w.Kind == selector.Role && len(c.allNodes[0].Members(w.Text)) == 0 }
 	if slices.ContainsFunc(s.Words, isRole) {
-		st, err := c.waitAgreed(ctx, func(*Node) {})
+		st, err := c.waitForAgreement(ctx, func(*Node) {})
 		if err != nil {
 			return nil, err
 		}
@@ -122,12 +122,12 @@ const stepRetryInterval = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
 	began := time.Now()
-	wait := StartWait(n.sandbox.c.emit, step.Name+" on "+n.name)
+	wait := StartWait(n.sandbox.cluster.emit, step.Name+" on "+n.name)
 	defer wait.End()
 	argv := step.Argv(n)
 	err := n.Step(ctx, step.Name, argv...)
-	for err != nil && step.Retry && !isPermanent(err) {
-		wait.For("a step to succeed: " + whyNotReady(Status{Err: err}))
+	for err != nil && step.Retry && !isPermanentError(err) {
+		wait.For("a step to succeed: " + notReadyReason(Status{Err: err}))
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
@@ -147,7 +147,7 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 
 // isPermanentError reports whether a retry cannot fix err: a command is missing or not executable, or a login was
 // refused.
-func isPermanent(err error) bool {
+func isPermanentError(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
 	return (ok && (e.Result.Code == 126 || e.Result.Code == 127)) || access.Refused(err)
 }

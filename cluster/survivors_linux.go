@@ -41,13 +41,13 @@ const survivorPollInterval = 10 * time.Millisecond
 
 // handleExitWithSurvivors handles an exit of the node's main process after which its other processes may keep running;
 // see [Node.KeepSurvivors]. It returns false, and does nothing, for any other exit.
-func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) bool {
+func (n *Node) handleExitWithSurvivors(t *targetProcess, e exitInfo, cause string) bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	kept := t.keepSurvivorsRefs > 0
-	exitedAmongSurvivors := t.startedWithSurvivors && time.Since(t.startedAt) < stableUptime
+	exitedAmongSurvivors := t.startedWithSurvivors && time.Since(t.startedAt) < backoffResetUptime
 	t.startedWithSurvivors = false
-	if (!kept && !exitedAmongSurvivors) || t.exitExpected || b.c.goingDown() {
+	if (!kept && !exitedAmongSurvivors) || t.exitExpected || b.cluster.isGoingDown() {
 		b.mu.Unlock()
 		return false
 	}
@@ -60,10 +60,10 @@ func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) boo
 		cause += " (beside its surviving processes; it starts again without them)"
 	}
 	n.emitExit(t, cause, true, false)
-	willRestart := !kept || n.awaitRelease(t)
+	willRestart := !kept || n.awaitSurvivorsRelease(t)
 	rejoins := willRestart && kept && b.container == nil
 	if !rejoins {
-		n.killLeftovers()
+		n.killLeftoverProcesses()
 	}
 	b.mu.Lock()
 	t.startedWithSurvivors = rejoins
@@ -72,7 +72,7 @@ func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) boo
 	if willRestart && n.restart(t, 0) {
 		return true
 	}
-	n.killLeftovers()
+	n.killLeftoverProcesses()
 	b.mu.Lock()
 	t.exitExpected = true
 	b.target = nil
@@ -83,12 +83,12 @@ func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) boo
 
 // awaitSurvivorsRelease waits until the release functions of all calls of [Node.KeepSurvivors] have been called. It
 // returns false if the node stops first.
-func (n *Node) awaitRelease(t *process) bool {
+func (n *Node) awaitSurvivorsRelease(t *targetProcess) bool {
 	b := &n.sandbox
 	tick := time.NewTicker(survivorPollInterval)
 	defer tick.Stop()
 	for ; ; <-tick.C {
-		if pids, _ := n.Pids(); len(pids) == 0 || t.wasSignalled() || b.c.goingDown() {
+		if pids, _ := n.Pids(); len(pids) == 0 || t.wasSignalled() || b.cluster.isGoingDown() {
 			return false
 		}
 		b.mu.Lock()

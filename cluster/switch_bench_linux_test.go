@@ -96,7 +96,7 @@ func BenchmarkPrepare(b *testing.B) {
 // exchange with a real-time thread, which is the host's cost of any request to another process.
 func BenchmarkImpair(b *testing.B) {
 	r := newTestSwitch(b, 2)
-	ask := byteEcho(b)
+	ask := newByteEcho(b)
 	r.impair(b, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	for _, bb := range []struct {
 		name string
@@ -129,7 +129,7 @@ func BenchmarkImpair(b *testing.B) {
 }
 
 // newByteEcho returns a function that sends a byte to a real-time thread and waits for its reply.
-func byteEcho(tb testing.TB) func() {
+func newByteEcho(tb testing.TB) func() {
 	tb.Helper()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

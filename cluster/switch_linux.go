@@ -49,23 +49,23 @@ type Port struct {
 // therefore complete, and no fault shows up as an ARP failure. Without eBPF the switch is a plain bridge, and
 // [Switch.Impair] returns an error that names what the host lacks.
 type Switch struct {
-	cfg  SwitchConfig
-	ns   *os.File
-	conn *link.Conn
-	ipv6 bool
+	cfg     SwitchConfig
+	ns      *os.File
+	conn    *link.Conn
+	hasIPv6 bool
 
-	probeAddrs bool // gives each port a [probeIP] address; must be set before the first port is plugged in
+	hasProbeAddrs bool // gives each port a [probeIP] address; must be set before the first port is plugged in
 
-	steer    *bpf.Steering // the eBPF programs that pass, drop or redirect frames; nil if the host lacks eBPF
-	steerErr error         // the reason why steering is nil
-	flows    droppedFlows
+	steering    *bpf.Steering // the eBPF programs that pass, drop or redirect frames; nil if the host lacks eBPF
+	steeringErr error         // the reason why steering is nil
+	flows       droppedFlows
 
-	mu        sync.Mutex // guards the fields below, and serializes changes to a pair
-	netem     netemState
-	filters   packetFilters
-	ports     map[int]*port
-	active    map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
-	wirePairs map[[2]int]bool            // the pairs of ports that have an impairment in the link emulator
+	mu          sync.Mutex // guards the fields below, and serializes changes to a pair
+	netem       netemState
+	filters     packetFilters
+	ports       map[int]*port
+	impairments map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
+	wirePairs   map[[2]int]bool            // the pairs of ports that have an impairment in the link emulator
 
 	wireOnce sync.Once
 	// wire is the client of the link emulator; nil until the emulator has started.
@@ -85,9 +85,9 @@ type port struct {
 	Port
 	conn *link.Conn // netlink connection in the plugged-in namespace
 	// eth0Index is the interface index of eth0 in the plugged-in namespace.
-	eth0      int
-	connected bool
-	static    Instance
+	eth0Index   int
+	connected   bool
+	staticAddrs Instance
 
 	newAddrs []netip.Prefix // if set, replaces the port's initial addresses; guarded by Switch.mu
 }
@@ -112,10 +112,10 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 		return nil, fmt.Errorf("make switch: %w", err)
 	}
 	s = &Switch{
-		cfg: cfg, ports: map[int]*port{}, active: map[[2]int]wire.Impairment{}, wirePairs: map[[2]int]bool{},
+		cfg: cfg, ports: map[int]*port{}, impairments: map[[2]int]wire.Impairment{}, wirePairs: map[[2]int]bool{},
 		wireExited: make(chan struct{}), closing: make(chan struct{}),
 	}
-	s.close = sync.OnceValue(s.closeAll)
+	s.close = sync.OnceValue(s.closeResources)
 	defer func() {
 		if err != nil {
 			s.Close()
@@ -126,7 +126,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	loaded := make(chan struct{})
 	go func() { // load the eBPF programs while the bridge is created, which takes about as long
 		defer close(loaded)
-		s.steer, s.steerErr = bpf.Load()
+		s.steering, s.steeringErr = bpf.Load()
 	}()
 	s.ns, err = netns.New()
 	if err == nil {
@@ -144,7 +144,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 		// Ignore the error, because the module may be absent.
 		_ = link.Sysctl(s.ns, link.Setting{Path: "bridge/bridge-nf-call-" + table, Value: "0"})
 	}
-	s.ipv6 = HasIP6()
+	s.hasIPv6 = HasIP6()
 	return s, nil
 }
 
@@ -169,7 +169,7 @@ func (s *Switch) plug(
 	if err := context.Cause(ctx); err != nil {
 		return Port{}, err
 	}
-	p := &port{static: static, Port: Port{
+	p := &port{staticAddrs: static, Port: Port{
 		Index: index, Name: name, MAC: bpf.MAC(index), IP4: cmp.Or(static.IP4(), IP4(index)), IP6: IP6(index),
 	}}
 	if err := s.reservePort(p); err != nil {
@@ -198,7 +198,7 @@ func (s *Switch) Unplug(ctx context.Context, index int) error {
 	s.mu.Lock()
 	p := s.ports[index]
 	var links [][2]int
-	for pair := range s.active {
+	for pair := range s.impairments {
 		if pair[0] == index || pair[1] == index {
 			links = append(links, pair)
 		}
@@ -260,32 +260,32 @@ func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) er
 	if err != nil {
 		return err
 	}
-	if s.steer != nil {
+	if s.steering != nil {
 		// Attach the program before the namespace can send, so that no frame bypasses it.
-		if err := s.steer.AttachPort(s.conn, p.Index, firstPortIndex+p.Index); err != nil {
+		if err := s.steering.AttachPort(s.conn, p.Index, firstPortIndex+p.Index); err != nil {
 			return err
 		}
 	}
-	if p.eth0, err = p.conn.Index(eth0Name); err != nil {
+	if p.eth0Index, err = p.conn.Index(eth0Name); err != nil {
 		return err
 	}
-	if s.steer != nil {
+	if s.steering != nil {
 		// Add the tc hook that setMuted needs while the device is still down. Adding it to a device that is up would
 		// drop frames for a while.
-		if err := p.conn.Ingress(p.eth0); err != nil {
+		if err := p.conn.Ingress(p.eth0Index); err != nil {
 			return err
 		}
 	}
 	const loopback = 1
 	steps := []func() error{
 		func() error { return p.conn.Up(loopback) },
-		func() error { return p.conn.NoLinkLocal(p.eth0) },
+		func() error { return p.conn.NoLinkLocal(p.eth0Index) },
 		func() error { return s.addAddresses(p, portNS) },
-		func() error { return p.conn.Up(p.eth0) },
+		func() error { return p.conn.Up(p.eth0Index) },
 		func() error { return s.conn.Running(ctx, firstPortIndex+p.Index) },
 		// Wait for the other end too. Until the kernel has marked this link as ready, IPv6 has no route to the subnet
 		// and replies are lost.
-		func() error { return p.conn.Running(ctx, p.eth0) },
+		func() error { return p.conn.Running(ctx, p.eth0Index) },
 	}
 	for _, prefix := range s.prefixes(p) {
 		if prefix.Addr().Is6() {
@@ -328,8 +328,8 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	if err := imp.Validate(); err != nil {
 		return err
 	}
-	if s.steer == nil {
-		return s.steerErr
+	if s.steering == nil {
+		return s.steeringErr
 	}
 	healthy := wire.Impairment{}
 	pair := [2]int{src, dst}
@@ -344,18 +344,18 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	defer s.mu.Unlock()
 	switch {
 	case throughWire:
-		if s.netem.active(pair) || s.filters.uses(pair, bpf.Device) {
-			return errTwoProviders
+		if s.netem.isActive(pair) || s.filters.usesAction(pair, bpf.Device) {
+			return errNetemAndEmulator
 		}
 		if err := s.wire.Set(ctx, src, dst, imp); err != nil {
 			return err
 		}
 		s.wirePairs[pair] = true
-		if err := s.steer.Set(src, dst, bpf.Wire); err != nil {
+		if err := s.steering.Set(src, dst, bpf.Wire); err != nil {
 			return err
 		}
 	case imp.Partition:
-		if err := s.steer.Set(src, dst, bpf.Drop); err != nil {
+		if err := s.steering.Set(src, dst, bpf.Drop); err != nil {
 			return err
 		}
 		// Make the link emulator drop its queued frames, so that no frame from before the partition arrives after it.
@@ -364,14 +364,14 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	default:
 		s.updateWire(ctx, pair, imp) // release the queued frames before new frames bypass the link emulator
 		delete(s.wirePairs, pair)
-		if err := s.steer.Set(src, dst, s.netem.rule(pair)); err != nil {
+		if err := s.steering.Set(src, dst, s.netem.steeringRule(pair)); err != nil {
 			return err
 		}
 	}
 	if imp == healthy {
-		delete(s.active, pair)
+		delete(s.impairments, pair)
 	} else {
-		s.active[pair] = imp
+		s.impairments[pair] = imp
 	}
 	return nil
 }
@@ -390,14 +390,14 @@ func (s *Switch) updateWire(ctx context.Context, pair [2]int, imp wire.Impairmen
 func (s *Switch) Impairment(src, dst int) wire.Impairment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.active[[2]int{src, dst}]
+	return s.impairments[[2]int{src, dst}]
 }
 
 // Prepare starts the link emulator, so that the first call of [Switch.Impair] is as fast as later ones. It is
 // idempotent. An emulator that has exited is not restarted: its queued frames are lost, which invalidates the run.
 func (s *Switch) Prepare(ctx context.Context) error {
-	if s.steer == nil {
-		return s.steerErr
+	if s.steering == nil {
+		return s.steeringErr
 	}
 	// Ignore the cancellation of ctx: the start has its own timeout, and a partial start could not be retried.
 	s.wireOnce.Do(func() { s.wireErr = s.startWire(context.WithoutCancel(ctx)) })
@@ -422,7 +422,7 @@ func (s *Switch) startWire(ctx context.Context) error {
 	if err := s.conn.NoLinkLocal(s.tapIndex); err != nil {
 		return err
 	}
-	if err := s.steer.AttachWire(s.conn, s.tapIndex); err != nil {
+	if err := s.steering.AttachWire(s.conn, s.tapIndex); err != nil {
 		return err
 	}
 	if err := s.conn.Up(s.tapIndex); err != nil {
@@ -500,10 +500,10 @@ func (s *Switch) Counters(src, dst int) (bpf.Counters, error) {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts {
 		return bpf.Counters{}, fmt.Errorf("counters of %d to %d: not ports of 0..%d", src, dst, MaxPorts-1)
 	}
-	if s.steer == nil {
-		return bpf.Counters{}, s.steerErr
+	if s.steering == nil {
+		return bpf.Counters{}, s.steeringErr
 	}
-	return s.steer.Counters(src, dst)
+	return s.steering.Counters(src, dst)
 }
 
 // Ports returns all ports, sorted by index.
@@ -525,7 +525,7 @@ func (s *Switch) NetNS() *os.File { return s.ns }
 // Close is idempotent.
 func (s *Switch) Close() error { return s.close() }
 
-func (s *Switch) closeAll() error {
+func (s *Switch) closeResources() error {
 	close(s.closing)
 	s.wireMonitor.Wait()
 	s.mu.Lock()
@@ -549,8 +549,8 @@ func (s *Switch) closeAll() error {
 	if s.conn != nil {
 		s.conn.Close()
 	}
-	if s.steer != nil {
-		s.steer.Close()
+	if s.steering != nil {
+		s.steering.Close()
 	}
 	s.flows.close()
 	if s.ns != nil {

@@ -157,7 +157,7 @@ func roundTripTimes(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait ti
 	return all
 }
 
-func TestNewPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
+func TestNewSwitchPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
 	r := newTestSwitch(t, 9)
 	for i := range r.ns {
 		r.startEcho(t, i)
@@ -180,7 +180,7 @@ func TestNewPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
 	}
 }
 
-func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
+func TestNetworkDelayAppliesInOneDirectionAndCanBeRemoved(t *testing.T) {
 	r := newTestSwitch(t, 3)
 	for i := range r.ns {
 		r.startEcho(t, i)
@@ -220,7 +220,7 @@ func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
 	}
 }
 
-func TestPartitionCutsOneDirectionExactly(t *testing.T) {
+func TestPartitionDropsAllPacketsInOneDirectionOnly(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	a, b := r.listenUDP(t, 0, IP4(0), echoPort), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n = 50
@@ -332,25 +332,25 @@ func (r *testSwitch) measureGoodput(
 	b := make([]byte, 256<<10)
 	start := time.Now()
 	var counted int64
-	var from0 time.Time
+	var measuredSince time.Time
 	for time.Since(start) < length {
 		in.SetReadDeadline(start.Add(length + 10*time.Second))
 		n, err := in.Read(b)
 		if err != nil {
 			tb.Fatal(err)
 		}
-		if from0.IsZero() {
+		if measuredSince.IsZero() {
 			if time.Since(start) > length/4 {
-				from0 = time.Now()
+				measuredSince = time.Now()
 			}
 			continue
 		}
 		counted += int64(n)
 	}
-	return float64(counted*8) / time.Since(from0).Seconds()
+	return float64(counted*8) / time.Since(measuredSince).Seconds()
 }
 
-func TestRateLimitsUDPAndTCP(t *testing.T) {
+func TestBandwidthLimitAppliesToUDPAndTCP(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	const rate = 10_000_000
 	r.impair(t, 0, 1, wire.Impairment{RateBitsPerSec: rate})
@@ -419,7 +419,7 @@ func readWithTimestamp(c *net.UDPConn, b []byte) (time.Time, error) {
 	return time.Time{}, errors.New("datagram has no time stamp")
 }
 
-func TestLinkEmulatorExitBlocksItsPairsAndIsReported(t *testing.T) {
+func TestLinkEmulatorExitBlocksImpairedLinksAndIsReported(t *testing.T) {
 	r := newTestSwitch(t, 4)
 	for i := range r.ns {
 		r.startEcho(t, i)
@@ -458,7 +458,7 @@ func TestLinkEmulatorExitBlocksItsPairsAndIsReported(t *testing.T) {
 	}
 }
 
-func TestImpairRejectsInvalidPortsAndImpairments(t *testing.T) {
+func TestSwitchRejectsImpairmentsWithInvalidPortsOrParameters(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	for _, tt := range []struct {
 		name     string
@@ -480,9 +480,9 @@ func TestImpairRejectsInvalidPortsAndImpairments(t *testing.T) {
 	}
 }
 
-// TestKilledSwitchOwnerLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator
+// TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator
 // exits and the host's links are unchanged.
-func TestKilledSwitchOwnerLeavesNoProcessOrLink(t *testing.T) {
+func TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newTestSwitch(t, 2)
 		r.impair(t, 0, 1, wire.Impairment{Delay: time.Second})
@@ -550,7 +550,7 @@ func hostLinks(t *testing.T) (names []string) {
 
 // The test sends numbered datagrams over a lossy link. It compares those that arrive with the decisions that an
 // in-memory instance of the link emulator makes for the same seed.
-func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
+func TestLossyLinkDeliversTheSameFramesAsASimulationWithTheSameSeed(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{Delay: time.Millisecond, Loss: 0.1, Duplicate: 0.05}
 	r.impair(t, 0, 1, imp)
@@ -606,7 +606,7 @@ func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
 // The test makes the link emulator split GSO packets whose segments are all due at once. The emulator writes several
 // segments with one call, which its statistics call a "train". The receiver must still get the single datagrams, and
 // the link's counters must count each of them.
-func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
+func TestBatchedGSOSegmentsArriveAsSeparateDatagrams(t *testing.T) {
 	const segment, segments, sends = 100, 40, 25
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
 		r := newTestSwitch(t, 2)
@@ -719,7 +719,7 @@ func TestSwitchDropsBroadcasts(t *testing.T) {
 	if _, _, err := b.ReadFromUDPAddrPort(make([]byte, 8)); err == nil {
 		t.Error("a broadcast reached another port")
 	}
-	if c, err := r.steer.Groups(0); err != nil || c.Seen == 0 || c.Dropped != c.Seen {
+	if c, err := r.steering.Groups(0); err != nil || c.Seen == 0 || c.Dropped != c.Seen {
 		t.Errorf("counters of groups = %+v, %v", c, err)
 	}
 }
@@ -838,7 +838,7 @@ func TestPartitionPreservesTheStateOfOtherImpairments(t *testing.T) {
 
 // The test gives each of nine ports a different delay to each of the eight others. It checks the delays, and that all
 // links are healthy after the delays are removed.
-func TestNineNodesAreImpairedAtOnce(t *testing.T) {
+func TestEveryLinkBetweenNineNodesCanHaveItsOwnDelay(t *testing.T) {
 	const n = 9
 	r := newTestSwitch(t, n)
 	own := func(src, dst int) time.Duration { return time.Duration(5*((dst-src+n)%n)) * time.Millisecond }
@@ -878,7 +878,7 @@ func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	}
 }
 
-func TestImpairFailsIfTheLinkEmulatorCannotStart(t *testing.T) {
+func TestAddingADelayFailsIfTheLinkEmulatorCannotStart(t *testing.T) {
 	r := newTestSwitch(t, 0)
 	r.cfg.Exe = "/bin/false"
 	r.addPort(t, 0)
@@ -895,8 +895,8 @@ func TestImpairFailsIfTheLinkEmulatorCannotStart(t *testing.T) {
 
 func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
 	r := newTestSwitch(t, 0)
-	r.steer.Close()
-	r.steer, r.steerErr = nil, &unsupported.Error{What: "eBPF steering", Why: "a test took it away", Cure: "none"}
+	r.steering.Close()
+	r.steering, r.steeringErr = nil, &unsupported.Error{What: "eBPF steering", Why: "a test took it away", Cure: "none"}
 	r.addPort(t, 0)
 	r.addPort(t, 1)
 	r.startEcho(t, 1)
@@ -908,7 +908,7 @@ func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
 	}
 }
 
-func TestPlugRejectsTakenAndOutOfRangePorts(t *testing.T) {
+func TestSwitchRejectsTakenAndOutOfRangePorts(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	ns, err := netns.New()
 	if err != nil {
@@ -932,7 +932,7 @@ func TestPlugRejectsTakenAndOutOfRangePorts(t *testing.T) {
 	}
 }
 
-func TestPlugEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
+func TestSwitchEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
 	r := newTestSwitch(t, 1)
 	ns, err := netns.New()
 	if err != nil {
@@ -954,7 +954,7 @@ func TestPlugEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
 
 // The test changes the impairments of all links from many goroutines while all ports send. All links must be healthy at
 // the end.
-func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
+func TestLinksAreHealthyAfterConcurrentFaultChangesUnderTraffic(t *testing.T) {
 	const n = 4
 	r := newTestSwitch(t, n)
 	for i := range n {

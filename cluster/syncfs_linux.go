@@ -18,7 +18,7 @@ import (
 // disk.
 
 // syncfs handles a syncfs(2) or sync(2) call of the target's thread tid.
-func (d *disk) syncfs(tid int) syscall.Errno {
+func (d *diskServer) syncfs(tid int) syscall.Errno {
 	s := d.server.Load()
 	if s == nil {
 		return errnoOf(syncLoopFS("/"))
@@ -98,7 +98,7 @@ func mappedFiles(disk diskPaths) []string {
 				continue
 			}
 			switch path := strings.TrimSpace(f[5]); {
-			case !disk.contains(path), isProbe(path):
+			case !disk.contains(path), isProbeFile(path):
 			case strings.HasSuffix(path, " (deleted)"): // the file may have another hard link
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
 			default: // open the file through the process's root directory, because a container has its own
@@ -112,5 +112,5 @@ func mappedFiles(disk diskPaths) []string {
 // SyncDisk makes everything on the node's disk durable, regardless of active faults. It is meant for data that brownout
 // itself wrote there.
 func (n *Node) SyncDisk(ctx context.Context) error {
-	return n.sendRequest(ctx, "sync the disk", request{Verb: verbSync})
+	return n.sendRequest(ctx, "sync the disk", request{Verb: verbSyncDisk})
 }

@@ -73,7 +73,7 @@ func writeAtStart(syncMethod string) error {
 
 // The test checks that a power loss drops what a node wrote during startup, unless the node or brownout synced the file
 // system.
-func TestWritesAtStartNeedASync(t *testing.T) {
+func TestWritesDuringStartupSurviveAPowerLossOnlyIfSynced(t *testing.T) {
 	needs.Host(t, needs.Root)
 	want := map[string]string{
 		"syncfs": "written", "sync": "written", "sync in a child": "written", "mmap, syncfs": "mmapped",
@@ -109,8 +109,8 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 	}
 }
 
-// TestSyncfsObeysFsyncRules checks that slowfs applies its fault rules for fsync to syncfs.
-func TestSyncfsObeysFsyncRules(t *testing.T) {
+// TestInjectedFsyncErrorAlsoFailsSyncfs checks that slowfs applies its fault rules for fsync to syncfs.
+func TestInjectedFsyncErrorAlsoFailsSyncfs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, writerTarget{"syncfs"})
@@ -141,7 +141,7 @@ func (scriptTarget) Command(*Node) Command {
 
 // The test checks that the files that a start script writes by shell redirection survive a power loss. Writes by other
 // programs, and by the shell once the node is ready, must be lost.
-func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
+func TestShellRedirectionsSurviveAPowerLossOnlyIfWrittenBeforeTheNodeIsReady(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, scriptTarget{})

@@ -20,14 +20,14 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	}
 	s.mu.Lock()
 	from, to := s.ports[src], s.ports[dst]
-	imp := s.active[[2]int{src, dst}]
+	imp := s.impairments[[2]int{src, dst}]
 	var netems []*netemDevice
 	if !imp.Partition {
 		netems = s.activeNetems([2]int{src, dst})
 	}
-	wired := !imp.Partition && (imp != wire.Impairment{} || s.filters.uses([2]int{src, dst}, bpf.Wire))
+	wired := !imp.Partition && (imp != wire.Impairment{} || s.filters.usesAction([2]int{src, dst}, bpf.Wire))
 	s.mu.Unlock()
-	if s.steer == nil || from == nil || to == nil {
+	if s.steering == nil || from == nil || to == nil {
 		return nil // there is no eBPF or no such port, so there is nothing to verify
 	}
 	bad := func(format string, a ...any) error { return &TamperedError{fmt.Sprintf(format, a...)} }
@@ -40,7 +40,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 			return bad("the link of %s is down", p.Name)
 		}
 	}
-	direct, err := from.conn.Direct(from.eth0, to.IP4)
+	direct, err := from.conn.Direct(from.eth0Index, to.IP4)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	}
 	want := []string{"bo_pair"}
 	s.flows.mu.Lock()
-	if s.flows.ports[src] {
+	if s.flows.attachedPorts[src] {
 		want = []string{"bo_flow", "bo_pair"}
 	}
 	s.flows.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 )
 
 // newNetlinkHandle returns a netlink handle for a namespace, with which a test can bypass the code under test.
-func netlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
+func newNetlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
 	t.Helper()
 	h, err := netlink.NewHandleAt(vnetns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
 	if err != nil {
@@ -27,7 +27,7 @@ func netlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
 }
 
 // loadPassAllProgram loads an eBPF program that accepts every frame, and returns its file descriptor.
-func passAllProgram(t *testing.T) int {
+func loadPassAllProgram(t *testing.T) int {
 	t.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
 		Type: ebpf.SchedCLS, License: "GPL", Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, 0), asm.Return()},
@@ -41,7 +41,7 @@ func passAllProgram(t *testing.T) int {
 
 // The test checks that Switch.Intact describes each change that lets frames bypass the switch or its programs, and that
 // it accepts the switch's own changes.
-func TestIntactDetectsExternalChanges(t *testing.T) {
+func TestSwitchDetectsExternalChangesToLinksRoutesAndBPFPrograms(t *testing.T) {
 	port := func(i int) netlink.Link {
 		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: firstPortIndex + i}}
 	}
@@ -73,7 +73,7 @@ func TestIntactDetectsExternalChanges(t *testing.T) {
 			wire.Impairment{Partition: true},
 			func(_ *testSwitch, inside, _ *netlink.Handle) error {
 				return inside.FilterAdd(&netlink.BpfFilter{
-					Name: "other", Fd: passAllProgram(t), DirectAction: true,
+					Name: "other", Fd: loadPassAllProgram(t), DirectAction: true,
 					FilterAttrs: netlink.FilterAttrs{
 						LinkIndex: firstPortIndex, Parent: netlink.HANDLE_MIN_INGRESS, Protocol: unix.ETH_P_ALL,
 						Priority: 1,
@@ -106,7 +106,7 @@ func TestIntactDetectsExternalChanges(t *testing.T) {
 				t.Fatalf("before anything was changed: %v", err)
 			}
 			if tt.do != nil {
-				if err := tt.do(r, netlinkHandle(t, r.NetNS()), netlinkHandle(t, r.ns[0])); err != nil {
+				if err := tt.do(r, newNetlinkHandle(t, r.NetNS()), newNetlinkHandle(t, r.ns[0])); err != nil {
 					t.Fatal(err)
 				}
 			}

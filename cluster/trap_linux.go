@@ -17,11 +17,11 @@ import (
 // A syscallTrap intercepts the target's file system calls with seccomp and applies disk fault rules to them, on any
 // kind of disk. It cannot be removed while the target runs; without rules, an intercepted call costs a few
 // microseconds. It also implements syncfs(2) and sync(2) on disks that can lose power.
-type trap struct {
+type syscallTrap struct {
 	classes      []faultfs.Op
 	disk         diskPaths
-	calls        map[int]faultfs.Op
-	epoch        time.Time
+	opBySyscall  map[int]faultfs.Op
+	createdAt    time.Time
 	engine       atomic.Pointer[faultfs.Engine]
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	counts       map[faultfs.Op]*faultfs.OwnCounts
@@ -32,14 +32,14 @@ type trap struct {
 
 // newSyscallTrap returns a trap that intercepts the given classes of file operations, such as writes or fsyncs.
 // [faultfs.All] selects every class that can be intercepted.
-func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *trap {
-	t := &trap{
-		classes: classes, disk: disk, syncfs: syncfs, epoch: time.Now(),
-		calls: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.OwnCounts{},
+func newSyscallTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *syscallTrap {
+	t := &syscallTrap{
+		classes: classes, disk: disk, syncfs: syncfs, createdAt: time.Now(),
+		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.OwnCounts{},
 	}
 	if syncfs != nil {
 		for _, nr := range seccomp.Syncfs {
-			t.calls[nr] = faultfs.Fsync
+			t.opBySyscall[nr] = faultfs.Fsync
 		}
 	}
 	for _, op := range faultfs.Ops {
@@ -48,7 +48,7 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 	add := func(op faultfs.Op, nrs []int) {
 		if slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) {
 			for _, nr := range nrs {
-				t.calls[nr] = op
+				t.opBySyscall[nr] = op
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 	return t
 }
 
-func (t *trap) setRules(r faultfs.Rules) error {
+func (t *syscallTrap) setRules(r faultfs.Rules) error {
 	if len(r.Limit)+len(r.Corrupt)+len(r.Full)+len(r.Scoped) > 0 {
 		return fmt.Errorf("seccomp supports only delays, hangs and errors of all files")
 	}
@@ -79,8 +79,8 @@ func (t *trap) setRules(r faultfs.Rules) error {
 
 // install installs the seccomp filter on this thread and its future children, and serves their intercepted calls until
 // all of them have exited.
-func (t *trap) install() error {
-	nrs := slices.Sorted(maps.Keys(t.calls))
+func (t *syscallTrap) install() error {
+	nrs := slices.Sorted(maps.Keys(t.opBySyscall))
 	l, err := seccomp.Install(nrs)
 	// A trap without classes only intercepts syncfs(2) and sync(2), which matters only for a power loss. Defer the
 	// error until the tracking of unsynced data is requested.
@@ -99,8 +99,8 @@ func (t *trap) install() error {
 }
 
 // handleCall applies the fault rules to one intercepted call. It does not block.
-func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
-	op := t.calls[c.NR]
+func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
+	op := t.opBySyscall[c.NR]
 	e := t.engine.Load()
 	serves := t.syncfs != nil && slices.Contains(seccomp.Syncfs, c.NR)
 	if !e.Touches(op) && !serves {
@@ -110,21 +110,21 @@ func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 	go func() {
 		// Let calls on files outside the node's disk, such as sockets, pipes and logs, continue unaffected.
 		where, err := c.Where()
-		if c.NR != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbe(where))) {
+		if c.NR != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbeFile(where))) {
 			l.Continue(c.ID)
 			return
 		}
-		d := e.Decide(op, 0, time.Since(t.epoch))
-		if c.NR == syscall.SYS_SYNC || !isProbe(where) {
+		d := e.Decide(op, 0, time.Since(t.createdAt))
+		if c.NR == syscall.SYS_SYNC || !isProbeFile(where) {
 			t.counts[op].Begin(faultfs.Call{}, d)
 			defer t.counts[op].End(d, d.Errno)
 		}
 		begin := time.Now()
 		switch {
 		case d.Hang:
-			t.wait(l, c.ID, begin.Add(100*365*24*time.Hour), func(e *faultfs.Engine) bool { return e.Hangs(op) })
+			t.delayCall(l, c.ID, begin.Add(100*365*24*time.Hour), func(e *faultfs.Engine) bool { return e.Hangs(op) })
 		case d.Delay > 0:
-			t.wait(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.Touches(op) })
+			t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.Touches(op) })
 		}
 		errno := d.Errno
 		switch {
@@ -143,7 +143,7 @@ func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 
 // delayCall blocks until the time end. It returns early if stillApplies is false for the current fault rules, or if the
 // process that made the intercepted call is gone.
-func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
+func (t *syscallTrap) delayCall(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
 	const pollInterval = 200 * time.Millisecond // how often to check whether the caller was killed
 	for left := time.Until(end); left > faultfs.Tail; left = time.Until(end) {
 		change := *t.rulesChanged.Load()
@@ -163,13 +163,13 @@ func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, stillApplies 
 // SetTrap replaces the fault rules for the system calls that seccomp intercepts. It returns [errors.ErrUnsupported]
 // without [Config.Trap].
 func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
-	if len(n.sandbox.c.cfg.Trap) == 0 {
-		return fmt.Errorf("trap calls of %s: %w", n.name, errNoTrap)
+	if len(n.sandbox.cluster.cfg.Trap) == 0 {
+		return fmt.Errorf("trap calls of %s: %w", n.name, errNoSeccompFilter)
 	}
 	return n.sendRequest(ctx, "trap calls", request{Verb: verbTrapRules, Rules: &r})
 }
 
-var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w",
+var errNoSeccompFilter = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w",
 	syscall.ENOTSUP)
 
 // TrapStats returns, for each class of file operation, how many of the node's calls the rules of [Node.SetTrap]
@@ -183,7 +183,7 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 }
 
 // Trapped returns the classes of file operations that seccomp intercepts; see [Config.Trap].
-func (n *Node) Trapped() []faultfs.Op { return n.sandbox.c.cfg.Trap }
+func (n *Node) Trapped() []faultfs.Op { return n.sandbox.cluster.cfg.Trap }
 
 // StartBeside starts an extra program in the sandbox. The program runs as the target's user and with the same seccomp
 // filter, but outside the node's cgroup. StartBeside returns its PID inside the sandbox.

@@ -46,11 +46,11 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	if err == nil && empty && len(cmd.Init) > 0 {
 		changed = true
 		cmd.Argv = cmd.Init
-		defer StartWait(b.c.emit, "init on "+n.name).End()
-		if r, cause := n.runJob(ctx, verbInit, cmd); cause != nil || r.Code != 0 {
+		defer StartWait(b.cluster.emit, "init on "+n.name).End()
+		if r, cause := n.runJob(ctx, verbRunInitCommand, cmd); cause != nil || r.Code != 0 {
 			err = n.notReadyError(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
 		}
-		n.killLeftovers()
+		n.killLeftoverProcesses()
 	}
 	if err == nil && changed {
 		err = n.SyncDisk(ctx)
@@ -72,7 +72,7 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 		}
 	}
 	for _, m := range c.Mounts {
-		if !m.onDisk() {
+		if !m.isOnDisk() {
 			continue
 		}
 		at := n.Root() + m.From
@@ -90,12 +90,12 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 // populateMount creates a mount's initial content at the path to. The content is a copy of the host's files for a bind
 // mount, and of the image's files for a volume.
 func (c *containerSpec) populateMount(m mountSpec, to string) error {
-	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
-	cp := copier{}
+	from := filepath.Join(c.Root, resolveInRoot(c.Root, m.Target))
+	cp := treeCopier{}
 	if m.Kind == MountBind {
 		from, _ = filepath.EvalSymlinks(m.Source) // from is "" if the source is missing
-		cp.bounded = true
-		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
+		cp.limitSize = true
+		cp.omittedPaths = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
 	if st, err := os.Lstat(from); err != nil || (m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir())) {
 		return makeOwnedDir(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
@@ -120,21 +120,21 @@ const (
 // A treeCopier copies directories, files and symlinks for a container. It does not follow symlinks. It skips sockets,
 // devices and the contents of run directories, because the source of a bind mount often contains the run directory that
 // receives the copy.
-type copier struct {
+type treeCopier struct {
 	// limitSize limits the copy to maxBindBytes and maxBindFiles.
-	bounded      bool
-	omit         []string // source paths to skip
+	limitSize    bool
+	omittedPaths []string // source paths to skip
 	files, bytes int64
 }
 
-func (c *copier) copy(from, to string) error {
+func (c *treeCopier) copy(from, to string) error {
 	st, err := os.Lstat(from)
-	if err != nil || slices.Contains(c.omit, from) {
+	if err != nil || slices.Contains(c.omittedPaths, from) {
 		return err
 	}
 	c.files++
 	c.bytes += st.Size()
-	if c.bounded && (c.files > maxBindFiles || c.bytes > maxBindBytes) {
+	if c.limitSize && (c.files > maxBindFiles || c.bytes > maxBindBytes) {
 		return fmt.Errorf("each node gets a copy of a bind mount, and this one exceeds %d GiB or %d files at %s; "+
 			"mount a smaller directory, or put the files into the image", maxBindBytes>>30, maxBindFiles, from)
 	}
@@ -154,7 +154,7 @@ func (c *copier) copy(from, to string) error {
 		return nil
 	}
 	if owner := st.Sys().(*syscall.Stat_t); err == nil {
-		err = os.Lchown(to, hostID(owner.Uid), hostID(owner.Gid))
+		err = os.Lchown(to, hostOwnerID(owner.Uid), hostOwnerID(owner.Gid))
 	}
 	if err != nil || st.Mode().Type() == fs.ModeSymlink {
 		return err
@@ -162,7 +162,7 @@ func (c *copier) copy(from, to string) error {
 	return errors.Join(os.Chmod(to, mode), os.Chtimes(to, time.Time{}, st.ModTime()))
 }
 
-func (c *copier) copyDir(from, to string) error {
+func (c *treeCopier) copyDir(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (c *copier) copyDir(from, to string) error {
 	for _, e := range entries {
 		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
 		// a series of runs may remove its run directories during the copy
-		vanished := c.bounded && errors.Is(err, fs.ErrNotExist)
+		vanished := c.limitSize && errors.Is(err, fs.ErrNotExist)
 		if err != nil && !vanished {
 			return err
 		}
@@ -201,8 +201,8 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// hostID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in Docker.
-func hostID(id uint32) int {
+// hostOwnerID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in Docker.
+func hostOwnerID(id uint32) int {
 	const nobody = 65534
 	switch {
 	case id < ContainerIDs:
@@ -215,7 +215,7 @@ func hostID(id uint32) int {
 
 // resolveInRoot follows the symlinks in path as if root were /, and returns an absolute path without symlinks. The path
 // need not exist. A loop of symlinks resolves to a name that is too long to exist.
-func resolveIn(root, path string) string {
+func resolveInRoot(root, path string) string {
 	const maxLinks = 40
 	done := "/"
 	rest := strings.Split(path, "/")

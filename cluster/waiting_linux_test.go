@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-func TestProgressMessageHasTheLastLogLineAndNoHint(t *testing.T) {
+func TestProgressMessageQuotesLastLogLineAndOmitsTheErrorHint(t *testing.T) {
 	n := &Node{name: "n1", dir: t.TempDir()}
-	c := &Cluster{all: []*Node{n}, nodes: []*Node{n}}
+	c := &Cluster{allNodes: []*Node{n}, nodes: []*Node{n}}
 	for i, log := range [][2]string{{"stderr.log", "a warning\n"}, {"stdout.log", "booting\nloading plugins\n"}} {
 		path := filepath.Join(n.dir, log[0])
 		at := time.Unix(int64(1000+i), 0)
@@ -23,7 +23,7 @@ func TestProgressMessageHasTheLastLogLineAndNoHint(t *testing.T) {
 	if got, want := c.describeWait([]Status{st}), "n1 to be ready: refused; n1 last logged: loading plugins"; got != want {
 		t.Errorf("the waiting line is %q, want %q", got, want)
 	}
-	if err := n.timedOut(t.Context(), st); !strings.Contains(err.Error(), "set target.port") {
+	if err := n.notReadyTimeoutError(t.Context(), st); !strings.Contains(err.Error(), "set target.port") {
 		t.Errorf("the final error lacks the hint: %v", err)
 	}
 }

@@ -24,13 +24,13 @@ func ProbeWallClock(ctx context.Context) error {
 // SkewWallClock sets the time of day of the node's processes and commands, including those that start later.
 func (n *Node) SkewWallClock(ctx context.Context, s wallclock.Skew) error {
 	req := &wallclock.Request{Skew: &s, Restore: wallclock.CanRestore()}
-	return n.sendRequest(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
+	return n.sendRequest(ctx, "skew the wall clock", request{Verb: verbWallClock, Clock: req})
 }
 
 // ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
 func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 	req := &wallclock.Request{Read: true, Restore: wallclock.CanRestore()}
-	r, err := n.sandbox.call(ctx, request{Verb: verbClock, Clock: req})
+	r, err := n.sandbox.call(ctx, request{Verb: verbWallClock, Clock: req})
 	return r.Clocks, err
 }
 
@@ -38,11 +38,11 @@ func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 // processes. The tracer starts on first use. It runs in the sandbox's PID namespace, so it can reach no other process
 // and dies with the sandbox.
 type nodeClock struct {
-	tracer  *wallclock.Tracer
-	pid     int
-	skewed  bool
-	restore bool          // the Restore field of the latest wallclock.Request, reused for new processes
-	idle    chan struct{} // closed when the tracer has completed the latest request
+	tracer          *wallclock.Tracer
+	pid             int
+	skewed          bool
+	restore         bool          // the Restore field of the latest wallclock.Request, reused for new processes
+	lastRequestDone chan struct{} // closed when the tracer has completed the latest request
 }
 
 // sendClockRequest passes a request to the process that skews the node's wall clock, and starts that process if
@@ -77,14 +77,14 @@ func (in *initProcess) sendClockRequest(msg request) error {
 		}
 		in.clockReplies <- r
 	})
-	return errDeferred
+	return errResponseDeferred
 }
 
 // enqueue sends req to the tracer after all earlier requests, and passes the result to onDone. It does not block.
 func (c *nodeClock) enqueue(req wallclock.Request, onDone func([]wallclock.Reading, error)) {
-	previous := c.idle
+	previous := c.lastRequestDone
 	done := make(chan struct{})
-	c.idle = done
+	c.lastRequestDone = done
 	go func() {
 		if previous != nil {
 			<-previous

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-var errUnwatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
+var errFilesNotWatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
 
 // A heldCall is a file operation that has been paused by a trigger; see [Node.HoldFileOp].
 type heldCall struct {
@@ -18,7 +18,7 @@ type heldCall struct {
 
 // WatchesFiles reports whether slowfs observes the node's file operations, which [Node.HoldFileOp] and [Node.FileOps]
 // need.
-func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.c.cfg.WatchFiles }
+func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.cluster.cfg.WatchFiles }
 
 // HoldFileOp arms a trigger that pauses a file operation. The trigger stays armed across restarts and power losses. The
 // selected call is passed to held, which must not block, and stays paused until release is called or the calling
@@ -27,7 +27,7 @@ func (n *Node) HoldFileOp(
 	ctx context.Context, t faultfs.Trigger, held func(faultfs.Call),
 ) (release func(context.Context) int, err error) {
 	if !n.WatchesFiles() {
-		return nil, fmt.Errorf("watch the files of %s: %w", n.name, errUnwatched)
+		return nil, fmt.Errorf("watch the files of %s: %w", n.name, errFilesNotWatched)
 	}
 	b := &n.sandbox
 	id := b.lastJobID.Add(1)
@@ -35,10 +35,10 @@ func (n *Node) HoldFileOp(
 	release = func(ctx context.Context) int {
 		b.triggers.Delete(int(id))
 		// Ignore the error: if the sandbox has exited, there is no paused call to release.
-		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id})
+		r, _ := b.call(ctx, request{Verb: verbReleaseTrigger, Job: id})
 		return r.Matched
 	}
-	if err := n.sendRequest(ctx, "watch the files", request{Verb: verbHold, Job: id, Trigger: &t}); err != nil {
+	if err := n.sendRequest(ctx, "watch the files", request{Verb: verbArmTrigger, Job: id, Trigger: &t}); err != nil {
 		release(ctx)
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (n *Node) HoldFileOp(
 // FileOps returns the kinds of file operation that the node has performed since its first start.
 func (n *Node) FileOps(ctx context.Context) ([]faultfs.Tally, error) {
 	if !n.WatchesFiles() {
-		return nil, fmt.Errorf("file operations of %s: %w", n.name, errUnwatched)
+		return nil, fmt.Errorf("file operations of %s: %w", n.name, errFilesNotWatched)
 	}
 	r, err := n.sandbox.call(ctx, request{Verb: verbFileOps})
 	if err != nil {

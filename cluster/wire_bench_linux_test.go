@@ -20,18 +20,18 @@ import (
 	"brownout/internal/wire"
 )
 
-// A bareEcho replaces the link emulator with a real-time thread that reads each frame from a TAP device, rewrites its
+// A tapEchoThread replaces the link emulator with a real-time thread that reads each frame from a TAP device, rewrites its
 // addresses and writes it back at once. Its throughput is an upper bound for any emulator that moves frames with system
 // calls on one thread.
-type bareEcho struct {
-	tap    *os.File
-	frames atomic.Uint64
-	cpu    atomic.Int64
-	stop   atomic.Bool
-	done   chan struct{}
+type tapEchoThread struct {
+	tap      *os.File
+	frames   atomic.Uint64
+	cpuNanos atomic.Int64
+	stop     atomic.Bool
+	done     chan struct{}
 }
 
-func (r *testSwitch) startBareEcho(tb testing.TB) *bareEcho {
+func (r *testSwitch) startTAPEchoThread(tb testing.TB) *tapEchoThread {
 	tb.Helper()
 	tap, err := link.Tap(r.Switch.ns, wireName)
 	if err != nil {
@@ -42,14 +42,14 @@ func (r *testSwitch) startBareEcho(tb testing.TB) *bareEcho {
 		func() error { return err },
 		func() error { return r.conn.Configure(index, r.cfg.MTU, tapQueueLength) },
 		func() error { return r.conn.NoLinkLocal(index) },
-		func() error { return r.steer.AttachWire(r.conn, index) },
+		func() error { return r.steering.AttachWire(r.conn, index) },
 		func() error { return r.conn.Up(index) },
 	} {
 		if err := step(); err != nil {
 			tb.Fatal(err)
 		}
 	}
-	e := &bareEcho{tap: tap, done: make(chan struct{})}
+	e := &tapEchoThread{tap: tap, done: make(chan struct{})}
 	go e.run(int(tap.Fd()))
 	tb.Cleanup(func() {
 		e.stop.Store(true)
@@ -61,7 +61,7 @@ func (r *testSwitch) startBareEcho(tb testing.TB) *bareEcho {
 
 // run echoes frames until e.stop is set. It sleeps as often as the link emulator does, or the kernel would consider the
 // real-time thread stuck.
-func (e *bareEcho) run(fd int) {
+func (e *tapEchoThread) run(fd int) {
 	defer close(e.done)
 	runtime.LockOSThread() // never unlocked, so the real-time thread exits with this goroutine
 	unix.SetNonblock(fd, true)
@@ -92,17 +92,17 @@ func (e *bareEcho) run(fd int) {
 	e.recordCPUTime()
 }
 
-func (e *bareEcho) recordCPUTime() {
+func (e *tapEchoThread) recordCPUTime() {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_THREAD, &u) == nil {
-		e.cpu.Store(unix.TimevalToNsec(u.Utime) + unix.TimevalToNsec(u.Stime))
+		e.cpuNanos.Store(unix.TimevalToNsec(u.Utime) + unix.TimevalToNsec(u.Stime))
 	}
 }
 
 // BenchmarkWireFrames floods a delayed pair with small datagrams. They are sent as GSO packets of 60 segments, or the
 // sender would be the bottleneck. In the cases "single" and "sunk", the kernel splits the packets and the link emulator
 // reads each datagram. In "split", the emulator splits them. The receiver's IP stack runs inside the emulator's write,
-// except in "sunk", which drops the frames at the receiver's device. A bareEcho alternates with the emulator to measure
+// except in "sunk", which drops the frames at the receiver's device. A tapEchoThread alternates with the emulator to measure
 // the maximum throughput of this host's TAP and receive path.
 func BenchmarkWireFrames(b *testing.B) {
 	for _, bb := range []struct {
@@ -123,8 +123,8 @@ func BenchmarkWireFrames(b *testing.B) {
 				r.dropIncoming(b, 1)
 				bare.dropIncoming(b, 1)
 			}
-			echo := bare.startBareEcho(b)
-			if err := bare.steer.Set(0, 1, bpf.Wire); err != nil {
+			echo := bare.startTAPEchoThread(b)
+			if err := bare.steering.Set(0, 1, bpf.Wire); err != nil {
 				b.Fatal(err)
 			}
 			taps := []*os.File{echo.tap}
@@ -137,7 +137,7 @@ func BenchmarkWireFrames(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			offer := [2]func(){r.burstSender(b, segment, sends), bare.burstSender(b, segment, sends)}
+			sendBurst := [2]func(){r.newBurstSender(b, segment, sends), bare.newBurstSender(b, segment, sends)}
 			wired := func() (uint64, time.Duration) {
 				st, _, err := r.WireStats(b.Context(), false)
 				if err != nil {
@@ -145,7 +145,7 @@ func BenchmarkWireFrames(b *testing.B) {
 				}
 				return st.Writes, st.CPU
 			}
-			echoed := func() (uint64, time.Duration) { return echo.frames.Load(), time.Duration(echo.cpu.Load()) }
+			echoed := func() (uint64, time.Duration) { return echo.frames.Load(), time.Duration(echo.cpuNanos.Load()) }
 			var n [2]uint64
 			var cpu [2]time.Duration
 			// keep one rate per iteration, because another process sometimes takes the sender's CPU
@@ -154,7 +154,7 @@ func BenchmarkWireFrames(b *testing.B) {
 				for i, count := range []func() (uint64, time.Duration){wired, echoed} {
 					n0, c0 := count()
 					t0 := time.Now()
-					offer[i]()
+					sendBurst[i]()
 					n1, c1, idle := waitUntilDrained(count)
 					n[i], cpu[i] = n[i]+n1-n0, cpu[i]+c1-c0
 					rates[i] = append(rates[i], float64(n1-n0)/idle.Sub(t0).Seconds())
@@ -197,7 +197,7 @@ func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
 
 // newBurstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving
 // socket is never read, so that the receiver's work is not counted as the link emulator's.
-func (r *testSwitch) burstSender(tb testing.TB, segment, sends int) func() {
+func (r *testSwitch) newBurstSender(tb testing.TB, segment, sends int) func() {
 	in := r.listenUDP(tb, 1, IP4(1), echoPort)
 	in.SetReadBuffer(4096)
 	out := r.listenUDP(tb, 0, IP4(0), 0)
