@@ -222,8 +222,8 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 func TestUnexpectedNodeExitIsReportedWithItsCause(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ name, words, want, log string }{
-		{"an exit code", "exit 7", "exit code 7", "listening"},
-		{"a panic", "panic", "exit code 2", "panic: as asked"},
+		{"the program exits with a code", "exit 7", "exit code 7", "listening"},
+		{"the program panics", "panic", "exit code 2", "panic: as asked"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ctx := testContext(t)
@@ -273,7 +273,7 @@ func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 			[]string{"exited before it was ready: exit code 3", "bad configuration: no such thing"},
 		},
 		{"a target that never gets ready", testTarget{args: []string{"sulk"}}, []string{"n1 is not ready", "not within 700ms", "waiting for a quorum that never comes"}},
-		{"a program that is not there", missingProgramTarget{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
+		{"a program that does not exist", missingProgramTarget{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg, _ := testConfig(t, 2, tt.target)

@@ -34,11 +34,11 @@ func TestDisagreementFindsReplicaGroupsWithoutAnAgreedLeader(t *testing.T) {
 		want string
 	}{
 		{"each set has its leader", slices.Concat(east, replicaSetStatuses("west", OneLeader, "c>d", "d")), ""},
-		{"many leaders", replicaSetStatuses("", ManyLeaders, "a", "b", "c>b"), ""},
-		{"none of many", replicaSetStatuses("", ManyLeaders, "a>b", "b>a"), "a follows b, b follows a"},
-		{"three claims", replicaSetStatuses("", "", "a", "b", "c"), "a, b and c all claim to be the leader"},
+		{"several leaders where many are allowed", replicaSetStatuses("", ManyLeaders, "a", "b", "c>b"), ""},
+		{"many leaders are allowed but no node leads", replicaSetStatuses("", ManyLeaders, "a>b", "b>a"), "a follows b, b follows a"},
+		{"three nodes claim to be the leader", replicaSetStatuses("", "", "a", "b", "c"), "a, b and c all claim to be the leader"},
 		{
-			"two claims in the second set", slices.Concat(east, replicaSetStatuses("west", OneLeader, "c", "d")),
+			"two nodes of the second set claim to be the leader", slices.Concat(east, replicaSetStatuses("west", OneLeader, "c", "d")),
 			"c and d both claim to be the leader in west",
 		},
 	} {

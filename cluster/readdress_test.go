@@ -14,8 +14,8 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 	}{
 		{"a small cluster", 3, "", maxReservedAddresses},
 		{"the largest cluster", MaxNodes, "", 8},
-		{"the end of a static subnet", 2, "172.28.0.6/29", 4},
-		{"a full subnet", 2, "172.28.0.2/30", 0},
+		{"static address near the end of its subnet", 2, "172.28.0.6/29", 4},
+		{"subnet without a free address", 2, "172.28.0.2/30", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			nodes := NewNodes(".", groupsFromShorthand(tt.nodes, nil, false))

@@ -9,11 +9,11 @@ func TestNodesThatDoNotNameTheirLeaderNeedExactlyOneNodeToClaimLeadership(t *tes
 		st   []Status
 		want bool
 	}{
-		"one claim":        {[]Status{silent, leader("n1")}, true},
-		"no claim":         {[]Status{silent, silent}, false},
-		"two claims":       {[]Status{leader("n1"), leader("n2"), silent}, false},
-		"no roles":         {[]Status{{Ready: true, RoleOnly: true}}, true},
-		"must name leader": {[]Status{leader("n1"), {Ready: true, Role: RoleFollower}}, false},
+		"one node claims to lead":              {[]Status{silent, leader("n1")}, true},
+		"no node claims to lead":               {[]Status{silent, silent}, false},
+		"two nodes claim to lead":              {[]Status{leader("n1"), leader("n2"), silent}, false},
+		"the target has no roles":              {[]Status{{Ready: true, RoleOnly: true}}, true},
+		"an ordinary follower names no leader": {[]Status{leader("n1"), {Ready: true, Role: RoleFollower}}, false},
 	} {
 		if got := allAgreeOnLeaders(tt.st); got != tt.want {
 			t.Errorf("%s: agreed = %t", name, got)

@@ -17,10 +17,10 @@ func TestContainerStartsFromSavedDisksOnlyIfAllItsStateIsOnThem(t *testing.T) {
 		layers, shared   bool
 		refusal          string
 	}{
-		{"a volume keeps its owners", "true", false, false, ""},
-		{"a root on the disk is saved", "echo > /var/conf", true, false, ""},
-		{"a root in the overlay is not", "echo > /var/conf", false, false, "/var/conf, which is not on"},
-		{"a shared volume is not", "true", false, true, "n1 shares /var/lib/db"},
+		{"a saved volume keeps its file owners", "true", false, false, ""},
+		{"a container root on the disk is saved", "echo > /var/conf", true, false, ""},
+		{"a changed container root in the overlay is rejected", "echo > /var/conf", false, false, "/var/conf, which is not on"},
+		{"a writable shared volume is rejected", "true", false, true, "n1 shares /var/lib/db"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			volume := Mount{Kind: MountVolume, Source: "db", Target: "/var/lib/db"}

@@ -48,44 +48,44 @@ func TestSelectResolvesNodeNamesRolesAndShards(t *testing.T) {
 		st    []Status
 		want  string // the selected names, or "error: " and a part of the error message
 	}{
-		{"a node is itself", "n3", fiveNodeStatuses(), "n3"},
-		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", fiveNodeStatuses(), "n1 n3"},
-		{"all are all", "all", fiveNodeStatuses(), "n1 n2 n3 n4 n5"},
-		{"the leader is who says so", "leader", fiveNodeStatuses(), "n2"},
-		{"a deposed leader that does not know it is not the leader", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
-		{"a new leader wins over who has not heard yet", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
-		{"a leader that does not answer is who the others follow", "leader", withStatus(fiveNodeStatuses(), 1, Status{Err: errors.New("timeout")}), "n2"},
+		{"a node name selects that node", "n3", fiveNodeStatuses(), "n3"},
+		{"a list is sorted in node order without duplicates", "n3, n1,n3", fiveNodeStatuses(), "n1 n3"},
+		{"all selects every node", "all", fiveNodeStatuses(), "n1 n2 n3 n4 n5"},
+		{"leader selects the node that claims to lead", "leader", fiveNodeStatuses(), "n2"},
+		{"a leader claim in an older term is ignored", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
+		{"a leader claim in a newer term wins", "leader", withStatus(fiveNodeStatuses(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
+		{"an unresponsive leader is found through its followers", "leader", withStatus(fiveNodeStatuses(), 1, Status{Err: errors.New("timeout")}), "n2"},
 		{
-			"a leader that stepped down is none, whatever the others still believe", "leader",
+			"a leader that stepped down is not selected although others follow it", "leader",
 			withStatus(fiveNodeStatuses(), 1, Status{Role: RoleFollower, Term: 7}), "error: no leader: ",
 		},
-		{"followers follow", "followers", fiveNodeStatuses(), "n1 n3 n4 n5"},
-		{"a candidate does not follow", "followers", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
-		{"a node that cannot be asked is not known to follow", "followers", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
-		{"all but the leader include who does not answer", "all but leader", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
-		{"spaces do not matter", " all  but  leader ", fiveNodeStatuses(), "n1 n3 n4 n5"},
-		{"leader and a node are united", "leader,n1", fiveNodeStatuses(), "n1 n2"},
-		{"the client is no node and comes last", "client,n5", fiveNodeStatuses(), "n5 client"},
-		{"one node has no minority", "minority", fiveNodeStatuses()[:1], ""},
-		{"one node is its majority", "majority", fiveNodeStatuses()[:1], "n1"},
-		{"nobody leads", "leader", []Status{{Node: "n1", Role: RoleCandidate, Term: 3}, {
+		{"followers selects all followers", "followers", fiveNodeStatuses(), "n1 n3 n4 n5"},
+		{"followers excludes a candidate", "followers", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
+		{"followers excludes an unresponsive node", "followers", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
+		{"all but leader includes an unresponsive node", "all but leader", withStatus(fiveNodeStatuses(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
+		{"extra spaces are ignored", " all  but  leader ", fiveNodeStatuses(), "n1 n3 n4 n5"},
+		{"a role and a node name select their union", "leader,n1", fiveNodeStatuses(), "n1 n2"},
+		{"the client sorts after the nodes", "client,n5", fiveNodeStatuses(), "n5 client"},
+		{"the minority of one node is empty", "minority", fiveNodeStatuses()[:1], ""},
+		{"the majority of one node is that node", "majority", fiveNodeStatuses()[:1], "n1"},
+		{"leader fails if there is none", "leader", []Status{{Node: "n1", Role: RoleCandidate, Term: 3}, {
 			Node: "n2",
 			Err:  errors.New("timeout"),
 		}}, "error: no leader: n1 is candidate in term 3, n2 did not respond (timeout)"},
-		{"no roles at all", "follower", []Status{{Node: "n1", Ready: true}}, "error: no follower: n1 has no role"},
-		{"a node that is not there", "n6", fiveNodeStatuses(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
+		{"follower fails if the target has no roles", "follower", []Status{{Node: "n1", Ready: true}}, "error: no follower: n1 has no role"},
+		{"an unknown node name fails", "n6", fiveNodeStatuses(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
 		{"a shard's leader", "leader of shard 1", threeShardStatuses(), "n3"},
-		{"shard 0's, if none is named", "leader", threeShardStatuses(), "n2"},
+		{"a role refers to shard 0 by default", "leader", threeShardStatuses(), "n2"},
 		{"leaders of several shards", "leader of  shard 2, leader of shard 0", threeShardStatuses(), "n2 n4"},
 		{"a shard's followers", "followers of shard 2", threeShardStatuses(), "n1 n2 n3 n5"},
 		{"all but a shard's leader", "all but leader of shard 1", threeShardStatuses(), "n1 n2 n4 n5"},
-		{"the one shard of who has no others", "leader of shard 0", fiveNodeStatuses(), "n2"},
+		{"shard 0 of a store without shards", "leader of shard 0", fiveNodeStatuses(), "n2"},
 		{
-			"a shard that is not there", "leader of shard 3", threeShardStatuses(),
+			"an unknown shard fails", "leader of shard 3", threeShardStatuses(),
 			"error: no leader: n1 did not respond (it has no shard 3)",
 		},
-		{"a shard of who has no role", "minority of shard 1", threeShardStatuses(), "error: minority cannot take a shard"},
-		{"a word that does not exist", "bosses", fiveNodeStatuses(), `error: "bosses" is not a node`},
+		{"a shard cannot qualify a quorum", "minority of shard 1", threeShardStatuses(), "error: minority cannot take a shard"},
+		{"an unknown term fails", "bosses", fiveNodeStatuses(), `error: "bosses" is not a node`},
 		{"nothing", "", fiveNodeStatuses(), `error: "" is not a node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -151,18 +151,18 @@ func TestAgreementRequiresReadyNodesThatFollowOneLeader(t *testing.T) {
 		st   []Status
 		want bool
 	}{
-		{"all follow one", fiveNodeStatuses(), true},
-		{"one is not ready", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
-		{"one follows another", withStatus(fiveNodeStatuses(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
-		{"all follow one in each shard", threeShardStatuses(), true},
-		{"one follows another in one shard", func() []Status {
+		{"all nodes follow one leader", fiveNodeStatuses(), true},
+		{"one node is not ready", withStatus(fiveNodeStatuses(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
+		{"one node follows a different leader", withStatus(fiveNodeStatuses(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
+		{"all nodes follow one leader in each shard", threeShardStatuses(), true},
+		{"one node follows a different leader in one shard", func() []Status {
 			st := threeShardStatuses()
 			st[0].Shards[2].Leader = "n1"
 			return st
 		}(), false},
-		{"one cannot be asked", withStatus(fiveNodeStatuses(), 4, Status{Err: errors.New("refused")}), false},
-		{"nobody leads yet", []Status{{Node: "n1", Ready: true, Role: RoleFollower}}, false},
-		{"a target without roles is agreed when it lives", []Status{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}, true},
+		{"one node does not respond", withStatus(fiveNodeStatuses(), 4, Status{Err: errors.New("refused")}), false},
+		{"no leader has been elected", []Status{{Node: "n1", Ready: true, Role: RoleFollower}}, false},
+		{"ready nodes without roles agree", []Status{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := allAgreeOnLeaders(tt.st); got != tt.want {

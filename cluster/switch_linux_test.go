@@ -467,8 +467,8 @@ func TestSwitchRejectsImpairmentsWithInvalidPortsOrParameters(t *testing.T) {
 		want     string
 	}{
 		{"a port to itself", 1, 1, wire.Impairment{Delay: 1}, "two different ports"},
-		{"a port that cannot be", 1, 63, wire.Impairment{Delay: 1}, "two different ports"},
-		{"more than all packets", 0, 1, wire.Impairment{Loss: 1.5}, "loss: 1.5 is not in 0..1"},
+		{"a port out of range", 1, 63, wire.Impairment{Delay: 1}, "two different ports"},
+		{"a loss fraction above 1", 0, 1, wire.Impairment{Loss: 1.5}, "loss: 1.5 is not in 0..1"},
 		{"reordering without a delay", 0, 1, wire.Impairment{Reorder: 0.5}, "needs a delay"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

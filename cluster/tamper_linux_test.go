@@ -57,19 +57,19 @@ func TestSwitchDetectsExternalChangesToLinksRoutesAndBPFPrograms(t *testing.T) {
 		want string // part of the error message; "" if no error is expected
 	}{
 		{"nothing", wire.Impairment{Delay: time.Millisecond}, nil, ""},
-		{"a partition", wire.Impairment{Partition: true}, nil, ""},
-		{"a flow is cut", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, _, _ *netlink.Handle) error {
+		{"the switch's own partition", wire.Impairment{Partition: true}, nil, ""},
+		{"the switch's own dropped flow", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, _, _ *netlink.Handle) error {
 			return r.CutFlow(t.Context(), 0, Flow{})
 		}, ""},
 		{
-			"the programs of a port",
+			"the eBPF programs of a port are removed",
 			wire.Impairment{Partition: true},
 			func(_ *testSwitch, inside, _ *netlink.Handle) error {
 				return inside.QdiscDel(clsact(firstPortIndex))
 			}, "none, not bo_pair",
 		},
 		{
-			"a program before ours",
+			"another eBPF program is attached first",
 			wire.Impairment{Partition: true},
 			func(_ *testSwitch, inside, _ *netlink.Handle) error {
 				return inside.FilterAdd(&netlink.BpfFilter{
@@ -82,20 +82,20 @@ func TestSwitchDetectsExternalChangesToLinksRoutesAndBPFPrograms(t *testing.T) {
 			}, "other, bo_pair",
 		},
 		{
-			"the program of the wire",
+			"the eBPF program of the link emulator is removed",
 			wire.Impairment{Delay: time.Millisecond},
 			func(r *testSwitch, inside, _ *netlink.Handle) error {
 				return inside.QdiscDel(clsact(r.tapIndex))
 			}, "on the wire are none",
 		},
 		{
-			"a link that is down",
+			"a link is set down",
 			wire.Impairment{Delay: time.Millisecond},
 			func(_ *testSwitch, inside, _ *netlink.Handle) error {
 				return inside.LinkSetDown(port(1))
 			}, "the link of n2 is down",
 		},
-		{"another way", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, _, node *netlink.Handle) error {
+		{"a route bypasses the switch", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, _, node *netlink.Handle) error {
 			return node.RouteAdd(&netlink.Route{Dst: netlink.NewIPNet(IP4(1).AsSlice()), Gw: IP4(2).AsSlice()})
 		}, "from n1 to n2 bypasses"},
 	} {
