@@ -12,7 +12,6 @@ import (
 const maxShown = 3
 
 // A Set collects the violations of one check. It keeps the first violation with each label, and counts the rest.
-// IGNORED
 type Set struct{ first []checker.Conflict }
 
 // Add records an anomaly. explain returns the anomaly's text and steps, and is called only for the first anomaly with
