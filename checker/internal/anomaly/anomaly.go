@@ -42,8 +42,8 @@ type Check struct {
 	N         int    // the number of observations that could have shown a violation
 	Unit      string // what N counts, as a plural such as "reads"
 	Passed    string // the reason to report if the check passes
-	Undecided string // if set, the reason why the check is undecided even without anomalies
-	Missing   string // the reason to report if N is 0; optional
+	Undecided string // if not empty, the reason why the check is undecided even without anomalies
+	Missing   string // the optional reason to report if there is no evidence (N is 0)
 }
 
 // Finding returns the result of check c. Its verdict is the first that applies: violated, undecided, not checked for

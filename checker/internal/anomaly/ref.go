@@ -20,7 +20,7 @@ type Ref struct {
 // RefOf returns the Ref of an operation.
 func RefOf(op *history.Op) Ref { return Ref{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
 
-// Step returns a conflict step for the operation at the given time. The step's text starts with the node's name.
+// Step describes the operation's part in a violation at the given time. The step's text starts with the node's name.
 func (c Ref) Step(at int64, format string, a ...any) checker.Step {
 	return checker.Step{Op: c.ID, At: at, Text: cmp.Or(c.Node.Value(), "the store") + ": " + fmt.Sprintf(format, a...)}
 }

@@ -14,12 +14,12 @@ type Wait struct {
 	Error string // the request's error, or "" if it succeeded
 }
 
-// WaitOf returns the Wait for a request.
+// WaitOf returns a [Wait] that records the request op.
 func WaitOf(op *history.Op) Wait { return Wait{RefOf(op), strings.Clone(op.Error)} }
 
 // Stalled reports whether this request, which made no progress, proves that the store has stalled since the given time.
-// It uses the request's call time, so a client that stopped sending requests proves no stall. Neither does a failure of
-// the client itself.
+// It uses the request's call time, so a client that stopped sending requests proves no stall. A request that failed
+// because of the client itself proves no stall either.
 func (w Wait) Stalled(since int64) bool {
 	return w.Sent-since >= int64(payload.StallAfter) && history.ClientFailureOf(w.Error) == history.NoClientFailure
 }
