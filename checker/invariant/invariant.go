@@ -1,5 +1,6 @@
 // Package invariant checks the histories of three workloads that need no search: bank accounts, sets and counters.
-// Operations may be in any order. One with an unknown outcome may take effect at any time after its call, or never.
+// Operations may be in any order. An operation with an unknown outcome may take effect at any time after its call, or
+// never.
 package invariant
 
 import (
@@ -20,7 +21,7 @@ func (o Op) ok() bool { return o.Outcome == checker.OutcomeOK }
 // acknowledgedBefore reports whether o was acknowledged before next began.
 func (o Op) acknowledgedBefore(next Op) bool { return o.ok() && o.Return < next.Call }
 
-// explain returns a function that describes an anomaly in read o, for [anomaly.Set.Add].
+// explainFunc returns a function that describes an anomaly in read o, for [anomaly.Set.Add].
 func (o Op) explain(key, format string, args ...any) func() (string, []checker.Step) {
 	return func() (string, []checker.Step) {
 		text := fmt.Sprintf(format, args...)
@@ -45,10 +46,11 @@ func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 	return groups
 }
 
-// unreadTolerance is the share of acknowledged writes that may follow the last read in workloads without a final read.
+// maxUnreadWriteFraction is the share of acknowledged writes that may follow the last read in workloads without a final
+// read.
 const unreadTolerance = 0.05
 
-// An unreadTail finds the acknowledged writes at the end of a key's history that no read could have checked.
+// An unreadWriteTracker finds the acknowledged writes at the end of a key's history that no read could have checked.
 type unreadTail struct {
 	lastRead       *Op   // the successful read that ended last
 	lastFailedCall int64 // the call time of the last read that did not succeed
@@ -69,8 +71,8 @@ func (t *unreadTail) add(op Op, read bool) {
 	}
 }
 
-// undecided returns a reason if more than the tolerated share of the writes follow the last read, or if any do and the
-// store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
+// undecidedReason returns a reason if more than the tolerated share of the writes follow the last read, or if any write
+// does and the store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
 func (t *unreadTail) undecided(noun string, tolerated float64) string {
 	unread := 0
 	for _, w := range t.writes {

@@ -44,11 +44,15 @@ func Set(ops []SetOp) checker.Finding {
 	return c.found.Finding(check)
 }
 
+// A setCheck accumulates the anomalies and the evidence of all sets in a history.
 type setCheck struct {
-	found              anomaly.Set
-	covered, uncovered int // the number of adds acknowledged before the last read began, and of the others
+	found anomaly.Set
+	// checkedAdds is the number of adds that were acknowledged before the last read began. uncheckedAdds is the number
+	// of the other acknowledged adds.
+	covered, uncovered int
 }
 
+// findLostElements reports the elements that one set's last read lacks, although they were added or read before it.
 func (c *setCheck) findLost(ops []SetOp) {
 	var last SetOp
 	for _, op := range ops {
@@ -56,7 +60,7 @@ func (c *setCheck) findLost(ops []SetOp) {
 			last = op
 		}
 	}
-	settled := map[string]bool{} // elements that are in the last read, or already reported as lost
+	settled := map[string]bool{} // the elements that are in the last read, or were already reported as lost
 	for _, e := range last.Elements {
 		settled[e] = true
 	}
@@ -82,8 +86,9 @@ func (c *setCheck) findLost(ops []SetOp) {
 	}
 }
 
+// findUnexpectedElements reports the elements that a read returned more often than they may have been added.
 func (c *setCheck) findUnexpected(ops []SetOp) {
-	adds := map[string]int{} // by element: the number of adds that may have taken effect
+	adds := map[string]int{} // for each element, the number of adds that may have taken effect
 	first := map[string]int64{}
 	for _, op := range ops {
 		if op.Read || op.Outcome == checker.OutcomeFail {
