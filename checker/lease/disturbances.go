@@ -11,17 +11,17 @@ import (
 
 // Options supply facts about the run that a history does not record.
 type Options struct {
-	// Monitored declares that Disturbed is complete. If it is not set, the store may have been disturbed at any time,
-	// and an anomaly that a disturbance would explain is undecided.
+	// Monitored declares that Disturbed lists all faults, elections and restarts. If it is not set, such events may
+	// have happened at any time, and an anomaly that they would explain is undecided.
 	Monitored bool
 	// Disturbed lists the periods of faults, elections and restarts. These may restart or delay expiries.
 	Disturbed []checker.Span
-	// ClockFaults lists the periods in which a clock of the store was wrong. No TTL is checked across them.
+	// ClockFaults lists the periods in which a clock of the store was wrong. No TTL is checked across these periods.
 	ClockFaults []checker.Span
 }
 
-// mayHaveDeposedLeader reports whether any reply may have come from a deposed leader, because the store declares a
-// slack and the times of its elections are unknown.
+// mayHaveDeposedLeader reports whether any reply may have come from a deposed leader. That is the case if the store
+// declares that its expiries can be late (slack_ms), and the times of its elections are unknown.
 func (c *leaseChecker) mayHaveDeposedLeader() bool { return !c.opt.Monitored && c.maxSlack > 0 }
 
 // findDisturbances collects the periods in which a correct store's timers may be inaccurate. An election, a restart or
@@ -48,10 +48,10 @@ func (c *leaseChecker) findDisturbances() {
 	c.clockFaults = c.clockFaults.merged()
 }
 
-// A span is a time interval that includes both ends.
+// A timeSpan is a time interval that includes both ends.
 type span struct{ start, end int64 }
 
-// spans is a list of time intervals. Call merged before any of the other methods.
+// timeSpans is a list of time intervals. Call merged before any of the other methods.
 type spans []span
 
 // merged returns the union of the spans as disjoint spans in time order.
@@ -72,6 +72,7 @@ func (all spans) endingFrom(t int64) spans {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].end >= t }):]
 }
 
+// overlaps reports whether any span overlaps the interval [start, end].
 func (all spans) overlap(start, end int64) bool {
 	rest := all.endingFrom(start)
 	return len(rest) > 0 && rest[0].start <= end

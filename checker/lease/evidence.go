@@ -34,8 +34,8 @@ func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
 	}
 }
 
-// firstChallenge returns the time of a reply that could have shown that lease l ended early. That is the reply to a
-// renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
+// firstExclusionEvidence returns the time of a reply that could have shown that lease l ended early. That is the reply
+// to a renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
 func (k *lockLog) firstChallenge(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
@@ -67,7 +67,7 @@ func (k *lockLog) firstChallenge(l *lease) (at int64, ok bool) {
 	return 0, false
 }
 
-// sightingFrom returns the index of the first sighting whose notBefore is t or later.
+// observationIndexFrom returns the index of the first observation of the lock whose notBefore is t or later.
 func (k *lockLog) sightingFrom(t int64) int {
 	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].notBefore >= t })
 }
@@ -101,6 +101,7 @@ func (c *leaseChecker) findings() []checker.Finding {
 	}))
 }
 
+// formatAttempts returns a count for a summary, such as "3 races", or "races not tried" if n is 0.
 func formatAttempts(n int, noun string) string {
 	if n == 0 {
 		return noun + " not tried"

@@ -24,22 +24,25 @@ import (
 // only weaken the evidence against a store, and cannot cause a false alarm.
 
 const (
-	// expiryGrace is how long a store may take to notice and apply an expiry, in addition to the slack that it
-	// declares.
+	// expiryGraceNs is how long a store may take to notice and apply an expiry, in addition to the delay that the store
+	// declares as slack_ms.
 	expiryGrace = int64(time.Second)
-	// stallThreshold is the time without any reply after which the store, the host or the load generator counts as
+	// stallThresholdNs is the time without any reply after which the store, the host or the load generator counts as
 	// stalled.
 	stallThreshold = expiryGrace / 2
 )
 
-// clockError returns the tolerance for a TTL, in ns. It allows for the resolution and the drift of the store's clock.
+// clockTolerance returns the tolerance for a TTL, in ns. It allows for the resolution and the drift of the store's
+// clock.
 func clockError(ttl int64) int64 { return ttl/100 + int64(2*time.Millisecond) }
 
 // A leaseChecker is the [checker.Checker] for lease histories.
 type leaseChecker struct {
-	opt              Options
-	locks            map[string]*lockLog
-	maxTTL, maxSlack int64 // the largest TTL and slack of any acquire, in ns
+	opt   Options
+	locks map[string]*lockLog
+	// maxTTL is the largest TTL of any acquire, in ns. maxSlack is the largest extra expiry delay (slack_ms) that the
+	// store declared in the reply to an acquire, in ns.
+	maxTTL, maxSlack int64
 	malformed        string
 	lastAcquireError string // the error of the last acquire that failed
 
@@ -58,8 +61,8 @@ type leaseChecker struct {
 type guarantee struct {
 	anomaly.Set
 	evidence  int
-	undecided string // describes an anomaly that a disturbance may explain; "" if there is none
-	code      string // the [checker.Finding] code that goes with undecided
+	undecided string // describes an anomaly that a fault or an election may explain; "" if there is none
+	code      string // the [checker.Finding] code that goes with undecidedReason
 }
 
 // markUnmonitored records an anomaly that is undecided because [Options.Monitored] is not set.
@@ -68,7 +71,7 @@ func (g *guarantee) markUnmonitored(anomaly string) {
 	g.code = checker.NeedsMonitoring
 }
 
-// markUndecided records an anomaly that is undecided for any other reason.
+// markUndecided records an anomaly that stays undecided even though the times of faults and elections are known.
 func (g *guarantee) markUndecided(why string) {
 	g.undecided = why
 	g.code = ""
@@ -90,7 +93,7 @@ type lockLog struct {
 	byName    map[string]*lease
 	leases    []*lease
 	sightings []sighting
-	attempts  []acquireAttempt // all acquires, sorted by call time in Findings
+	attempts  []acquireAttempt // all acquire operations; Findings sorts them by call time
 }
 
 // A lease is the history of one holder name: its acquire, and the renewals and releases that followed.
@@ -110,15 +113,16 @@ type lease struct {
 	ackedRelease    *anomaly.Ref  // the first release that succeeded, or nil
 	deniedCalls     []int64       // the call time of each denied renewal
 
-	endSighting         *sighting // the earliest proof that the lease had lost the lock, or nil
+	// endObservation is the earliest observation that proves that the lease had lost the lock, or nil.
+	endSighting         *sighting
 	firstSeen, lastSeen *sighting
 }
 
-// A sighting is an operation that observed the state of a lock: an inspect, or a successful acquire.
+// A lockObservation is an operation that observed the state of a lock: an inspect, or a successful acquire.
 type sighting struct {
 	anomaly.Ref
 	notBefore int64  // the lock had this state at some time between notBefore and the operation's return
-	holder    *lease // nil if the lock was free
+	holder    *lease // the lease that held the lock, or nil if the lock was free
 	isAcquire bool
 }
 
@@ -205,7 +209,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 	}
 }
 
-// reject marks the history as malformed because of op. Only the first such operation is reported.
+// markMalformed marks the history as malformed because of op. Only the first such operation is reported.
 func (c *leaseChecker) reject(op *history.Op, why string) {
 	if c.malformed == "" {
 		c.malformed = fmt.Sprintf("%s (op %d) %s", op.Kind, op.ID, why)
@@ -284,7 +288,7 @@ func (k *lockLog) sort() {
 	}
 }
 
-// firstSightingWithout returns the earliest sighting that proves that lease l had lost its lock, or nil.
+// firstObservationAfterEnd returns the earliest observation that proves that lease l had lost its lock, or nil.
 func (k *lockLog) firstSightingWithout(l *lease) (gone *sighting) {
 	if l.firstSeen == nil {
 		return nil
@@ -321,7 +325,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 		gone = nil
 		ended = l.firstDenial.Returned
 	}
-	// A renewal counts only if it was acknowledged before the previous one ran out.
+	// A renewal counts only if it was acknowledged before the previous acquire or renewal expired.
 	basis := l.acquire
 	last := l.acquire
 	ttl := l.ttl - clockError(l.ttl)
@@ -366,8 +370,8 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 	})
 }
 
-// checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had an
-// undisturbed TTL in which to expire it.
+// checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had a whole
+// TTL without a fault or an election in which to expire it.
 func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *sighting) {
 	seen := l.lastSeen
 	if seen == nil {

@@ -13,9 +13,11 @@ import (
 
 func newMonitoredChecker() checker.Checker { return New(Options{Monitored: true}) }
 
+// A leaseHistory builds the history of one lock for a test. Times are in ms.
 type script []history.Op
 
-// acquire adds a successful acquire with a TTL of 2 s and a slack of 500 ms. Every operation of a script takes 1 ms.
+// acquire adds a successful acquire with a TTL of 2 s, which the store declares may expire up to 500 ms late. Every
+// operation of a leaseHistory takes 1 ms.
 func (s *script) acquire(at int64, name string, token int64) *history.Op {
 	return checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
 		Acquisition{Acquired: true, Token: token, TTLMS: 2000, SlackMS: 500})
@@ -29,7 +31,7 @@ func (s *script) release(at int64, name string, outcome history.Outcome) *histor
 	return checktest.Add(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
-// refusedAfterRelease releases lease "a", and adds acquires that are refused while inspects find the lock free.
+// addRefusalsAfterRelease releases lease "a", and adds acquires that are refused while inspects find the lock free.
 func (s *script) refusedAfterRelease(times ...int64) {
 	s.release(100, "a", history.OK)
 	s.inspect(150, 3000, "")
@@ -185,8 +187,8 @@ func TestLeaseAnomalies(t *testing.T) {
 	}
 }
 
-// lockHistory simulates a store that ends leases after ttl milliseconds, although it grants a TTL of 2000 ms. Requests
-// and replies are delayed at random, and some time out.
+// simulateLockHistory simulates a store that ends leases after ttl milliseconds, although it grants a TTL of 2000 ms.
+// Requests and replies are delayed at random, and some time out.
 func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
 	var holder string
 	var now, expiry, token int64

@@ -30,8 +30,8 @@ func (k *lockLog) sortAttempts() {
 }
 
 // checkRefusals checks that each refused acquire had a valid reason. A correct store may refuse while a lease may hold
-// the lock, and when acquires race. It may also refuse for one TTL after a disturbance, while it waits for leases that
-// it may not know about to expire.
+// the lock, and when acquires race. It may also refuse for one TTL after a fault, an election or a restart, while it
+// waits for leases that it may not know about to expire.
 func (c *leaseChecker) checkRefusals(k *lockLog) {
 	held, unknownFrom := c.mayBeHeld(k)
 	var unsuccessful []acquireAttempt // the unsuccessful acquires of the free lock since the last grant
@@ -74,8 +74,8 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 	}
 }
 
-// mayBeHeld returns the periods in which a lease may have held the lock. The periods do not cover acquires that have an
-// unknown outcome and were never observed. Those may take effect at any time from unknownFrom on.
+// possiblyHeldPeriods returns the periods in which a lease may have held the lock. The periods do not cover acquires
+// that have an unknown outcome and were never observed. Such acquires may take effect at any time from unknownFrom on.
 func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, unknownFrom int64) {
 	unknownFrom = math.MaxInt64
 	if len(k.sightings) == 0 {
@@ -104,15 +104,15 @@ func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, unknownFrom int64) {
 	return held.merged(), unknownFrom
 }
 
-// closelyObserved reports whether the sightings before and after op are so close together that no lease of the given
-// length fits between them.
+// noLeaseFitsAround reports whether the observations of the lock before and after op are so close together that no
+// lease of the given length fits between them.
 func (k *lockLog) closelyObserved(op anomaly.Ref, length int64) bool {
 	before := k.sightingBefore(op.Sent)
 	next := k.sightingFrom(op.Returned)
 	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
 }
 
-// sightingBefore returns the last sighting that had returned by time t, or nil.
+// observationBefore returns the last observation of the lock that had returned by time t, or nil.
 func (k *lockLog) sightingBefore(t int64) *sighting {
 	for i := k.sightingFrom(t) - 1; i >= 0; i-- {
 		if k.sightings[i].Returned <= t {
@@ -122,7 +122,7 @@ func (k *lockLog) sightingBefore(t int64) *sighting {
 	return nil
 }
 
-// freeBefore returns the step that shows that the lock was free at time t, which must be after the first sighting.
+// freeLockStep returns the step that shows that the lock was free at time t. The lock must have been observed before t.
 func (k *lockLog) freeBefore(t int64) checker.Step {
 	s := k.sightingBefore(t)
 	if l := s.holder; l != nil && l.ackedRelease != nil {

@@ -11,7 +11,7 @@ func TestCloselyObservedNeedsNearSightingsOnBothSides(t *testing.T) {
 	const leaseLength = 30
 	for _, tt := range []struct {
 		name   string
-		sentAt []int64 // each sighting takes 5 ns
+		sentAt []int64 // the call time of each observation of the lock, which takes 5 ns
 		want   bool
 	}{
 		{"close on both sides", []int64{0, 40, 60, 90}, true},
