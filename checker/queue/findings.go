@@ -13,13 +13,17 @@ import (
 	"brownout/internal/history"
 )
 
-// A tally collects the results of all queues.
+// A queueTotals collects the anomalies and the message counts of all queues.
 type tally struct {
 	lost, phantom anomaly.Set
 	undecided     string // the first reason why a loss check is undecided, or ""
 
-	confirmed, deliveredByDrain       int // the number of confirmed messages, and of those that the drain delivered first
-	delivered, redelivered, afterNack int // all deliveries, plain redeliveries, and those after a nack or disconnect
+	// numConfirmed is the number of messages whose enqueue was confirmed. numDeliveredByDrain counts those that were
+	// first delivered when the queue was drained at the end of the run.
+	confirmed, deliveredByDrain int
+	// numDeliveries counts all deliveries. A repeated delivery also counts in numRedeliveriesAfterNack if it followed a
+	// nack or a disconnect, and otherwise in numRedeliveries.
+	delivered, redelivered, afterNack int
 }
 
 func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
@@ -79,8 +83,8 @@ func (t *tally) checkDeliveries(q *queueLog) {
 	}
 }
 
-// checkLoss finds the confirmed messages that the queue has yet to deliver, and decides whether the drain proves that
-// they are lost.
+// checkLoss finds the confirmed messages that the queue has yet to deliver, and decides whether draining the queue at
+// the end of the run proved that they are lost.
 func (t *tally) checkLoss(q *queueLog, usesAcks bool) {
 	var lost, unproven []*message
 	for _, m := range q.messages {
@@ -125,6 +129,7 @@ func (t *tally) markUndecided(q *queueLog, outstanding []*message, why string) {
 		q, len(outstanding), outstanding[0], why))
 }
 
+// incompleteDrainReason returns the reason why draining the queue did not prove that its outstanding messages are lost.
 func (q *queueLog) whyIncomplete() string {
 	switch {
 	case !q.drainStarted:
@@ -150,7 +155,7 @@ func (q *queueLog) explainLoss(m *message) (string, []checker.Step) {
 		m.steps(m.lastDelivery.step(), end)
 }
 
-// steps returns the message's enqueue, if it has one, followed by more steps.
+// conflictSteps returns the step that describes the message's enqueue, if it has one, followed by the steps in more.
 func (m *message) steps(more ...checker.Step) []checker.Step {
 	switch m.outcome {
 	case "":

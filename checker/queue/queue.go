@@ -31,9 +31,10 @@ func New() checker.Checker {
 	return &queueChecker{queues: map[string]*queueLog{}, consumers: map[int]*consumer{}}
 }
 
+// A queueChecker is the [checker.Checker] for queue histories.
 type queueChecker struct {
 	queues           map[string]*queueLog
-	consumers        map[int]*consumer // by client number
+	consumers        map[int]*consumer // the consumers by their client number
 	malformed        string
 	lastEnqueueError string // the error of the last enqueue that did not succeed
 	usesAcks         bool   // set if any delivery had an ID, and so needed an acknowledgement
@@ -42,17 +43,17 @@ type queueChecker struct {
 // A queueLog is the history of one queue.
 type queueLog struct {
 	key            string
-	messages       []*message // in the order of their enqueues
+	messages       []*message // the enqueued messages, in the order of their enqueues
 	byValue        map[string]*message
 	deliveries     []*delivery
 	deliveriesByID map[deliveryKey]*delivery
 
-	hadConsumer bool  // set if the queue had a consumer before the drain
+	hadConsumer bool  // set if the queue had a consumer before it was drained at the end of the run
 	maybeTaken  int64 // the number of messages that dequeues with an unknown outcome may have taken
 	lastDequeue anomaly.Wait
 
 	drain            payload.Drain
-	drainStarted     bool        // set once the drain has begun
+	drainStarted     bool        // set once the final dequeues that empty the queue (the drain) have begun
 	lastEmptyDequeue anomaly.Ref // the drain's latest dequeue that returned no message
 	notEmpty         bool        // set if the drain's latest reply reported that messages are left
 }
@@ -62,7 +63,7 @@ type message struct {
 	anomaly.Ref                 // the enqueue operation
 	value                       string
 	outcome                     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
-	preloaded                   bool            // set if the message was enqueued before the load
+	preloaded                   bool            // set if the message was enqueued before the workload started
 	settled                     bool            // set once the queue need not deliver the message again
 	firstDelivery, lastDelivery *delivery       // the first and the last delivery; set by Findings
 }
@@ -70,21 +71,24 @@ type message struct {
 // A delivery is one message in the reply to a dequeue.
 type delivery struct {
 	anomaly.Ref
-	message      *message
-	client       int
-	consumer     *consumer
-	inDrain      bool
-	nacked       bool // set if the consumer may have sent a nack
-	isRedelivery bool // set if the previous delivery was neither nacked nor abandoned
+	message  *message
+	client   int
+	consumer *consumer
+	inDrain  bool
+	nacked   bool // set if the consumer may have rejected the message with a nack
+	// isRedelivery is set if the message had been delivered before, and that delivery was not followed by a nack or by
+	// a disconnect of its consumer.
+	isRedelivery bool
 }
 
 // A consumer is a client that dequeues.
 type consumer struct {
 	lastCall    int64
-	joinedDrain bool // set if the consumer took part in the drain
+	joinedDrain bool // set if the consumer helped to empty the queue at the end of the run
 }
 
-// abandonedBefore reports whether the consumer that received d had sent its last dequeue before time t.
+// abandonedBefore reports whether the consumer that received d had disconnected before time t: it had sent its last
+// dequeue by then, and did not help to empty the queue at the end of the run.
 func (d *delivery) abandonedBefore(t int64) bool {
 	return !d.consumer.joinedDrain && d.consumer.lastCall < t
 }
@@ -137,7 +141,8 @@ func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) 
 	}
 	m.Ref = anomaly.RefOf(op)
 	m.outcome = history.Outcome(strings.Clone(string(op.Outcome)))
-	if op.Phase == history.Preload { // a preloaded message does not show that the store served the load
+	// A preloaded message does not show that the store served the workload, so it does not count as confirmed.
+	if op.Phase == history.Preload {
 		m.outcome = history.Unknown
 		m.preloaded = true
 	}
@@ -213,7 +218,7 @@ func (q *queueLog) addAckOrNack(op *history.Op) (problem string) {
 	return ""
 }
 
-// message returns the message with the given value, and creates it on first use.
+// getOrCreateMessage returns the message with the given value, and creates it on first use.
 func (q *queueLog) message(value string) *message {
 	m := q.byValue[value]
 	if m == nil {

@@ -28,7 +28,7 @@ func parseScript(script string) (ops []history.Op) {
 			now += 30_000
 		case "enq":
 			add(Enqueue, nil, nil).Value = &words[1]
-		case "first": // an enqueue before the load
+		case "first": // an enqueue before the workload starts
 			op := add(Enqueue, nil, nil)
 			op.Value = &words[1]
 			op.Phase = history.Preload
@@ -36,7 +36,7 @@ func parseScript(script string) (ops []history.Op) {
 			add(history.Kind(verb), Receipt{IDs: words[1:]}, nil)
 		case "garbled":
 			add(Dequeue, nil, words)
-		default: // a dequeue: "deq", "pop" (without message IDs), or the drain's "drain", "empty" and "full"
+		default: // a dequeue: "deq", "pop" (without message IDs), or "drain", "empty" and "full" at the end of the run
 			reply := Pulled{Empty: map[string]*bool{"empty": new(true), "full": new(false)}[verb]}
 			for _, value := range words[1:] {
 				item := Item{ID: value, Value: value}
