@@ -16,9 +16,9 @@ type cursor struct {
 	client      int
 	final       bool
 	first, next int64       // the offset at which the client began, and the offset that it needs next
-	lastAdvance anomaly.Ref // the latest consume that raised next, or else the client's first consume
+	lastAdvance anomaly.Ref // the latest consume that raised nextOffset, or else the client's first consume
 	lastRequest anomaly.Wait
-	batches     []int // indexes into streamLog.batches
+	batches     []int // the client's batches, as indexes into streamLog.batches
 }
 
 func (s *streamLog) cursor(client int, final bool) *cursor {
@@ -57,15 +57,15 @@ func (s *streamLog) markReceived(cur *cursor, byValueID map[int64]*publishedMess
 	return sentinel
 }
 
-// expectedFrom reports whether a consumer that starts at offset must receive m. That is the case if m is a message of
-// the load that took effect, and its offset is unknown or not lower.
+// isExpectedFrom reports whether a consumer that starts at offset must receive m. That is the case if the workload
+// published m, the publish took effect, and m's offset is unknown or not lower.
 func (m *publishedMessage) expectedFrom(offset int64) bool {
 	applied := m.outcome == history.OK || m.firstBatch != nil
 	return applied && !m.isMarker && (m.position() < 0 || m.position() >= offset)
 }
 
-// checkStalls requires each consumer to reach its marker from its own offset, and each final read to reach it from the
-// start of the stream.
+// checkStalls checks that readers reach the marker, a message that is published after the workload has ended. Each
+// consumer must reach its marker from its own offset, and each final read from the start of the stream.
 func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*publishedMessage) {
 	for _, cur := range s.cursors {
 		reader := "a consumer"
@@ -86,7 +86,7 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 				c.behindReason = cmp.Or(c.behindReason, text)
 			}
 		case cur.lastRequest.Sent < marker.Returned && s.cursor(cur.client, true) != nil:
-			// The consumer was not asked to reach the marker.
+			// The consumer sent its last request before the marker was acknowledged, so it need not reach the marker.
 		case marker.position() >= 0 && marker.position() < cur.next:
 			if !cur.final {
 				c.decidedCursors++
@@ -104,8 +104,9 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 	}
 }
 
-// yieldLags yields the time from each publish of the load to its delivery at each consumer. For a message that a
-// consumer never received, it yields the age at the consumer's last request, with an unknown outcome.
+// yieldDeliveryLatencies yields the time from each publish of the workload to its delivery at each consumer. For a
+// message that a consumer never received, it yields the message's age at the consumer's last request, with an unknown
+// outcome.
 func (s *streamLog) yieldLags(yield func(*history.Op) bool) bool {
 	byValueID := s.messagesByValueID()
 	var op history.Op

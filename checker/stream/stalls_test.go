@@ -17,7 +17,9 @@ func TestConsumersMustReachTheMarker(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
 		lagMS      int64
-		rest       func(*script) // adds the requests of a consumer that has v1, and still needs v2 and the marker
+		// addOps adds the requests of a consumer that has received v1, and still needs v2 and the last message (the
+		// marker).
+		rest func(*script)
 	}{
 		{"lag", "", 40_000, func(s *script) { s.consume(40_019, 2, 2, 2, 3, 99) }},
 		{"empty batches", "stalled consumer", 40_000, func(s *script) { s.consume(40_019, 2) }},

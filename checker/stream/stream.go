@@ -28,8 +28,8 @@ import (
 
 // Options supply facts about the run that a history does not record. The zero value makes no assumptions.
 type Options struct {
-	// FinalReads requires a final read of each stream. Otherwise a stream without one is complete if consumers have
-	// received all its acknowledged messages.
+	// FinalReads requires that each stream is read from its start at the end of the run. If it is not set, a stream
+	// without such a final read is complete if consumers have received all its acknowledged messages.
 	FinalReads bool
 }
 
@@ -44,7 +44,7 @@ type streamChecker struct {
 	streams          map[string]*streamLog
 	opt              Options
 	texts            []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
-	idsByText        map[string]int64 // the ID of each value in texts
+	idsByText        map[string]int64 // the ID of each value in irregularValues
 	badReply         string
 	lastPublishError string // the error of the last publish that failed
 
@@ -53,7 +53,7 @@ type streamChecker struct {
 	unreadReason                         string // describes the first stream that was not read to its end, or ""
 
 	stalled        anomaly.Set
-	decidedCursors int    // the number of cursors that either reached their marker or provably stalled
+	decidedCursors int    // the number of readers that either reached the end of their stream or provably stalled
 	behindReason   string // describes the first consumer that is behind without a proven stall, or ""
 }
 
@@ -65,7 +65,9 @@ type streamLog struct {
 	deliveries   []delivery
 	cursors      []*cursor
 	acknowledged int
-	markers      map[int]int64 // by client: the value ID of the acknowledged marker for its final read
+	// markerByClient maps a client to the value ID of its marker: the message that it published, with an
+	// acknowledgement, to mark the end of its final read.
+	markers map[int]int64
 }
 
 // A publishedMessage is a publish operation, and what consumers observed of its message.
@@ -79,7 +81,7 @@ type publishedMessage struct {
 	deliveredOffset int64         // the message's offset in firstBatch
 	lastBatch       *fetchedBatch // scratch space that marks the message as part of the batch or read being checked
 	inFinalRead     bool          // set if a final read contained the message
-	isMarker        bool          // set if the message was published before or after the load
+	isMarker        bool          // set if the message was published before or after the workload, not as part of it
 	lost            bool          // set if a final read lacked the message
 	duplicated      bool          // set if the message was delivered at two offsets
 }
@@ -92,7 +94,7 @@ func (m *publishedMessage) position() int64 {
 	return m.offset
 }
 
-// A fetchedBatch is a consume that returned messages, or any consume of a final read.
+// A fetchedBatch is the reply to a consume that returned messages, or to any consume of a final read.
 type fetchedBatch struct {
 	anomaly.Ref
 	from       int64
@@ -130,7 +132,7 @@ func (c *streamChecker) Add(op *history.Op) {
 		case history.Unknown:
 		}
 		switch {
-		case op.Phase == history.Preload: // a preloaded message does not show that the store served the load
+		case op.Phase == history.Preload: // a preloaded message does not show that the store served the workload
 		case ok && final:
 			if s.markers == nil {
 				s.markers = map[int]int64{}
@@ -171,7 +173,7 @@ func unquote(value payload.Raw) string {
 }
 
 // valueID returns a number that identifies a value. It is 17 for "v17". For any other form, it is the bitwise
-// complement of the value's index in texts, and so is negative.
+// complement of the value's index in irregularValues, and so is negative.
 func (c *streamChecker) valueID(value string) int64 {
 	digits, ok := strings.CutPrefix(value, "v")
 	if n, err := strconv.ParseUint(digits, 10, 63); ok && err == nil && (digits[0] != '0' || digits == "0") {
@@ -386,9 +388,9 @@ func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMe
 	}
 }
 
-// checkFinalRead finds the messages that a final read skipped: the read went beyond their offset, or reached a marker
-// that was published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read
-// shows for every message whether it was kept or lost.
+// checkFinalRead finds the messages that a final read skipped: the read went beyond their offset, or reached the end
+// marker that was published after them. Empty batches prove nothing, because the replica may lag. It reports whether
+// the read shows for every message whether it was kept or lost.
 func (c *streamChecker) checkFinalRead(
 	s *streamLog, byValueID map[int64]*publishedMessage, read []*fetchedBatch,
 ) (decided bool) {
@@ -494,7 +496,7 @@ func (m *publishedMessage) String() string {
 	return fmt.Sprint("v", m.valueID)
 }
 
-// steps returns the message's publish, followed by more steps.
+// conflictSteps returns the step that describes the message's publish, followed by the steps in more.
 func (m *publishedMessage) steps(more ...checker.Step) []checker.Step {
 	step := m.Step(m.Sent, "publish of %s sent; outcome %s", m, m.outcome)
 	if m.offset >= 0 {
@@ -503,7 +505,7 @@ func (m *publishedMessage) steps(more ...checker.Step) []checker.Step {
 	return append([]checker.Step{step}, more...)
 }
 
-// offsetSteps returns the steps that prove the message's offset.
+// offsetSteps returns the steps of a conflict that prove the message's offset.
 func (m *publishedMessage) offsetSteps() []checker.Step {
 	if m.offset < 0 && m.firstBatch != nil {
 		return m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
@@ -522,7 +524,7 @@ func (b *fetchedBatch) deliveryStep(value any, offset int64) checker.Step {
 	return b.Step(b.Returned, "%s returned %s at offset %d", b, value, offset)
 }
 
-// stepWithout returns a step that describes batch b as lacking message m.
+// missingMessageStep returns a step that describes batch b as lacking message m.
 func (s *streamLog) stepWithout(b *fetchedBatch, m *publishedMessage) checker.Step {
 	if b.end == b.start {
 		return b.Step(b.Returned, "%s returned nothing", b)

@@ -14,6 +14,7 @@ import (
 
 func newChecker() checker.Checker { return New(Options{}) }
 
+// A streamHistory builds the history of one stream for a test. Times are in ms.
 type script []history.Op
 
 // publish adds a publish of the value "v<n>", which takes 1 ms.
@@ -36,7 +37,7 @@ func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	return checktest.Add(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
 }
 
-// finalRead publishes a marker at the given offset, and adds a final read that returns pairs and then the marker.
+// finalRead publishes an end marker at the given offset, and adds a final read that returns pairs and then the marker.
 func (s *script) finalRead(at, offset int64, pairs ...int64) {
 	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
 	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
@@ -143,9 +144,9 @@ func TestStreamAnomalies(t *testing.T) {
 	}
 }
 
-// correctStream simulates a correct store. Messages take effect at any time between their call and return, or later
-// after a timeout, and consumers lag. It returns the history without a final read, and the stream's content as pairs of
-// offset and message number.
+// simulateCorrectStream simulates a correct store. Messages take effect at any time between their call and return, or
+// later after a timeout, and consumers lag. It returns the history without a final read, and the stream's content as
+// pairs of offset and message number.
 func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 	var from [2]int64
 	for n := range int64(messages) {
