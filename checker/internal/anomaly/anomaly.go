@@ -9,17 +9,17 @@ import (
 )
 
 // maxExplainedAnomalies is the maximum number of anomalies that a finding explains.
-const maxShown = 3
+const maxExplainedAnomalies = 3
 
 // A Set collects the violations of one check. It keeps the first violation with each label, and counts the rest.
-type Set struct{ first []checker.Conflict }
+type Set struct{ firstByLabel []checker.Conflict }
 
 // Add records an anomaly. explain returns the anomaly's text and steps, and is called only for the first anomaly with
 // each label.
 func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
-	for i := range a.first {
-		if a.first[i].Label == label {
-			a.first[i].More++
+	for i := range a.firstByLabel {
+		if a.firstByLabel[i].Label == label {
+			a.firstByLabel[i].More++
 			return
 		}
 	}
@@ -32,7 +32,7 @@ func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
 			c.Ops = append(c.Ops, s.Op)
 		}
 	}
-	a.first = append(a.first, c)
+	a.firstByLabel = append(a.firstByLabel, c)
 }
 
 // A Check describes a guarantee, and the evidence that a history provided for it.
@@ -54,10 +54,10 @@ func (a *Set) Finding(c Check) checker.Finding {
 		Evidence: checker.Evidence{N: c.N, Unit: c.Unit},
 	}
 	switch {
-	case len(a.first) > 0:
+	case len(a.firstByLabel) > 0:
 		f.Verdict = checker.Illegal
-		f.Why = a.first[0].Label + ": " + a.first[0].Summary()
-		f.Conflicts = a.first[:min(len(a.first), maxShown)]
+		f.Why = a.firstByLabel[0].Label + ": " + a.firstByLabel[0].Summary()
+		f.Conflicts = a.firstByLabel[:min(len(a.firstByLabel), maxExplainedAnomalies)]
 	case c.Undecided != "":
 		f.Verdict = checker.Unknown
 		f.Why = c.Undecided
