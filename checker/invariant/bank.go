@@ -34,21 +34,21 @@ type BankOptions struct {
 // Bank checks that each read has the same total, and no negative or missing balance.
 func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	var reads []BankOp
-	var end unreadTail
+	var unread unreadWriteTracker
 	firstTransfer := Op{Call: math.MaxInt64}
 	firstCommit := int64(math.MaxInt64) // the call time of the first acknowledged transfer
 	for _, op := range ops {
-		end.add(op.Op, op.Read)
-		if op.Read && op.ok() {
+		unread.add(op.Op, op.Read)
+		if op.Read && op.succeeded() {
 			reads = append(reads, op)
-		} else if op.ok() {
+		} else if op.succeeded() {
 			firstCommit = min(firstCommit, op.Call)
 		}
 		if !op.Read && op.Call < firstTransfer.Call {
 			firstTransfer = op.Op
 		}
 	}
-	total := initialTotal(reads, firstTransfer)
+	total := inferInitialTotal(reads, firstTransfer)
 	if opt.Total != nil {
 		total = *opt.Total
 	}
@@ -61,18 +61,18 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 		}
 		for _, a := range r.Accounts {
 			if a.Missing {
-				found.Add("missing balance", r.explain("", "a read found no balance in account %s", a.Name))
+				found.Add("missing balance", r.explainFunc("", "a read found no balance in account %s", a.Name))
 			} else if a.Balance < 0 && !opt.Negative {
-				found.Add("negative balance", r.explain("", "a read found %d in account %s", a.Balance, a.Name))
+				found.Add("negative balance", r.explainFunc("", "a read found %d in account %s", a.Balance, a.Name))
 			}
 		}
-		if r.total() != total {
-			found.Add("wrong total", r.explain("", "a read found a total of %d instead of %d", r.total(), total))
+		if r.totalBalance() != total {
+			found.Add("wrong total", r.explainFunc("", "a read found a total of %d instead of %d", r.totalBalance(), total))
 		}
 	}
 	check := anomaly.Check{
 		Name: "bank", Main: true, N: evidence, Unit: "reads",
-		Passed: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(end.writes)),
+		Passed: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(unread.ackedWrites)),
 	}
 	switch {
 	case !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }):
@@ -82,14 +82,14 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	case len(reads) == 1 && opt.Total == nil:
 		check.Undecided = "the history has only one read, and the initial total is unknown"
 	default:
-		check.Undecided = end.undecided("transfers", unreadTolerance)
+		check.Undecided = unread.undecidedReason("transfers", maxUnreadWriteFraction)
 	}
 	return found.Finding(check)
 }
 
-// initialTotal returns the most common total among the reads. It prefers the reads before the first transfer, because
+// inferInitialTotal returns the most common total among the reads. It prefers the reads before the first transfer, because
 // after an early lost update most reads are wrong.
-func initialTotal(reads []BankOp, firstTransfer Op) (total int64) {
+func inferInitialTotal(reads []BankOp, firstTransfer Op) (total int64) {
 	early := func(r BankOp) bool { return r.acknowledgedBefore(firstTransfer) && len(r.Accounts) > 0 }
 	anyEarly := slices.ContainsFunc(reads, early)
 	votes := map[int64]int{}
@@ -97,7 +97,7 @@ func initialTotal(reads []BankOp, firstTransfer Op) (total int64) {
 		if anyEarly && !early(r) {
 			continue
 		}
-		sum := r.total()
+		sum := r.totalBalance()
 		votes[sum]++
 		if votes[sum] > votes[total] {
 			total = sum
@@ -106,7 +106,7 @@ func initialTotal(reads []BankOp, firstTransfer Op) (total int64) {
 	return total
 }
 
-func (op BankOp) total() (sum int64) {
+func (op BankOp) totalBalance() (sum int64) {
 	for _, a := range op.Accounts {
 		sum += a.Balance
 	}

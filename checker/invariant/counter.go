@@ -24,36 +24,36 @@ func Counter(ops []CounterOp) checker.Finding {
 	var found anomaly.Set
 	reads := 0
 	undecided := ""
-	for _, ops := range byKey(ops, func(op CounterOp) string { return op.Key }) {
+	for _, ops := range groupByKey(ops, func(op CounterOp) string { return op.Key }) {
 		var sent, acknowledged runningSums
-		var end unreadTail
+		var unread unreadWriteTracker
 		for _, op := range ops {
-			end.add(op.Op, op.Read)
+			unread.add(op.Op, op.Read)
 			if !op.Read && op.Outcome != checker.OutcomeFail {
 				sent.add(op.Call, op.Value)
 			}
-			if !op.Read && op.ok() {
+			if !op.Read && op.succeeded() {
 				acknowledged.add(op.Return, op.Value)
 			}
 		}
-		undecided = cmp.Or(undecided, end.undecided("adds", unreadTolerance))
+		undecided = cmp.Or(undecided, unread.undecidedReason("adds", maxUnreadWriteFraction))
 		sent.accumulate()
 		acknowledged.accumulate()
 		for _, op := range ops {
-			if !op.Read || !op.ok() {
+			if !op.Read || !op.succeeded() {
 				continue
 			}
-			certain := acknowledged.upTo(op.Call - 1)
-			possible := sent.upTo(op.Return)
+			certain := acknowledged.sumsUpTo(op.Call - 1)
+			possible := sent.sumsUpTo(op.Return)
 			if certain.positive != 0 || certain.negative != 0 {
 				reads++
 			}
 			if lowerBound := certain.positive + possible.negative; op.Value < lowerBound {
-				found.Add("counter too low", op.explain(op.Key, "a read found %d instead of at least %d", op.Value,
+				found.Add("counter too low", op.explainFunc(op.Key, "a read found %d instead of at least %d", op.Value,
 					lowerBound))
 			}
 			if upperBound := possible.positive + certain.negative; op.Value > upperBound {
-				found.Add("counter too high", op.explain(op.Key, "a read found %d instead of at most %d", op.Value,
+				found.Add("counter too high", op.explainFunc(op.Key, "a read found %d instead of at most %d", op.Value,
 					upperBound))
 			}
 		}
@@ -87,8 +87,8 @@ func (s runningSums) accumulate() {
 	}
 }
 
-// upTo returns the sums of the adds at or before the given time. Call accumulate first.
-func (s runningSums) upTo(at int64) runningSum {
+// sumsUpTo returns the sums of the adds at or before the given time. Call accumulate first.
+func (s runningSums) sumsUpTo(at int64) runningSum {
 	if n := sort.Search(len(s), func(i int) bool { return s[i].at > at }); n > 0 {
 		return s[n-1]
 	}

@@ -16,13 +16,13 @@ type Op struct {
 	Outcome      checker.Outcome
 }
 
-func (o Op) ok() bool { return o.Outcome == checker.OutcomeOK }
+func (o Op) succeeded() bool { return o.Outcome == checker.OutcomeOK }
 
 // acknowledgedBefore reports whether o was acknowledged before next began.
-func (o Op) acknowledgedBefore(next Op) bool { return o.ok() && o.Return < next.Call }
+func (o Op) acknowledgedBefore(next Op) bool { return o.succeeded() && o.Return < next.Call }
 
 // explainFunc returns a function that describes an anomaly in read o, for [anomaly.Set.Add].
-func (o Op) explain(key, format string, args ...any) func() (string, []checker.Step) {
+func (o Op) explainFunc(key, format string, args ...any) func() (string, []checker.Step) {
 	return func() (string, []checker.Step) {
 		text := fmt.Sprintf(format, args...)
 		if key != "" {
@@ -32,8 +32,8 @@ func (o Op) explain(key, format string, args ...any) func() (string, []checker.S
 	}
 }
 
-// byKey groups operations by key. The groups are in the order of their first operations.
-func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
+// groupByKey groups operations by key. The groups are in the order of their first operations.
+func groupByKey[T any](ops []T, key func(T) string) (groups [][]T) {
 	index := map[string]int{}
 	for _, op := range ops {
 		k := key(op)
@@ -48,22 +48,22 @@ func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 
 // maxUnreadWriteFraction is the share of acknowledged writes that may follow the last read in workloads without a final
 // read.
-const unreadTolerance = 0.05
+const maxUnreadWriteFraction = 0.05
 
 // An unreadWriteTracker finds the acknowledged writes at the end of a key's history that no read could have checked.
-type unreadTail struct {
+type unreadWriteTracker struct {
 	lastRead       *Op   // the successful read that ended last
 	lastFailedCall int64 // the call time of the last read that did not succeed
 	anyReadFailed  bool
-	writes         []Op // the acknowledged writes
+	ackedWrites    []Op // the acknowledged writes
 }
 
-func (t *unreadTail) add(op Op, read bool) {
+func (t *unreadWriteTracker) add(op Op, read bool) {
 	switch {
-	case !read && op.ok():
-		t.writes = append(t.writes, op)
+	case !read && op.succeeded():
+		t.ackedWrites = append(t.ackedWrites, op)
 	case !read:
-	case !op.ok():
+	case !op.succeeded():
 		t.anyReadFailed = true
 		t.lastFailedCall = max(t.lastFailedCall, op.Call)
 	case t.lastRead == nil || op.Return > t.lastRead.Return:
@@ -73,17 +73,17 @@ func (t *unreadTail) add(op Op, read bool) {
 
 // undecidedReason returns a reason if more than the tolerated share of the writes follow the last read, or if any write
 // does and the store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
-func (t *unreadTail) undecided(noun string, tolerated float64) string {
+func (t *unreadWriteTracker) undecidedReason(noun string, tolerated float64) string {
 	unread := 0
-	for _, w := range t.writes {
+	for _, w := range t.ackedWrites {
 		if t.lastRead == nil || t.lastRead.acknowledgedBefore(w) {
 			unread++
 		}
 	}
 	stoppedReplying := t.anyReadFailed && (t.lastRead == nil || t.lastFailedCall > t.lastRead.Return)
-	if unread == 0 || (!stoppedReplying && float64(unread) <= tolerated*float64(len(t.writes))) {
+	if unread == 0 || (!stoppedReplying && float64(unread) <= tolerated*float64(len(t.ackedWrites))) {
 		return ""
 	}
 	return fmt.Sprintf("the history has no final read: %d of %d acknowledged %s were not read back",
-		unread, len(t.writes), noun)
+		unread, len(t.ackedWrites), noun)
 }

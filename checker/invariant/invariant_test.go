@@ -25,7 +25,7 @@ func checkScript(model, script string) checker.Finding {
 			}
 			bank = append(bank, b)
 			set = append(set, SetOp{Op: op, Read: b.Read, Elements: words[2:]})
-			counter = append(counter, CounterOp{Op: op, Read: b.Read, Value: b.total()})
+			counter = append(counter, CounterOp{Op: op, Read: b.Read, Value: b.totalBalance()})
 		}
 	}
 	return map[string]checker.Finding{
@@ -34,7 +34,7 @@ func checkScript(model, script string) checker.Finding {
 	}[model]
 }
 
-func TestBankSetAndCounterVerdicts(t *testing.T) {
+func TestBankSetAndCounterChecksDetectInvariantViolations(t *testing.T) {
 	for _, tt := range []struct{ model, script, want string }{
 		{"bank", "ok read 5 5; ok transfer; ok read 1 9; unknown read", "ok"},
 		{"bank", "ok read 5 4; ok read 1 9; ok read 2 8", "illegal: wrong total: a read found a total of 9"},

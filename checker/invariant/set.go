@@ -21,42 +21,42 @@ type SetOp struct {
 func Set(ops []SetOp) checker.Finding {
 	var c setCheck
 	undecided := ""
-	for _, ops := range byKey(ops, func(op SetOp) string { return op.Key }) {
-		c.findLost(ops)
-		c.findUnexpected(ops)
-		var end unreadTail
+	for _, ops := range groupByKey(ops, func(op SetOp) string { return op.Key }) {
+		c.findLostElements(ops)
+		c.findUnexpectedElements(ops)
+		var unread unreadWriteTracker
 		for _, op := range ops {
-			end.add(op.Op, op.Read)
+			unread.add(op.Op, op.Read)
 		}
-		undecided = cmp.Or(undecided, end.undecided("adds", 0))
+		undecided = cmp.Or(undecided, unread.undecidedReason("adds", 0))
 	}
 	check := anomaly.Check{
-		Name: "set", Main: true, N: c.covered, Unit: "adds read back",
-		Passed:  fmt.Sprintf("%d acknowledged adds kept", c.covered),
+		Name: "set", Main: true, N: c.checkedAdds, Unit: "adds read back",
+		Passed:  fmt.Sprintf("%d acknowledged adds kept", c.checkedAdds),
 		Missing: "no read began after an acknowledged add",
 	}
-	if c.uncovered > 0 {
-		check.Passed += fmt.Sprintf(", and %d during the last read not checked", c.uncovered)
+	if c.uncheckedAdds > 0 {
+		check.Passed += fmt.Sprintf(", and %d during the last read not checked", c.uncheckedAdds)
 	}
-	if c.covered > 0 {
+	if c.checkedAdds > 0 {
 		check.Undecided = undecided
 	}
-	return c.found.Finding(check)
+	return c.anomalies.Finding(check)
 }
 
 // A setCheck accumulates the anomalies and the evidence of all sets in a history.
 type setCheck struct {
-	found anomaly.Set
+	anomalies anomaly.Set
 	// checkedAdds is the number of adds that were acknowledged before the last read began. uncheckedAdds is the number
 	// of the other acknowledged adds.
-	covered, uncovered int
+	checkedAdds, uncheckedAdds int
 }
 
 // findLostElements reports the elements that one set's last read lacks, although they were added or read before it.
-func (c *setCheck) findLost(ops []SetOp) {
+func (c *setCheck) findLostElements(ops []SetOp) {
 	var last SetOp
 	for _, op := range ops {
-		if op.Read && op.ok() && (!last.Read || op.Call > last.Call) {
+		if op.Read && op.succeeded() && (!last.Read || op.Call > last.Call) {
 			last = op
 		}
 	}
@@ -66,20 +66,20 @@ func (c *setCheck) findLost(ops []SetOp) {
 	}
 	for _, op := range ops {
 		if !last.Read || !op.acknowledgedBefore(last.Op) {
-			if !op.Read && op.ok() {
-				c.uncovered++
+			if !op.Read && op.succeeded() {
+				c.uncheckedAdds++
 			}
 			continue
 		}
 		verb := "read"
 		if !op.Read {
 			verb = "added"
-			c.covered++
+			c.checkedAdds++
 		}
 		for _, e := range op.Elements {
 			if !settled[e] {
 				settled[e] = true
-				c.found.Add("lost element", last.explain(op.Key, "the last read lacks %s, which op %d %s", e,
+				c.anomalies.Add("lost element", last.explainFunc(op.Key, "the last read lacks %s, which op %d %s", e,
 					op.ID, verb))
 			}
 		}
@@ -87,7 +87,7 @@ func (c *setCheck) findLost(ops []SetOp) {
 }
 
 // findUnexpectedElements reports the elements that a read returned more often than they may have been added.
-func (c *setCheck) findUnexpected(ops []SetOp) {
+func (c *setCheck) findUnexpectedElements(ops []SetOp) {
 	adds := map[string]int{} // for each element, the number of adds that may have taken effect
 	first := map[string]int64{}
 	for _, op := range ops {
@@ -103,17 +103,17 @@ func (c *setCheck) findUnexpected(ops []SetOp) {
 	}
 	seen := map[string]int{}
 	for _, op := range ops {
-		if !op.Read || !op.ok() {
+		if !op.Read || !op.succeeded() {
 			continue
 		}
 		clear(seen)
 		for _, e := range op.Elements {
 			seen[e]++
 			if adds[e] == 0 || first[e] > op.Return {
-				c.found.Add("unexpected element",
-					op.explain(op.Key, "a read found %s, whose add failed or was not sent", e))
+				c.anomalies.Add("unexpected element",
+					op.explainFunc(op.Key, "a read found %s, whose add failed or was not sent", e))
 			} else if seen[e] > adds[e] {
-				c.found.Add("duplicate element", op.explain(op.Key, "a read found %s more often than it was added", e))
+				c.anomalies.Add("duplicate element", op.explainFunc(op.Key, "a read found %s more often than it was added", e))
 			}
 		}
 	}
