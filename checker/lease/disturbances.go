@@ -29,18 +29,18 @@ func (c *leaseChecker) mayHaveDeposedLeader() bool { return !c.opt.Monitored && 
 // reply count too.
 func (c *leaseChecker) findDisturbances() {
 	for _, s := range c.opt.Disturbed {
-		c.disturbed = append(c.disturbed, span{s.Start, s.End})
+		c.disturbed = append(c.disturbed, timeSpan{s.Start, s.End})
 		if c.maxSlack > 0 && s.End < math.MaxInt64-2*c.maxSlack {
-			c.handovers = append(c.handovers, span{s.End, s.End + 2*c.maxSlack})
+			c.handovers = append(c.handovers, timeSpan{s.End, s.End + 2*c.maxSlack})
 		}
 	}
 	for _, s := range c.opt.ClockFaults {
-		c.clockFaults = append(c.clockFaults, span{s.Start, s.End})
+		c.clockFaults = append(c.clockFaults, timeSpan{s.Start, s.End})
 	}
 	slices.Sort(c.replyTimes)
 	for i := 1; i < len(c.replyTimes); i++ {
 		if c.replyTimes[i]-c.replyTimes[i-1] > stallThreshold {
-			c.disturbed = append(c.disturbed, span{c.replyTimes[i-1], c.replyTimes[i]})
+			c.disturbed = append(c.disturbed, timeSpan{c.replyTimes[i-1], c.replyTimes[i]})
 		}
 	}
 	c.disturbed = c.disturbed.merged()
@@ -49,14 +49,14 @@ func (c *leaseChecker) findDisturbances() {
 }
 
 // A timeSpan is a time interval that includes both ends.
-type span struct{ start, end int64 }
+type timeSpan struct{ start, end int64 }
 
 // timeSpans is a list of time intervals. Call merged before any of the other methods.
-type spans []span
+type timeSpans []timeSpan
 
 // merged returns the union of the spans as disjoint spans in time order.
-func (all spans) merged() (out spans) {
-	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.start, b.start) })
+func (all timeSpans) merged() (out timeSpans) {
+	slices.SortFunc(all, func(a, b timeSpan) int { return cmp.Compare(a.start, b.start) })
 	for _, s := range all {
 		if n := len(out); n > 0 && s.start <= out[n-1].end {
 			out[n-1].end = max(out[n-1].end, s.end)
@@ -67,20 +67,20 @@ func (all spans) merged() (out spans) {
 	return out
 }
 
-// endingFrom returns the spans that end at time t or later.
-func (all spans) endingFrom(t int64) spans {
+// endingAtOrAfter returns the spans that end at time t or later.
+func (all timeSpans) endingAtOrAfter(t int64) timeSpans {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].end >= t }):]
 }
 
 // overlaps reports whether any span overlaps the interval [start, end].
-func (all spans) overlap(start, end int64) bool {
-	rest := all.endingFrom(start)
+func (all timeSpans) overlaps(start, end int64) bool {
+	rest := all.endingAtOrAfter(start)
 	return len(rest) > 0 && rest[0].start <= end
 }
 
 // longestGap returns the length of the longest part of [start, end] that no span covers.
-func (all spans) longestGap(start, end int64) (longest int64) {
-	for _, s := range all.endingFrom(start) {
+func (all timeSpans) longestGap(start, end int64) (longest int64) {
+	for _, s := range all.endingAtOrAfter(start) {
 		if s.start > end {
 			break
 		}

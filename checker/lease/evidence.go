@@ -9,16 +9,16 @@ import (
 )
 
 // countEvidence adds lease l to the evidence counts of the guarantees that it exercised.
-func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
+func (c *leaseChecker) countEvidence(k *lockHistory0, l *lease) {
 	if l.expired() && l.endSighting.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
-		!c.clockFaults.overlap(l.acquire.Sent, l.endSighting.Returned) {
+		!c.clockFaults.overlaps(l.acquire.Sent, l.endSighting.Returned) {
 		c.expires.evidence++
 	}
 	if !l.acquired {
 		return
 	}
 	c.renewed += len(l.renewals)
-	if at, ok := k.firstChallenge(l); ok && !c.clockFaults.overlap(l.acquire.Sent, at) {
+	if at, ok := k.firstChallenge(l); ok && !c.clockFaults.overlaps(l.acquire.Sent, at) {
 		c.exclusive.evidence++
 	}
 	if !l.expired() {
@@ -36,7 +36,7 @@ func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
 
 // firstExclusionEvidence returns the time of a reply that could have shown that lease l ended early. That is the reply
 // to a renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
-func (k *lockLog) firstChallenge(l *lease) (at int64, ok bool) {
+func (k *lockHistory0) firstChallenge(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
 	}
@@ -68,7 +68,7 @@ func (k *lockLog) firstChallenge(l *lease) (at int64, ok bool) {
 }
 
 // observationIndexFrom returns the index of the first observation of the lock whose notBefore is t or later.
-func (k *lockLog) sightingFrom(t int64) int {
+func (k *lockHistory0) sightingFrom(t int64) int {
 	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].notBefore >= t })
 }
 

@@ -39,17 +39,17 @@ func clockError(ttl int64) int64 { return ttl/100 + int64(2*time.Millisecond) }
 // A leaseChecker is the [checker.Checker] for lease histories.
 type leaseChecker struct {
 	opt   Options
-	locks map[string]*lockLog
+	locks map[string]*lockHistory0
 	// maxTTL is the largest TTL of any acquire, in ns. maxSlack is the largest extra expiry delay (slack_ms) that the
 	// store declared in the reply to an acquire, in ns.
 	maxTTL, maxSlack int64
 	malformed        string
 	lastAcquireError string // the error of the last acquire that failed
 
-	replyTimes  []int64 // the return times of the successful operations
-	disturbed   spans   // periods in which the store may have delayed an expiry
-	handovers   spans   // periods in which a deposed leader may have acknowledged a renewal
-	clockFaults spans   // periods in which a clock of the store was wrong
+	replyTimes  []int64   // the return times of the successful operations
+	disturbed   timeSpans // periods in which the store may have delayed an expiry
+	handovers   timeSpans // periods in which a deposed leader may have acknowledged a renewal
+	clockFaults timeSpans // periods in which a clock of the store was wrong
 
 	exclusive, expires, fenced, available guarantee
 
@@ -87,8 +87,8 @@ func (g *guarantee) finding(c anomaly.Check) checker.Finding {
 	return f
 }
 
-// A lockLog is the history of one lock.
-type lockLog struct {
+// A lockHistory0 is the history of one lock.
+type lockHistory0 struct {
 	key       string
 	byName    map[string]*lease
 	leases    []*lease
@@ -129,9 +129,11 @@ type sighting struct {
 func (*leaseChecker) Close() {}
 
 // New returns an empty checker for lease histories.
-func New(opt Options) checker.Checker { return &leaseChecker{opt: opt, locks: map[string]*lockLog{}} }
+func New(opt Options) checker.Checker {
+	return &leaseChecker{opt: opt, locks: map[string]*lockHistory0{}}
+}
 
-func (k *lockLog) lease(name string) *lease {
+func (k *lockHistory0) lease(name string) *lease {
 	if k.byName == nil {
 		k.byName = map[string]*lease{}
 	}
@@ -224,9 +226,9 @@ func firstSent(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
 	return new(anomaly.RefOf(op))
 }
 
-func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw) {
+func (c *leaseChecker) addInspect(k *lockHistory0, op *history.Op, reply payload.Raw) {
 	if op.Outcome != history.OK {
-		c.disturbed = append(c.disturbed, span{op.Call, op.Return})
+		c.disturbed = append(c.disturbed, timeSpan{op.Call, op.Return})
 		return
 	}
 	if reply.Field("holder") == "" && c.malformed == "" {
@@ -264,7 +266,7 @@ func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	return c.findings(), nil
 }
 
-func (k *lockLog) sort() {
+func (k *lockHistory0) sort() {
 	k.sortAttempts()
 	slices.SortStableFunc(k.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.Sent, b.acquire.Sent) })
 	for i := range k.sightings {
@@ -289,7 +291,7 @@ func (k *lockLog) sort() {
 }
 
 // firstObservationAfterEnd returns the earliest observation that proves that lease l had lost its lock, or nil.
-func (k *lockLog) firstSightingWithout(l *lease) (gone *sighting) {
+func (k *lockHistory0) firstSightingWithout(l *lease) (gone *sighting) {
 	if l.firstSeen == nil {
 		return nil
 	}
@@ -307,7 +309,7 @@ func (k *lockLog) firstSightingWithout(l *lease) (gone *sighting) {
 }
 
 // checkEarlyEnd checks that a lease did not end before the time until which the store had guaranteed it.
-func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
+func (c *leaseChecker) checkEarlyEnd(k *lockHistory0, l *lease, gone *sighting) {
 	if l.refused && l.firstSeen != nil {
 		c.exclusive.Add("phantom holder", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s although its acquire was refused", l.name, k.key),
@@ -335,12 +337,12 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 			break
 		}
 		last = r
-		if !c.handovers.overlap(r.Sent, r.Returned) {
+		if !c.handovers.overlaps(r.Sent, r.Returned) {
 			basis = r
 		}
 	}
 	if ended >= basis.Sent+ttl || (l.firstRelease != nil && l.firstRelease.Sent <= ended) ||
-		c.clockFaults.overlap(l.acquire.Sent, max(ended, basis.Returned)) {
+		c.clockFaults.overlaps(l.acquire.Sent, max(ended, basis.Returned)) {
 		return
 	}
 	if c.mayHaveDeposedLeader() && ended >= l.acquire.Sent+ttl {
@@ -372,7 +374,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *sighting) {
 
 // checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had a whole
 // TTL without a fault or an election in which to expire it.
-func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *sighting) {
+func (c *leaseChecker) checkLateEnd(k *lockHistory0, l *lease, gone *sighting) {
 	seen := l.lastSeen
 	if seen == nil {
 		return
@@ -387,7 +389,7 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *sighting) {
 	idle := max(l.lastRequestEnd, l.firstSeen.Returned)
 	maxLifetime := (1 + l.unknownRenewals) * (c.maxTTL + clockError(c.maxTTL) + c.maxSlack + expiryGrace)
 	switch {
-	case c.clockFaults.overlap(l.acquire.Sent, seen.Returned):
+	case c.clockFaults.overlaps(l.acquire.Sent, seen.Returned):
 	case l.ackedRelease != nil && l.ackedRelease.Returned < seen.Sent:
 		reportRevival(l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name))
 	case gone != nil && gone.Returned < seen.Sent:
@@ -413,7 +415,7 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *sighting) {
 }
 
 // checkRenewals checks that the store acknowledges no renewal of a lease that was already known to have ended.
-func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
+func (c *leaseChecker) checkRenewals(k *lockHistory0, l *lease) {
 	for _, r := range l.renewals {
 		var end checker.Step
 		switch {
@@ -428,8 +430,8 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 		text := fmt.Sprintf("%s renewed %s at %s, after it had ended at %s", l.name, k.key, quantity.At(r.Sent),
 			quantity.At(end.At))
 		switch {
-		case c.clockFaults.overlap(l.acquire.Sent, r.Returned):
-		case c.maxSlack > 0 && c.disturbed.overlap(r.Sent-2*c.maxSlack, r.Returned): // a deposed leader may have replied
+		case c.clockFaults.overlaps(l.acquire.Sent, r.Returned):
+		case c.maxSlack > 0 && c.disturbed.overlaps(r.Sent-2*c.maxSlack, r.Returned): // a deposed leader may have replied
 		case c.mayHaveDeposedLeader():
 			c.expires.markUnmonitored("expiry undecided: " + text)
 		default:
@@ -446,7 +448,7 @@ func (l *lease) expired() bool {
 }
 
 // checkTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was sent.
-func (c *leaseChecker) checkTokens(k *lockLog) {
+func (c *leaseChecker) checkTokens(k *lockHistory0) {
 	bySent := slices.DeleteFunc(slices.Clone(k.leases), func(l *lease) bool { return !l.acquired || l.token < 0 })
 	byReturn := slices.SortedFunc(slices.Values(bySent), func(a, b *lease) int {
 		return cmp.Compare(a.acquire.Returned, b.acquire.Returned)

@@ -19,7 +19,7 @@ type acquireAttempt struct {
 	raced            bool // set if another acquire of the lock was in flight at the same time
 }
 
-func (k *lockLog) sortAttempts() {
+func (k *lockHistory0) sortAttempts() {
 	slices.SortStableFunc(k.attempts, func(a, b acquireAttempt) int { return cmp.Compare(a.Sent, b.Sent) })
 	busyUntil := int64(math.MinInt64)
 	for i := range k.attempts {
@@ -32,7 +32,7 @@ func (k *lockLog) sortAttempts() {
 // checkRefusals checks that each refused acquire had a valid reason. A correct store may refuse while a lease may hold
 // the lock, and when acquires race. It may also refuse for one TTL after a fault, an election or a restart, while it
 // waits for leases that it may not know about to expire.
-func (c *leaseChecker) checkRefusals(k *lockLog) {
+func (c *leaseChecker) checkRefusals(k *lockHistory0) {
 	held, unknownFrom := c.mayBeHeld(k)
 	var unsuccessful []acquireAttempt // the unsuccessful acquires of the free lock since the last grant
 	for _, a := range k.attempts {
@@ -45,11 +45,11 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 			unsuccessful = unsuccessful[:0]
 			continue
 		}
-		if held.overlap(a.Sent, a.Returned) {
+		if held.overlaps(a.Sent, a.Returned) {
 			continue
 		}
 		unsuccessful = append(unsuccessful, a)
-		if !a.replied || a.raced || c.disturbed.overlap(a.Sent-c.maxTTL-c.maxSlack-expiryGrace, a.Returned) ||
+		if !a.replied || a.raced || c.disturbed.overlaps(a.Sent-c.maxTTL-c.maxSlack-expiryGrace, a.Returned) ||
 			(unknownFrom <= a.Returned && !k.closelyObserved(a.Ref, c.maxTTL/2)) {
 			continue
 		}
@@ -76,14 +76,14 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 
 // possiblyHeldPeriods returns the periods in which a lease may have held the lock. The periods do not cover acquires
 // that have an unknown outcome and were never observed. Such acquires may take effect at any time from unknownFrom on.
-func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, unknownFrom int64) {
+func (c *leaseChecker) mayBeHeld(k *lockHistory0) (held timeSpans, unknownFrom int64) {
 	unknownFrom = math.MaxInt64
 	if len(k.sightings) == 0 {
-		return spans{{math.MinInt64, math.MaxInt64}}, unknownFrom
+		return timeSpans{{math.MinInt64, math.MaxInt64}}, unknownFrom
 	}
-	held = spans{{math.MinInt64, k.sightings[0].Returned}} // a lease from before the history may hold the lock
+	held = timeSpans{{math.MinInt64, k.sightings[0].Returned}} // a lease from before the history may hold the lock
 	for _, l := range k.leases {
-		s := span{l.acquire.Sent, math.MaxInt64}
+		s := timeSpan{l.acquire.Sent, math.MaxInt64}
 		switch {
 		case l.firstSeen == nil && l.refused:
 			continue
@@ -106,14 +106,14 @@ func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, unknownFrom int64) {
 
 // noLeaseFitsAround reports whether the observations of the lock before and after op are so close together that no
 // lease of the given length fits between them.
-func (k *lockLog) closelyObserved(op anomaly.Ref, length int64) bool {
+func (k *lockHistory0) closelyObserved(op anomaly.Ref, length int64) bool {
 	before := k.sightingBefore(op.Sent)
 	next := k.sightingFrom(op.Returned)
 	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
 }
 
 // observationBefore returns the last observation of the lock that had returned by time t, or nil.
-func (k *lockLog) sightingBefore(t int64) *sighting {
+func (k *lockHistory0) sightingBefore(t int64) *sighting {
 	for i := k.sightingFrom(t) - 1; i >= 0; i-- {
 		if k.sightings[i].Returned <= t {
 			return &k.sightings[i]
@@ -123,7 +123,7 @@ func (k *lockLog) sightingBefore(t int64) *sighting {
 }
 
 // freeLockStep returns the step that shows that the lock was free at time t. The lock must have been observed before t.
-func (k *lockLog) freeBefore(t int64) checker.Step {
+func (k *lockHistory0) freeBefore(t int64) checker.Step {
 	s := k.sightingBefore(t)
 	if l := s.holder; l != nil && l.ackedRelease != nil {
 		return l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name)

@@ -21,7 +21,7 @@ func TestCloselyObservedNeedsNearSightingsOnBothSides(t *testing.T) {
 		{"the one before overlaps the refusal", []int64{48, 60}, false},
 		{"the one after overlaps the refusal", []int64{40, 52}, false},
 	} {
-		var lock lockLog
+		var lock lockHistory0
 		for _, at := range tt.sentAt {
 			lock.sightings = append(lock.sightings, sighting{Ref: anomaly.Ref{Sent: at, Returned: at + 5}, notBefore: at})
 		}
