@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A fakeStore simulates a target: it returns the outcome and the latency of an operation in the given pair of runs. A
+// A store simulates a target: it returns the outcome and the latency of an operation in the given pair of runs. A
 // latency of 0 means that the operation is never sent, as in a closed loop that hangs.
 type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
 
