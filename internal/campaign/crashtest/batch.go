@@ -13,15 +13,17 @@ import (
 const (
 	// baselineTime is the duration of the load before the first fault of a run.
 	baselineTime = time.Second
-	// probeBaselineTime is the time that the next fault's probe needs to measure its baseline in an ordinary run.
+	// probeBaselineTime is the fault-free time that the probe of the next fault needs to measure its baseline. It
+	// applies to ordinary scenario runs, such as those that reproduce a failure.
 	probeBaselineTime = time.Second
 )
 
-// A slot is the part of a run that tests one crash point, or that crashes the nodes without a trigger.
+// A slot is the part of a run's timeline that tests one crash point, or that crashes the nodes at a fixed time instead
+// of at a file operation.
 type slot struct {
-	point                  // the tested crash point; zero for a slot without a trigger
+	point                  // the crash point under test; zero if the slot crashes the nodes at a fixed time
 	entries   []hunt.Fault // faults and actions, with times relative to the slot's start
-	mainIndex int          // index in entries of the triggered fault
+	mainIndex int          // index in entries of the fault that the file operation triggers
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
@@ -32,7 +34,8 @@ func (s slot) changesMembership() bool {
 	})
 }
 
-// A batch is one run of several slots, each followed by a checkpoint.
+// A batch is one run that executes several slots in sequence. After each slot, the run checks that the store has
+// recovered.
 type batch struct {
 	hunt.Case
 	slots      []slot
@@ -40,7 +43,8 @@ type batch struct {
 	faultIDs   []string        // ID of each slot's triggered fault; "" if it has none
 }
 
-// newBatch schedules slots. settle is the time that the store gets after each crash in an ordinary run.
+// newBatch returns a batch that runs the slots in order, with the other settings of base. settle is the time that the
+// store gets to recover after each crash in an ordinary scenario run.
 func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 	b := batch{Case: like, slots: slots}
 	b.Before = baselineTime
@@ -79,7 +83,8 @@ func (b batch) withBaseline(d time.Duration) batch {
 	return b
 }
 
-// withShortBaseline returns the batch for a run that waits only for its first writes, not for a latency baseline.
+// withShortBaseline returns the batch with its initial fault-free load shortened, for a run that waits only for its
+// first writes and measures no latency baseline.
 func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, baselineTime/10)) }
 
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
@@ -117,8 +122,8 @@ func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
 	return next - 1
 }
 
-// results returns the result of each slot that had begun by the time until. culprit is the index of the last slot that
-// injected a fault, which is blamed for a failure. It is -1 if no slot injected one.
+// slotResults returns the result of each slot that had begun by the time until. blamed is the index of the last slot
+// that injected a fault, which a failure is attributed to. It is -1 if no slot injected a fault.
 func (b batch) results(events []run.Event, until int64) (counts []Count, culprit int) {
 	culprit = -1
 	for i, id := range b.faultIDs {
@@ -149,9 +154,9 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 	return counts, culprit
 }
 
-// causes returns one cause for each slot. Only a slot without a trigger, or a crash of a serving node, has a recovery
-// that is worth recording. After a failed or hung call, or a crash during a recovery, the setup would grow without
-// bound.
+// opCauses returns, for each slot, its time span and the faults that caused the file operations in that span. The
+// recovery is recorded only for a slot without a trigger, or after a crash of a serving node. After a failed or hung
+// call, or a crash during a recovery, the list of faults needed to repeat an operation would grow without bound.
 func (b batch) causes() (out []cause) {
 	for i, s := range b.slots {
 		c := cause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
@@ -179,11 +184,12 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	return s
 }
 
-// suspects returns candidate reproductions of a failure in the slot with index culprit, smallest first:
+// reproductionCandidates returns lists of slots that may reproduce a failure in the slot with index blamed, smallest
+// first:
 //   - the load alone
-//   - the culprit slot
-//   - the culprit slot after a restart
-//   - the culprit slot twice, since a second crash may expose the damage of the first
+//   - the blamed slot
+//   - the blamed slot after a restart
+//   - the blamed slot twice, since a second crash may expose the damage of the first
 //   - an earlier slot that may have lost the write
 //   - the last two slots
 //   - all slots

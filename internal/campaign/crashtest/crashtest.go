@@ -21,7 +21,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tester runs a crashtest. Without [hunt.Options.For], it ends when it has tried every point once.
+// A Tester runs a crashtest. Without a time limit ([hunt.Options.For]), it ends when it has tried every crash point
+// once.
 type Tester struct {
 	hunt.Lab
 	Seed    uint64
@@ -30,20 +31,21 @@ type Tester struct {
 
 	variants     []variant
 	strictNames  bool
-	recordingErr error // why a failed recording run yielded no file operations; ends the crashtest
+	recordingErr error // why a failed recording run yielded no file operations; this error ends the crashtest
 	schedule
 }
 
+// atEnd is a timestamp that is later than any event of a run.
 const atEnd = math.MaxInt64
 
-// Values of [hunt.Finding.Point] besides the crash points.
+// Values of [hunt.Finding.Point] for failures that did not happen at a crash point.
 const (
 	atRecordingRun    = "the actions and power losses of the recording run"
 	atUntriggeredLoss = "a power loss without a trigger"
 )
 
-// UseVariants selects the fault variants for which can, called with an example fault, returns true. It reports whether
-// a crashtest is possible.
+// UseVariants selects the fault variants for which supports, called with an example fault, returns true. strictNames
+// enables the power-loss model that keeps only synced file names. UseVariants reports whether a crashtest is possible.
 func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
@@ -55,8 +57,8 @@ func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	return len(t.variants) > 0 && can(powerLoss)
 }
 
-// Run tests points until none is left, the time limit expires or a guarantee is violated. The report is valid even
-// after an error.
+// Run tests crash points until none is left, the time limit expires or a guarantee is violated. The report is valid
+// even after an error.
 func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Start(time.Duration(t.Report.Took))
 	t.Report.Campaign = t.Campaign
@@ -105,8 +107,8 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, e
 	return tested || !t.Continues(0), os.RemoveAll(r.Dir)
 }
 
-// recordFailure marks the crash point of the culprit slot as failed. The points before it will be tried again, because
-// their damage may show only in the final reads and checks, which need a working store.
+// recordFailure marks the crash point of the slot with index blamed as failed. The crash points before it will be tried
+// again, because their damage may show only in the final reads and checks, which need a working store.
 func (t *Tester) recordFailure(b batch, counts []Count, culprit int, r hunt.Round, o hunt.Played) (bool, error) {
 	pointName := atUntriggeredLoss
 	for i, c := range counts {
@@ -136,7 +138,8 @@ func (t *Tester) Dismiss(name string) {
 	}
 }
 
-// newFailure returns the failure of a run, with its candidate reproductions. culprit is the index of the blamed slot.
+// newFailure returns the failure of a run, with its candidate reproductions. blamed is the index of the slot that the
+// failure is attributed to.
 func (t *Tester) newFailure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt.Failure {
 	f := hunt.Failure{
 		Finding: o.Finding(r.Dir, t.Took(), t.Report.Tested), Seed: r.Seed,
@@ -164,12 +167,15 @@ func (t *Tester) newFailure(b batch, culprit int, r hunt.Round, o hunt.Played) h
 // addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points.
 func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []cause, recording bool) {
 	for _, seen := range observedKinds(ops, events, causes, func(k Key) bool { return t.Report.findKind(k) != nil }) {
-		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // a node that is not in the plan is a new member
+		// A node that is not in the plan is a member that was added during the run.
+		n, planned := t.Like.Nodes.Find(seen.Nodes[0])
 		seen.NonReplica = planned && !n.Serves
-		if n.Job || (seen.NonReplica && seen.Phase == Start) { // only the replicas can repeat their first start
+		if n.Job || (seen.NonReplica && seen.Phase == Start) { // Only the replicas can repeat their first start.
 			continue
 		}
-		if !recording || len(t.Like.Nodes) > 1 { // with several nodes, the other nodes' disks differ from call to call
+		// The state of the disk can be predicted only from the recording run of a single node. With several nodes, the
+		// other nodes' disks differ from call to call.
+		if !recording || len(t.Like.Nodes) > 1 {
 			seen.RecordedStart = 0
 			seen.Durable = [2]uint64{}
 		}
@@ -179,7 +185,7 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []caus
 	}
 }
 
-// addPoints adds the crash points of kind k that belong to this shard.
+// addPoints adds the crash points for the kind of file operation k that belong to this shard of the crashtest.
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}
@@ -195,7 +201,7 @@ func (t *Tester) updateReport() {
 	t.Report.updateTotals()
 }
 
-// Store implements [hunt.Search].
+// Store saves the report. It implements [hunt.Search].
 func (t *Tester) Store() {
 	t.updateReport()
 	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.Begun())

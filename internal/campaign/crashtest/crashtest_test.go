@@ -30,9 +30,10 @@ type fakeTestbed struct {
 	jobs       int                   // number of parallel runs; 0 means 1
 	measured   map[string]any        // the measured values that every probe returns
 	actions    []hunt.Fault
-	stalls     func(hunt.Fault) bool // reports whether an entry blocks its run until an interrupt; may be nil
-	mu         sync.Mutex
-	timelines  []string // timelines of all runs
+	// reports whether a fault or action blocks its run until the run is cancelled; may be nil
+	stalls    func(hunt.Fault) bool
+	mu        sync.Mutex
+	timelines []string // timelines of all runs
 }
 
 func (*fakeTestbed) Source(c hunt.Case, _ ...string) ([]byte, error) {
@@ -141,8 +142,8 @@ func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration
 	return r
 }
 
-// fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 points for the first start, 7 for the
-// write, 6 for the fsync, 1 for the read, and 5 for the rename, which never fire.
+// fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 crash points for the first start, 7 for
+// the write, 6 for the fsync, 1 for the read, and 5 for the rename, whose triggers never fire.
 var fullCoverage = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
 
 func TestCoverageText(t *testing.T) {

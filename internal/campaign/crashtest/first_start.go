@@ -21,11 +21,12 @@ const (
 	wipeTime = 1100 * time.Millisecond
 	// minSyncTime is the minimum time that the nodes get to sync all their files.
 	minSyncTime = 3 * time.Second
-	// minControlTime is the minimum remaining search time for which a control run is worthwhile.
+	// minControlTime is the minimum remaining search time for which it is worth starting the control run, which tests
+	// whether the store can start again on emptied disks.
 	minControlTime = 10 * time.Second
 	// initTimeout is the time that the scenario's init command gets in the control run.
 	initTimeout = maxWait
-	// firstStartRepeatable is the [Report.FirstStart] of a store that passed the control run.
+	// firstStartRepeatable is the value of [Report.FirstStart] for a store that can start again on emptied disks.
 	firstStartRepeatable = "repeatable"
 )
 
@@ -40,12 +41,13 @@ func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 	return faults
 }
 
+// wipesDisks reports whether the slot empties the disk of a node.
 func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
 
-// firstCrash returns the slots that precede a run's crash points. They inject a power loss with the default model,
-// which makes the file names from the first start durable, as in an old installation. If the store has already failed
-// without a trigger, the nodes sync their files first. Otherwise the same failure would end every run before its
-// points.
+// initialCrashSlots returns the slots that precede a run's crash points. They inject a power loss with the default
+// model, which makes the file names from the first start durable, as in an old installation. If the store has already
+// failed after a power loss at a fixed time, the nodes sync their files first. Otherwise the same failure would end
+// every run before its crash points.
 func (t *Tester) firstCrash() []slot {
 	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, minSyncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
@@ -58,8 +60,8 @@ func (t *Tester) firstCrash() []slot {
 	return synced[1:]
 }
 
-// controlJob returns the control run, which repeats the first start without a crash. It returns nil if the scenario
-// does not allow such a run.
+// newControlJob returns the control run, which restarts the nodes on empty disks without injecting a crash. It returns
+// nil if the scenario does not allow such a run.
 func (t *Tester) controlJob() *hunt.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
@@ -85,7 +87,7 @@ func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, e
 	t.controlActive = false
 	t.controlRuns++
 	if !o.Known() && t.controlRuns < hunt.MaxUnjudged {
-		return true, os.RemoveAll(r.Dir) // inconclusive: the control run will be repeated
+		return true, os.RemoveAll(r.Dir) // The control run was inconclusive, so it will be repeated.
 	}
 	if !o.Kept {
 		t.Report.FirstStart = "not repeatable: the store failed after a restart on empty disks: " + o.Why
@@ -98,7 +100,8 @@ func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, e
 	return true, os.RemoveAll(r.Dir)
 }
 
-// initTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to seconds.
+// measureInitTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to
+// seconds.
 func initTime(events []run.Event) (longest time.Duration) {
 	for _, lifetimes := range lifetimesOf(events) {
 		if len(lifetimes) > 1 {

@@ -24,11 +24,11 @@ const (
 
 var phases = []Phase{Load, Recovery, Action, Start}
 
-// A Key names a kind of file operation.
+// A Key identifies a kind of file operation by its phase, its type, its file and the operation before it.
 type Key struct {
 	Phase    Phase  `json:"phase"`
 	Op       string `json:"op"`
-	File     string `json:"file"`     // glob with * for generated parts
+	File     string `json:"file"`     // glob pattern for the file's path, with * for generated parts
 	Previous string `json:"previous"` // the previous operation on the same file, or "none"
 }
 
@@ -39,32 +39,37 @@ func (k Key) String() string {
 	return fmt.Sprintf("%s %s (after %s)", k.Op, k.File, k.Previous)
 }
 
-// A Kind is a kind of file operation, the way to make the store perform it, and the results of its crash points.
+// A Kind is a kind of file operation, such as an fsync of the log under load. It also holds the way to make the store
+// perform the operation, and the results of the operation's crash points.
 type Kind struct {
 	Key
-	Example string           `json:"example"`         // the actual path of one matching file
-	Nodes   []string         `json:"nodes"`           // nodes that performed the operation
-	Calls   int              `json:"calls"`           // number of calls to expect on one node within Wait
-	Wait    time.Duration    `json:"wait_ns"`         // time limit of the kind's triggers
-	Setup   []hunt.Fault     `json:"setup,omitempty"` // the crash or the actions that cause the operation
-	Points  map[string]Count `json:"points"`          // results by variant name, for this shard's points only
+	Example string        `json:"example"`         // the actual path of one matching file
+	Nodes   []string      `json:"nodes"`           // nodes that performed the operation
+	Calls   int           `json:"calls"`           // number of calls to expect on one node within Wait
+	Wait    time.Duration `json:"wait_ns"`         // how long a trigger waits for the operation
+	Setup   []hunt.Fault  `json:"setup,omitempty"` // the crash or the actions that cause the operation
+	// results of this shard's crash points, by the name of the fault variant
+	Points map[string]Count `json:"points"`
 
-	NonReplica bool `json:"non_replica,omitempty"` // no replica performs the operation, so its faults target Nodes
+	// whether only nodes other than replicas perform the operation; its faults then target Nodes
+	NonReplica bool `json:"non_replica,omitempty"`
 
-	// RecordedStart and Durable are [run.FileOp.Start] and [run.FileOp.Durable] of the operation in the recording run.
-	// They are set only for the recovery of a single-node cluster.
+	// RecordedStart and [Kind.Durable] are copied from the [run.FileOp] of the recording run. They hold which start of
+	// the node performed the operation, and the versions of the disk's durable data before and after the call. They are
+	// set only for the recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	Durable       [2]uint64 `json:"durable,omitzero"`
 }
 
-// A Count holds the results of one crash point.
+// A Count holds the numbers of attempts at one crash point, by result.
 type Count struct {
 	Passed     int `json:"passed"`
 	Failed     int `json:"failed"`
-	Missed     int `json:"never_fired"` // the trigger expired
-	Unverified int `json:"unverified"`  // the trigger fired, but the probe did not verify the fault
+	Missed     int `json:"never_fired"` // attempts in which the file operation did not occur before the trigger expired
+	Unverified int `json:"unverified"`  // attempts in which the trigger fired, but the probe did not verify the fault
 
-	// number of passes that were credited from another point with the same disk; see twins.go
+	// Identical is the number of passes that were credited without a run, because another crash point that passed left
+	// the same disk contents.
 	Identical int `json:"identical,omitempty"`
 }
 
@@ -75,12 +80,12 @@ func (c Count) plus(o Count) Count {
 	}
 }
 
-// tried returns the number of attempts with a verdict.
+// withVerdict returns the number of attempts that passed or failed.
 func (c Count) tried() int { return c.Passed + c.Failed }
 
 func (c Count) attempts() int { return c.tried() + c.Missed + c.Unverified }
 
-// total returns the sum over the kind's crash points.
+// totalCount returns the sum of the results of all crash points of this kind of file operation.
 func (k *Kind) total() (sum Count) {
 	for _, c := range k.Points {
 		sum = sum.plus(c)
@@ -107,7 +112,7 @@ func roundUpCoarsely(d time.Duration) time.Duration {
 	return step
 }
 
-// A lifetime holds the times at which one process of a node started, became ready and ended.
+// A processLifetime holds the times at which one process of a node started, became ready and ended.
 type lifetime struct{ start, ready, end int64 }
 
 // lifetimesOf returns the process lifetimes of each node. A process that never became ready has ready == end.
@@ -133,10 +138,10 @@ func lifetimesOf(events []run.Event) map[string][]lifetime {
 	return lifetimes
 }
 
-// A cause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
+// An opCause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
 // span. Repeating the setup repeats those operations.
 type cause struct {
-	phase    Phase // Action or Recovery; "" for a part that cannot be repeated
+	phase    Phase // [Action] or [Recovery]; "" if the span's file operations cannot be repeated
 	from, to int64
 	setup    []hunt.Fault
 }
@@ -150,13 +155,13 @@ func causeAt(causes []cause, t int64) (cause, bool) {
 	return causes[i], true
 }
 
-// triggerTimeout returns the time limit of a trigger for an operation that the cause led to at the time call. It
+// triggerTimeout returns the time limit of a trigger for a file operation that c caused at the time callTime. It
 // doubles the observed delay, because later runs share the host.
 func (c cause) triggerTimeout(call int64) time.Duration {
 	return roundUpCoarsely(2*time.Duration(call-c.from) + minWait)
 }
 
-// restartedBy reports whether any node started between the start of the cause and the time t.
+// hasRestartUntil reports whether any node started between the beginning of c's time span and the time t.
 func (c cause) restartedBy(t int64, lifetimes map[string][]lifetime) bool {
 	for _, own := range lifetimes {
 		if slices.ContainsFunc(own, func(l lifetime) bool { return c.from <= l.start && l.start <= t }) {
@@ -166,8 +171,8 @@ func (c cause) restartedBy(t int64, lifetimes map[string][]lifetime) bool {
 	return false
 }
 
-// onlyInActions reports whether op has calls after the given time and all of them happen during actions. first is the
-// time of the earliest of these calls.
+// occursOnlyInActions reports whether op has calls after the given time and all of them happen during operator actions.
+// first is the time of the earliest of these calls.
 func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok bool) {
 	for _, t := range append(slices.Clip(op.Again), op.Last) {
 		if t <= after {
@@ -185,7 +190,7 @@ func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok 
 }
 
 // observedKinds classifies a run's file operations by phase, and returns them as kinds without crash points. known
-// reports whether the report already has a kind.
+// reports whether the report already has a kind of file operation.
 func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
 	lifetimes := lifetimesOf(events)
 	seen := map[Key]bool{}
@@ -197,7 +202,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 		}
 		l := lifetimes[op.Node][op.Start-1]
 		if op.Start == 1 {
-			l.ready = 0 // the first start lasts until the load begins
+			l.ready = 0 // The first start counts as lasting until the load begins, at time 0.
 		}
 		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.Previous} }
 		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
@@ -228,7 +233,8 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 		case recovering:
 			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))),
 				min(op.Count, maxNth), c.setup)
-			if op.First <= l.ready { // once the node is ready, the durable data depend on the load
+			// Once the node is ready, its durable data depend on the load and cannot be predicted.
+			if op.First <= l.ready {
 				out[len(out)-1].RecordedStart = op.Start
 				out[len(out)-1].Durable = op.Durable
 			}

@@ -15,26 +15,28 @@ import (
 	"brownout/internal/seed"
 )
 
-// A variant is a fault to inject at a kind of file operation.
+// A faultVariant is one way to disrupt a kind of file operation, such as a power loss just after the call.
 type variant struct {
-	name      string
-	kind      string
+	name string
+	kind string
+	// plan.HoldBefore or plan.HoldAfter: whether the fault is injected before or after the call takes effect
 	hold      string
-	params    string // parameters other than on; a disk fault also gets the operation and the file
+	params    string // the fault's parameters except "on"; a disk fault also gets the operation and the file
 	appliesTo func(Key) bool
 	// singleNode injects the fault only on the node that performs the operation. Otherwise it hits all nodes, since a
 	// quorum hides one node's loss.
 	singleNode bool
-	// appliesAtStart further restricts appliesTo in the first start, where each point costs a whole run. If it is nil,
-	// the variant is not used in the first start.
+	// appliesAtStart further restricts appliesTo during the nodes' first start, where each crash point costs a whole
+	// run. If it is nil, the variant is not used during the first start.
 	appliesAtStart func(Key) bool
 }
 
 const (
+	// crashDowntime is how long the nodes stay down after a crash of all of them.
 	downtime = 30 * time.Millisecond
-	// lagTime is the downtime of a single-node crash, after which the node must catch up with the others.
+	// singleNodeDowntime is the downtime of a single-node crash, after which the node must catch up with the others.
 	lagTime = 2 * time.Second
-	// maxNth is the highest call number (nth) that a trigger waits for.
+	// maxCallNumber is the highest number n for which a trigger waits for the nth matching call.
 	maxNth = 20
 )
 
@@ -53,13 +55,13 @@ func whileServing(k Key) bool { return k.Phase == Load || k.Phase == Action }
 
 func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == Load }
 
-// visibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
+// isVisibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
 func visibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
 
 // canPersist reports whether an operation can change the data that survive a power loss. A write can do so with O_SYNC.
 func canPersist(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
 
-// Names of the variants that may leave the same disk; see [milderVariants].
+// Names of the fault variants that may leave the same disk contents; see [milderVariants].
 const (
 	strictLoss  = "power.loss after, names: synced"
 	defaultLoss = "power.loss after"
@@ -92,7 +94,7 @@ var variants = []variant{
 
 func (v variant) crashes() bool { return faultLengths[v.kind] == 0 }
 
-// fault returns the variant as a fault without a trigger. on selects the nodes.
+// newFault returns the variant as a fault without a trigger. on selects the nodes.
 func (v variant) fault(k Key, on string) hunt.Fault {
 	f := hunt.Fault{Kind: v.kind, For: downtime, Params: "on: " + on}
 	if v.params != "" {
@@ -110,14 +112,15 @@ func (v variant) fault(k Key, on string) hunt.Fault {
 	return f
 }
 
-// powerLoss cuts the power of all replicas, with the default model.
+// powerLoss is a power loss on all replicas. It uses the default model, which keeps the file names that common file
+// systems keep.
 var powerLoss = powerLossOn("all")
 
 func powerLossOn(nodes string) hunt.Fault {
 	return hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: " + nodes + ", restart: {for}"}
 }
 
-// A point is a crash point: one variant injected at one kind of file operation.
+// A crashPoint is one fault variant injected at one kind of file operation.
 type point struct {
 	kind *Kind
 	variant
@@ -133,27 +136,27 @@ func (p point) count() Count { return p.kind.Points[p.name] }
 
 func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
 
-// shardHash returns the number that assigns the point to a shard. It does not depend on the other kinds, which may
-// differ between hosts.
+// shardHash returns the number that assigns the crash point to a shard. It does not depend on the other kinds of file
+// operation, which may differ between hosts.
 func (p point) shardHash() int {
 	h := fnv.New32a()
 	fmt.Fprint(h, p)
 	return int(h.Sum32() >> 8)
 }
 
-// maxMisses is how often a point's trigger may expire, or its fault go unverified, before the crashtest gives up on the
-// point. Each pass allows one more miss.
+// maxMisses is how often a crash point's trigger may expire, or its fault go unverified, before the crashtest gives up
+// on the point. Each attempt that passed allows one more miss.
 const maxMisses = 2
 
-// isOpen reports whether another attempt at the point may give new information.
+// isWorthAttempting reports whether another attempt at the crash point may give new information.
 func (p point) isOpen() bool {
 	c := p.count()
 	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
 
-// onlyVariantToRetry returns the name of the one variant that is retried while all triggers of the kind have expired.
-// It returns "" if all variants may be attempted.
+// onlyVariantToRetry returns the name of the only fault variant that is retried as long as every trigger on this kind
+// of file operation has expired. It returns "" if all variants may be attempted.
 func (k *Kind) onlyVariantToRetry() string {
 	i := slices.IndexFunc(variants, func(v variant) bool { return k.Points[v.name].Missed > 0 })
 	if !k.neverFired() || i < 0 {
@@ -162,8 +165,8 @@ func (k *Kind) onlyVariantToRetry() string {
 	return variants[i].name
 }
 
-// slot returns the slot for the point's next attempt. The first attempt triggers on the first matching call, and
-// attempts after a pass trigger on a random one.
+// newSlot returns the part of a timeline for the next attempt at the crash point. The first attempt triggers on the
+// first matching call. Once the point has passed, attempts trigger on a random call.
 func (p point) slot(campaignSeed uint64) slot {
 	k, c := p.kind, p.count()
 	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
@@ -194,7 +197,7 @@ func (p point) slot(campaignSeed uint64) slot {
 	case Action:
 		last := entries[main-1]
 		f.At = last.At
-		// repeat the action: it may need the files of an earlier one
+		// Repeat the action, because the operation may occur only if the files of an earlier action exist.
 		if k.total().Missed > 0 && slices.Contains(maintenanceActions, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)
@@ -214,13 +217,14 @@ func (p point) slot(campaignSeed uint64) slot {
 	return slot{p, entries, main}
 }
 
-// opRank orders operations by how much state each can expose: commit points come first.
+// opsByPriority orders file operations by how much state a crash at each can expose. Operations that commit data come
+// first.
 var opRank = []string{
 	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
 }
 
-// orderForVariety sorts kinds so that neighbours differ: the first kind of each file comes before the second kind of
-// any file, and the phases alternate.
+// orderForVariety sorts kinds of file operation so that neighbours differ: the first kind of each file comes before the
+// second kind of any file, and the phases alternate.
 func orderForVariety(kinds []*Kind) []*Kind {
 	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
 		return cmp.Or(cmp.Compare(slices.Index(opRank, a.Op), slices.Index(opRank, b.Op)),
@@ -243,7 +247,8 @@ func interleave(kinds []*Kind, group func(*Kind) string) {
 	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(round[a], round[b]) })
 }
 
-// commitPoint returns the most frequent fsync under load, which acknowledged writes depend on; nil if there is none.
+// busiestFsync returns the most frequent fsync under load, which acknowledged writes depend on. It returns nil if there
+// is none.
 func commitPoint(kinds []*Kind) (busiest *Kind) {
 	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
 	for _, k := range kinds {
@@ -254,8 +259,8 @@ func commitPoint(kinds []*Kind) (busiest *Kind) {
 	return busiest
 }
 
-// firstPass returns the pass of the [queue] in which a kind's first point is tried. The longer its trigger waits, the
-// later the pass. A trigger in a recovery adds no waiting time.
+// firstPass returns the pass of [prioritizedPoints] in which the first crash point of this kind of file operation is
+// tried. The longer its trigger waits, the later the pass. A trigger in a recovery adds no waiting time.
 func (k *Kind) firstPass() int {
 	const waitPerPass = 4 * time.Second
 	if k.Phase == Recovery {
@@ -264,10 +269,11 @@ func (k *Kind) firstPass() int {
 	return int(k.Wait / waitPerPass)
 }
 
-// queue returns the open points, those with the fewest attempts first. Each pass tries every kind once, and successive
-// kinds of a phase begin with successive variants, so that even a short crashtest covers all phases, files and
-// variants. All variants of the [commitPoint] come first. A rare operation begins in a later pass, since its trigger
-// waits long.
+// prioritizedPoints returns the crash points that are worth attempting, those with the fewest attempts first.
+//
+// The order consists of passes. Each pass tries every kind of file operation once, and successive kinds of a phase
+// begin with successive fault variants, so that even a short crashtest covers all phases, files and variants. All
+// variants of the [busiestFsync] come first. A rare operation begins in a later pass, since its trigger waits long.
 func queue(kinds []*Kind, variants []variant) []point {
 	var all []point
 	pass := map[*Kind]map[string]int{}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// recordTime is the duration of the recording run's load before its actions and crashes.
+	// recordingLoadTime is the duration of the recording run's load before its actions and crashes.
 	recordTime = 2 * time.Second
-	// maintenanceTime is the time for each of the default actions.
+	// maintenanceTime is the time allowed for each default maintenance action, such as a snapshot.
 	maintenanceTime = 700 * time.Millisecond
 	// toolRestartDelay is the longest pause before a load tool that has lost its connection is started again.
 	toolRestartDelay = time.Second
@@ -34,13 +34,13 @@ func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 	return actions
 }
 
-// Recording returns the case of the first run.
+// Recording returns the case of the first run, which records the store's file operations.
 func (t *Tester) Recording() hunt.Case { return t.recording().Case }
 
-// recording returns the batch of the recording run: the load, the actions and a power loss of all nodes. Unless the
-// actions change the membership, it runs the actions and the power loss twice, because a store removes old files only
-// the second time, and a faulty recovery often shows only in the next recovery. The second power loss uses the strict
-// model if that is enabled.
+// newRecordingBatch returns the batch of the recording run: the load, the actions and a power loss of all nodes. Unless
+// the actions change the membership, it runs the actions and the power loss twice, because a store removes old files
+// only the second time, and a faulty recovery often shows only in the next recovery. The second power loss keeps only
+// synced file names, if that strict model is enabled.
 func (t *Tester) recording() batch {
 	crash := powerLoss
 	crash.At = hunt.Span(t.Actions)
@@ -54,7 +54,7 @@ func (t *Tester) recording() batch {
 	return newBatch(t.Like, slots, (t.Like.Recover / 2).Round(minWait)).withBaseline(recordTime)
 }
 
-// recordingJob returns the recording run.
+// newRecordingJob returns the run that records the store's file operations.
 func (t *Tester) recordingJob() *hunt.Job {
 	t.recordingActive = true
 	t.Report.Recording = true
@@ -65,15 +65,15 @@ func (t *Tester) recordingJob() *hunt.Job {
 	})
 }
 
-// previewJob returns a short recording run with only the load and one power loss. Its crash points can be tested while
-// the full recording run is still executing its actions.
+// newPreviewJob returns a short recording run with only the load and one power loss. Its crash points can be tested
+// while the full recording run is still executing its actions.
 func (t *Tester) previewJob() *hunt.Job {
 	t.previewStarted = true
 	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordTime)
 	return t.newJob(b, t.recordRecordingRun)
 }
 
-// recordRecordingRun extracts the kinds of file operation and the recovery time from a recording run.
+// processRecordingRun extracts the kinds of file operation and the recovery time from a finished recording run.
 func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool, error) {
 	if !o.Known() {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
@@ -90,12 +90,14 @@ func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool,
 		} else if e.Type != run.FaultFired {
 			continue
 		}
-		if n := len(causes); n > 0 { // a cause lasts until the next one: a store may finish an action in the background
+		// A cause lasts until the next one begins, because a store may finish an action in the background.
+		if n := len(causes); n > 0 {
 			causes[n-1].to = e.T
 		}
 		causes = append(causes, c)
 	}
-	if t.Report.Settle == 0 { // keep the first measurement: a later recording run shares the host
+	// Keep the first measurement, because a later recording run shares the host with other runs.
+	if t.Report.Settle == 0 {
 		t.Report.Settle = roundUpCoarsely(recoveryTime(o.Events))
 		if !t.Like.Load.Adjustable {
 			t.Report.Settle += toolRestartDelay
@@ -127,7 +129,7 @@ func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool,
 // recoveryTime returns the time from the nodes' last restart until all were ready and a leader was elected.
 func recoveryTime(events []run.Event) (longest time.Duration) {
 	for _, lifetimes := range lifetimesOf(events) {
-		if len(lifetimes) == 1 { // a sidecar or a job, which was not restarted
+		if len(lifetimes) == 1 { // Skip a node that was not restarted, such as a sidecar or a job.
 			continue
 		}
 		l := lifetimes[len(lifetimes)-1]
@@ -140,8 +142,8 @@ func recoveryTime(events []run.Event) (longest time.Duration) {
 	return longest
 }
 
-// setupOf returns the setup that repeats the last of the actions. That is the last action alone, moved to time 0, or
-// all actions if they include a membership change that it may depend on.
+// actionsToRepeatLast returns the actions that are needed to repeat the last of the given actions. That is the last
+// action alone, moved to time 0, or all actions if they include a membership change that it may depend on.
 func setupOf(actions []hunt.Fault) []hunt.Fault {
 	if (slot{entries: actions}).changesMembership() {
 		return slices.Clone(actions)
@@ -151,8 +153,8 @@ func setupOf(actions []hunt.Fault) []hunt.Fault {
 	return []hunt.Fault{last}
 }
 
-// onNode returns a copy of setup whose final maintenance action targets only node. Such an action ends when that node
-// crashes.
+// restrictActionToNode returns a copy of setup whose final maintenance action targets only node. Such an action ends
+// when that node crashes.
 func onNode(setup []hunt.Fault, node string) []hunt.Fault {
 	setup = slices.Clone(setup)
 	if last := &setup[len(setup)-1]; slices.Contains(maintenanceActions, last.Kind) {

@@ -20,17 +20,21 @@ const ReportFile = "crashtest.json"
 type Report struct {
 	Campaign shard.Identity `json:"campaign"`
 	Seed     uint64         `json:"seed"`
-	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
-	Runs     int            `json:"runs"`
-	Tested   int            `json:"points_tested"` // number of attempts with a verdict, including repetitions
-	PerHour  int            `json:"points_per_hour"`
-	Settle   time.Duration  `json:"settle_ns"` // time that the store gets after each crash in a finding's scenario
+	// search time in nanoseconds, excluding the time for reproducing and shrinking failures
+	Took int64 `json:"took_ns"`
+	Runs int   `json:"runs"`
+	// number of attempts at crash points that passed or failed, including repetitions
+	Tested  int `json:"points_tested"`
+	PerHour int `json:"points_per_hour"`
+	// time that the store gets to recover after each crash in a finding's scenario
+	Settle time.Duration `json:"settle_ns"`
 	// FirstStart records whether a run can repeat the nodes' first start: "repeatable", the reason why not, or "" if
 	// unknown.
 	FirstStart string `json:"first_start,omitempty"`
-	// time that the scenario's init command adds to a first start
-	Init      time.Duration  `json:"init_ns,omitempty"`
-	Recording bool           `json:"recording,omitempty"` // the recording run has not ended, so kinds are missing
+	// Init is the time that the scenario's init command adds to a node's first start.
+	Init time.Duration `json:"init_ns,omitempty"`
+	// whether the recording run is unfinished, so that kinds of file operation may be missing
+	Recording bool           `json:"recording,omitempty"`
 	Coverage  Coverage       `json:"coverage"`
 	Time      hunt.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
 	hunt.Findings
@@ -39,14 +43,16 @@ type Report struct {
 
 // Coverage counts kinds of file operation and their crash points.
 type Coverage struct {
-	Seen        int `json:"kinds_seen"`
-	Tried       int `json:"kinds_tried"`       // number of kinds of which at least one point has a verdict
-	NeverFired  int `json:"kinds_never_fired"` // number of kinds whose triggers all expired
+	Seen int `json:"kinds_seen"`
+	// number of kinds of file operation with at least one crash point that passed or failed
+	Tried       int `json:"kinds_tried"`
+	NeverFired  int `json:"kinds_never_fired"` // number of kinds of file operation whose triggers all expired
 	Points      int `json:"points"`
 	PointsTried int `json:"points_tried"`
-	// number of points whose trigger fired but whose fault was never verified
+	// Unverified is the number of crash points whose trigger fired but whose fault was never verified.
 	Unverified int `json:"points_unverified"`
-	// number of tried points that were credited from another point with the same disk
+	// Identical is the number of tried crash points that needed no run, because another point left the same disk
+	// contents.
 	Identical int `json:"points_identical"`
 }
 
@@ -95,10 +101,11 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
 }
 
-// Verdict returns a pass only if some point was tested and the store recovered from every point.
+// Verdict returns the overall verdict. It is a pass only if some crash point was tested and the store recovered from
+// every one.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Tested) }
 
-// maxListed is the maximum number of items in each list of the text report.
+// maxListedItems is the maximum number of items in each list of the text report.
 const maxListed = 10
 
 // WriteText prints the report as text.
@@ -135,7 +142,7 @@ func (r Report) WriteText(w io.Writer) {
 	r.Print(line, "crash point")
 }
 
-// printList prints the first items of a list.
+// printList prints up to maxListedItems items under a heading, and the number of items that remain.
 func printList(line hunt.Printer, head string, items []string) {
 	for i, item := range items[:min(len(items), maxListed)] {
 		line(hunt.First(i, head), "%s", item)
@@ -145,8 +152,8 @@ func printList(line hunt.Printer, head string, items []string) {
 	}
 }
 
-// failedPoints lists the points after which a run failed. There can be more of them than findings, because one finding
-// covers all points with the same symptom.
+// failedPoints lists the crash points after which a run failed. There can be more of them than findings, because one
+// finding covers all points with the same symptom.
 func (r Report) failedPoints() (failed []string) {
 	for _, k := range r.Kinds {
 		for _, v := range variants {
@@ -197,7 +204,7 @@ func coverageOf(kinds []*Kind) Coverage {
 	return c
 }
 
-// updateTotals recomputes the totals from the kinds.
+// updateTotals recomputes the report's coverage and totals from the results of its crash points.
 func (r *Report) updateTotals() {
 	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
 	for _, k := range r.Kinds {
@@ -213,15 +220,15 @@ func (r *Report) findKind(key Key) *Kind {
 	return nil
 }
 
-// addKind merges an observed kind into the report, and returns the report's entry for its key. A new entry has no
-// points. An existing entry gains the nodes of seen.
+// addKind merges an observed kind of file operation into the report, and returns the report's entry for its key. A new
+// entry has no crash points. An existing entry gains the nodes that performed the observed operation.
 func (r *Report) addKind(seen Kind) *Kind {
 	k := r.findKind(seen.Key)
 	if k == nil {
 		k = new(seen)
 		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
 	}
-	switch { // if replicas and other nodes share a kind, only the replicas are tested
+	switch { // If both replicas and other nodes perform an operation, only the replicas are tested.
 	case seen.NonReplica && !k.NonReplica:
 		return k
 	case k.NonReplica && !seen.NonReplica:

@@ -13,12 +13,13 @@ const (
 	// nodesPerCPU limits the number of clusters that run at a time. It is high because a cluster spends most of a crash
 	// point waiting for a trigger, a restart or an election.
 	nodesPerCPU = 18
-	// Limits on the number of points in one run. A long run saves cluster starts, but is slow to reproduce as a whole.
+	// Limits on the number of crash points in one run. A long run saves cluster starts, but is slow to reproduce as a
+	// whole.
 	minPoints = 4
 	maxPoints = 30
 )
 
-// A pointID identifies a point, for use as a map key.
+// A pointID identifies a crash point, for use as a map key.
 type pointID struct {
 	Key
 	variant string
@@ -28,16 +29,18 @@ func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	runsStarted      int               // number of runs started, including those of earlier invocations
-	assigned         map[pointID]point // points that belong to a run in progress
-	pointsInProgress atomic.Int64      // number of assigned points that have begun and have no verdict from an earlier run
-	// the host has spare capacity but all points are assigned, so a run should end early and release some
+	runsStarted int               // number of runs started, including those of earlier invocations
+	assigned    map[pointID]point // crash points that belong to a run in progress
+	// number of assigned crash points that have begun and have no verdict from an earlier run
+	pointsInProgress atomic.Int64
+	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
+	// and release some of its points.
 	needsPoints     atomic.Bool
-	recordingActive bool // the recording run is in progress
-	previewStarted  bool // [Tester.previewJob] has been started
-	controlActive   bool // the control run of the first start is in progress
+	recordingActive bool // whether the run that records the file operations is in progress
+	previewStarted  bool // whether the short recording run of newPreviewJob has been started
+	controlActive   bool // whether the run that tests a restart on empty disks (the control run) is in progress
 	controlRuns     int  // number of control runs that have ended
-	pointsStarted   bool // this invocation has started a run with points
+	pointsStarted   bool // whether this invocation has started a run that tests crash points
 }
 
 // maxParallelRuns returns the maximum number of parallel runs.
@@ -49,7 +52,7 @@ func (t *Tester) maxParallelRuns() int {
 	return maxRuns
 }
 
-// Next implements [hunt.Search].
+// Next returns the next run to start, or nil if there is none. It implements [hunt.Search].
 func (t *Tester) Next(int) *hunt.Job {
 	switch {
 	case t.recordingErr != nil:
@@ -78,19 +81,19 @@ func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.Played) (boo
 	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
 	r.Trials = t.Like.Trials(b.slotStarts)
-	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // allow extra time, because the runs share the host
+	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // Allow extra time, because the runs share the host.
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.Init
 	t.runsStarted++
 	runs := t.runsStarted
 	return &hunt.Job{Round: r, Take: func(o hunt.Played) (bool, error) {
-		t.Report.Runs = max(t.Report.Runs, runs) // a resumed crashtest must not reuse the directory of a saved run
+		t.Report.Runs = max(t.Report.Runs, runs) // A resumed crashtest must not reuse the directory of a saved run.
 		t.Report.Time = t.Report.Time.Plus(o.Time)
 		return onEnd(b.withStartedSlots(o.Events), r, o)
 	}}
 }
 
-// pointsJob returns a run that tests points until the time limit. Each invocation of the crashtest tests at least one
-// point.
+// newPointsJob returns a run that tests the batch's crash points until the time limit. Each invocation of the crashtest
+// tests at least one point.
 func (t *Tester) pointsJob(b batch) *hunt.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
@@ -129,8 +132,8 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 	return job
 }
 
-// openPoints returns the candidate points for the next run, in order of priority. With a time limit, points are
-// repeated once no untried point is left.
+// candidatePoints returns the crash points that the next run may test, in order of priority. With a time limit, points
+// are repeated once no untried point is left.
 func (t *Tester) openPoints() []point {
 	points := queue(t.Report.Kinds, t.variants)
 	tried := func(p point) bool { return p.count().tried() > 0 }
@@ -153,11 +156,11 @@ func (t *Tester) openPoints() []point {
 	return append(first, others...)
 }
 
-// nextSlots returns the slots of the next run, which takes its share of the given points.
+// nextSlots returns the slots of the next run, which takes its share of the given crash points.
 func (t *Tester) nextSlots(points []point) (slots []slot) {
 	others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart)
-	// A point of the first start needs a new cluster, and has no write to lose. Such points are deferred until half of
-	// all points are tried or assigned, unless the cluster is a single node that starts quickly.
+	// A crash point in the nodes' first start needs a new cluster, and has no write to lose. Such points are deferred
+	// until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.Init+t.Report.Settle <= minWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assigned)) >= c.Points
@@ -170,7 +173,8 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 	}
 	slots = append(slots, t.firstCrash()...)
 	share := (len(others) + len(t.assigned)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
-	if slots[0].wipes() { // each first-start point needs its own cluster, so spread the other points over those
+	// Each crash point in the first start needs its own cluster, so spread the other points over those clusters.
+	if slots[0].wipes() {
 		share = len(others) / (len(points) - len(others))
 	}
 	share = min(max(share, minPoints), maxPoints)
@@ -183,7 +187,7 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 	return slots
 }
 
-// Progress implements [hunt.Search].
+// Progress describes the coverage so far and returns the completed fraction. It implements [hunt.Search].
 func (t *Tester) Progress() (coverage string, done float64) {
 	c := t.Report.Coverage
 	if c.Points == 0 {

@@ -7,14 +7,14 @@ import (
 	"brownout/internal/run"
 )
 
-// Twins are crash points that leave the same disk contents, so one restart tests them all. slowfs's journal reveals two
-// cases:
+// Two crash points are equivalent if they leave the same disk contents, so that one restart tests both. The journal of
+// the slowfs file system reveals two cases:
 //
 //   - Crashes after the same call differ only in the unsynced changes that they drop. There may be none to drop.
 //   - Power losses at different calls of one recovery are equivalent if nothing became durable between those calls.
 
-// milderVariants maps a variant to the variants that drop less data. The inner value names the probe's count of the
-// changes in which the two differ. If that count is 0, the points are twins.
+// milderVariants maps a fault variant to the variants that drop less data. The inner value names the probe's count of
+// the changes in which the two variants differ. If that count is 0, both leave the same disk contents.
 var milderVariants = map[string]map[string]string{
 	strictLoss:  {defaultLoss: "strict_only_n", killAfter: "node_lost_n"},
 	defaultLoss: {killAfter: "node_lost_n"},
@@ -27,14 +27,15 @@ type diskState struct {
 	strict  bool
 }
 
-// predictedDisk returns the disk state that the point will leave, according to the recording run. It returns false if
-// the recording does not predict the state.
+// predictedDisk returns the disk state that the crash point will leave, according to the recording run. It returns
+// false if the recording does not predict the state.
 func (p point) predictedDisk() (diskState, bool) {
 	return p.diskIn(p.kind.RecordedStart, p.kind.Durable)
 }
 
-// diskIn returns the disk state that the point leaves in the given start of the node. versions holds the disk's
-// versions before and after the point's call. The boolean reports whether the state is known.
+// diskStateAt returns the disk state that the crash point leaves in the given start of the node. versions holds the
+// versions of the disk's durable data before and after the point's call. The boolean reports whether the state is
+// known.
 func (p point) diskIn(start int, versions [2]uint64) (diskState, bool) {
 	d := diskState{start, versions[0], p.name == strictLoss}
 	if p.hold == plan.HoldAfter {
@@ -43,7 +44,8 @@ func (p point) diskIn(start int, versions [2]uint64) (diskState, bool) {
 	return d, p.variant.kind == "power.loss" && !p.singleNode && d.version > 0
 }
 
-// unattemptedPoints returns the open points without an attempt, in the order in which they were recorded.
+// unattemptedPoints returns the crash points that are worth attempting and have no attempt yet, in the order in which
+// they were recorded.
 func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 	for _, k := range kinds {
 		for _, v := range variants {
@@ -55,10 +57,10 @@ func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 	return points
 }
 
-// awaitingTwins finds the points that may not need a run. waiting holds the points whose result may be credited from a
-// twin, and awaited holds the points that are known to have such a twin. Among points with the same disk state, the
-// latest is awaited, because the node may have acknowledged more requests by then. The points of the [commitPoint]
-// never wait.
+// findEquivalentPoints finds the crash points that may not need a run, because another point leaves the same disk
+// contents. waiting holds the points whose result may be copied from such an equivalent point. awaited holds the points
+// that a waiting point is known to be equivalent to. Among points with the same disk state, the latest is awaited,
+// because the node may have acknowledged more requests by then. The points of the [busiestFsync] never wait.
 func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
@@ -79,7 +81,8 @@ func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[poin
 	return waiting, awaited
 }
 
-// versionsAt returns [run.FileOp.Durable] for the calls of the recovery that a fault's trigger interrupted.
+// diskVersionsAt returns the versions of the disk's durable data before and after each call of the recovery that a
+// fault's trigger interrupted.
 func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]uint64 {
 	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired && e.Fault == fault })
 	if i < 0 {
@@ -96,14 +99,15 @@ func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]u
 	return versions
 }
 
-// passTwins marks the twins of p as passed, after p has passed for the first time. The evidence comes from that
-// attempt: the probe's reading, and the versions of the disk at the calls up to the crash.
+// passEquivalentPoints marks as passed the crash points that leave the same disk contents as p, after p has passed for
+// the first time. The evidence comes from that attempt: the probe's reading, and the versions of the disk at the calls
+// up to the crash.
 func (t *Tester) passTwins(p point, reading run.Event, versions map[Key][2]uint64) {
 	disk, known := p.diskIn(0, versions[p.kind.Key])
 	for _, twin := range unattemptedPoints(t.Report.Kinds, t.variants) {
 		_, predicted := twin.predictedDisk()
 		d, _ := twin.diskIn(0, versions[twin.kind.Key])
-		notReached := twin.kind == p.kind && p.hold == plan.HoldBefore // the call never took effect
+		notReached := twin.kind == p.kind && p.hold == plan.HoldBefore // The crash came before the call took effect.
 		sameDisk := known && predicted && !notReached && d == disk
 		sameCall := twin.kind == p.kind && reading.Measured[milderVariants[p.name][twin.name]] == 0.0
 		if _, inProgress := t.assigned[twin.id()]; (sameDisk || sameCall) && !inProgress {
