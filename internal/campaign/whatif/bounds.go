@@ -10,8 +10,9 @@ import (
 // would gain. This file bounds such extrapolated shares with two direct measurements: CPU time, and the effect of
 // removing another resource's cost.
 
-// boundByCPUTime limits the share of a CPU to the time that its nodes ran during a request: the request's own CPU time,
-// and that of the other requests meanwhile. A closed loop's time per operation already includes those.
+// boundByCPUTime limits the share of latency that is attributed to a CPU. The limit is the time that its nodes ran
+// during a request: the request's own CPU time, and that of the other requests meanwhile. A closed loop's time per
+// operation already includes the other requests.
 func (r *record) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, baseline float64) {
 	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.removedCosts()) > 0 || m.shareOf(&r.plan) == 0 {
 		return
@@ -29,7 +30,8 @@ func (r *record) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, base
 	out.boundBy(maxShare, "the CPU time that it uses meanwhile")
 }
 
-// boundByRemovals limits each share to what remains once the emulated cost of another culprit is removed.
+// boundByRemovals limits each resource's share of the metric to the part that remains once the emulated cost of another
+// type of resource is removed.
 func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
@@ -40,13 +42,14 @@ func boundByRemovals(all []Resource) {
 	}
 }
 
-// A shareBound is an upper limit on a resource's share, with the reason for it. The zero value means no limit.
+// A shareBound is an upper limit on a resource's share of the metric, with the reason for it. The zero value means no
+// limit.
 type shareBound struct {
 	maxShare float64
 	why      string
 }
 
-// boundBy records an upper limit on the resource's share, unless it already has a lower one.
+// lowerShareBound records an upper limit on the resource's share of the metric, unless it already has a lower limit.
 func (r *Resource) boundBy(maxShare float64, why string) {
 	if r.bound.why == "" || maxShare < r.bound.maxShare {
 		r.bound = shareBound{clampShare(maxShare), why}

@@ -8,13 +8,13 @@ import (
 	"brownout/internal/stats"
 )
 
-// sampleGrace is how long after the end of a slice a sample still counts as its last one. Counters are sampled every
-// 200 ms, and the shortest slice must have two samples even if the ticks fall on its ends.
+// sampleGrace is how long after the end of a time slice a telemetry sample still counts as the slice's last sample.
+// Counters are sampled every 200 ms, and the shortest slice must have two samples even if the ticks fall on its ends.
 const sampleGrace = 20 * time.Millisecond
 
-// cost returns what a resource cost in some slices, in nanoseconds, as the telemetry measured it: the latency of an
-// fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is false if there
-// was nothing to measure.
+// resourceCost returns the cost of a resource in some time slices, in nanoseconds, as the telemetry measured it: the
+// latency of an fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is
+// false if there was nothing to measure.
 func (r *record) cost(subject plan.Subject, timeSlices []*slice) (ns float64, ok bool) {
 	var costs []float64
 	add := func(v float64, ok bool) {
@@ -76,7 +76,8 @@ func (r *record) fsyncLatency(node string, timeSlices []*slice) (float64, bool) 
 	return stats.Median(all), len(all) > 0
 }
 
-// perRequest returns the increase of a node's cgroup counter in the slices, divided by the completed requests.
+// counterPerRequest returns the increase of a node's cgroup counter in the time slices, divided by the number of
+// completed requests.
 func (r *record) perRequest(node, counter string, timeSlices []*slice) (float64, bool) {
 	sum := 0.0
 	requests := 0

@@ -21,7 +21,7 @@ import (
 // Options are the settings of an experiment. A zero field has its default.
 type Options struct {
 	Metric string
-	During string        // ID or kind of the fault during which to measure, or "baseline"
+	During string        // ID or kind of the fault during which to measure, or "baseline" to measure without faults
 	Slice  time.Duration // length of one time slice; the default depends on the scenario's rate and delays
 	Length time.Duration // total length of all slices; the default is [DefaultLength]
 }
@@ -34,10 +34,10 @@ const (
 	minSlice         = 400 * time.Millisecond
 	maxDefaultLength = 64 * time.Second // caps the default slice so that minRounds rounds fit into this time
 	minWarmup        = 2 * time.Second
-	probeBaseline    = time.Second // fault-free time before held faults, which their probes need as a baseline
-	// time from the start of held faults to the first slice, enough for two probe measurements
+	probeBaseline    = time.Second // fault-free time before the faults start, which their probes need as a baseline
+	// leadIn is the time from the start of the faults to the first time slice. It is enough for two probe measurements.
 	leadIn  = 3200 * time.Millisecond
-	leadOut = 200 * time.Millisecond // time from the last slice to the end of the load
+	leadOut = 200 * time.Millisecond // time from the last time slice to the end of the load
 )
 
 // Design derives the plan of a what-if experiment from a scenario's plan. It is a pure function.
@@ -101,7 +101,7 @@ func explainOmittedMetric(err error, text string, scenario *plan.Plan) error {
 		"move that load to workload, or use sweep or compare", text)
 }
 
-// schedule sets the phases, and makes the faults last until the last slice has ended.
+// setTimeline sets the plan's phases, and makes its faults last until the last time slice has ended.
 func schedule(p *plan.Plan) {
 	w := p.WhatIf
 	warmup := minWarmup
@@ -126,8 +126,8 @@ func schedule(p *plan.Plan) {
 	}
 }
 
-// sliceFor returns a slice length that suits the latency that the plan implies and yields enough operations for the
-// metric.
+// chooseSliceLength returns a length for the time slices that suits the latency that the plan implies and yields enough
+// operations for the metric.
 func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 	link := p.Network.Delay
 	disk := time.Duration(0)
@@ -146,14 +146,15 @@ func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 			disk += f.Params.Duration("add")
 		}
 	}
-	slice := 4 * (4*link + 3*disk) // a write takes two round trips and up to three fsyncs
+	slice := 4 * (4*link + 3*disk) // A write takes two round trips and up to three fsyncs.
 	if rate := p.Load.Rate * m.shareOf(p); rate > 0 {
 		slice = max(slice, time.Duration(3*float64(m.requiredOps())/rate*float64(time.Second)))
 	}
 	return max(minSlice, settleTime+slice)
 }
 
-// isSteady reports whether a fault has a constant effect, so that it can stay active for the whole experiment.
+// hasConstantEffect reports whether a fault's intensity does not vary, so that it can stay active for the whole
+// experiment.
 func isSteady(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
@@ -161,8 +162,9 @@ func isSteady(f plan.Fault) bool {
 	return (!kind.Instant || pauses) && !varies && f.Profile == nil && f.When == nil
 }
 
-// heldFaults returns the faults that stay active for the whole experiment: the steady faults that are active at the
-// midpoint of the fault named by during. If during is empty, the longest steady fault is used.
+// faultsToKeepActive returns the faults that stay active for the whole experiment. These are the faults of constant
+// intensity that are active at the midpoint of the fault named by during. If during is empty, the longest such fault is
+// used.
 func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 	held := []plan.Fault{}
 	if during == "baseline" {

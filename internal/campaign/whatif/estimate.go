@@ -16,25 +16,26 @@ import (
 const (
 	confidence    = 0.95
 	minTrials     = 3
-	maxNoisyShare = 0.5 // a confidence interval that spans from 0 to this share is too noisy to report
-	priorWeight   = 4   // degrees of freedom that the baseline slices' variance contributes to each confidence interval
+	maxNoisyShare = 0.5 // A share whose confidence interval spans from 0 to this fraction is too noisy to report.
+	// degrees of freedom that the variance of the baseline time slices contributes to each confidence interval
+	priorWeight = 4
 
 	// maxExtrapolation bounds one trial's extrapolated share, as a multiple of the time that remains after the removal.
 	// It is above 1 so that clamping does not bias noisy values around a share of 100 %.
 	maxExtrapolation = 1.25
 )
 
-// A trialSet holds the usable trials of one resource. Element i of each list belongs to trial i. A relieved slice has
-// the resource's emulated cost removed, and a delayed slice has a delay added; the list is empty if the resource has no
-// such slice.
+// A trialSet holds the usable trials of one resource. A trial is a sequence of time slices: a baseline slice (before),
+// a slice with the resource's emulated cost removed (costRemoved), a slice with a delay added (delayed), and another
+// baseline slice (after). Element i of each list belongs to trial i. A list is empty if the resource has no such slice.
 type trialSet struct {
 	before, relieved, delayed, after []*slice
 
-	base []float64 // the metric's baseline at the time of the trial
+	base []float64 // the metric's baseline value at the time of each trial
 }
 
-// trialsOf returns the trials of a resource that lie between from and to and have a value in each slice. It returns an
-// error if there are too few.
+// trialsOf returns the trials of a resource that lie between from and to and have a value in each time slice. It
+// returns an error if there are too few.
 func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t trialSet, err error) {
 	n := len(r.plan.WhatIf.Resources[resource].Treatments())
 	why := "the experiment ended early"
@@ -54,7 +55,7 @@ func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t tria
 		default:
 			t.before = append(t.before, &all[0])
 			t.after = append(t.after, &all[n])
-			// Use two baseline slices on each side, so that a stall of the host in one does not move the median.
+			// Use two baseline slices on each side, so that a stall of the host in one slice does not move the median.
 			earlier := r.baselines(from, all[0].to)
 			later := r.baselines(all[n].from, to)
 			near := slices.Concat(earlier[max(len(earlier)-2, 0):], later[:min(len(later), 2)])
@@ -77,8 +78,8 @@ func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t tria
 
 func (t trialSet) baselines() []*slice { return slices.Concat(t.before, t.after) }
 
-// removedCosts returns the IDs of the faults and the names of the device limits that the relieved slices removed. It is
-// empty if the resource's faults are on other nodes.
+// removedCosts returns the IDs of the faults and the names of the device limits that the trials suspended. It is empty
+// if the resource's faults are on other nodes.
 func (t trialSet) removedCosts() []string {
 	if len(t.relieved) == 0 {
 		return nil
@@ -86,8 +87,8 @@ func (t trialSet) removedCosts() []string {
 	return t.relieved[0].Relieved
 }
 
-// estimate fills in the share of a resource, or returns why it is unknown. noise is the relative standard deviation of
-// the baseline slices.
+// estimateShare fills in a resource's share of the metric, or returns an error that explains why it is unknown. noise
+// is the relative standard deviation of the baseline slices.
 func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise float64) error {
 	out.Trials = len(t.before)
 	if cost, ok := r.cost(subject, t.baselines()); ok {
@@ -152,8 +153,8 @@ func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise
 // clampShare limits a share to the range 0 to 1 and rounds it to three decimals.
 func clampShare(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 
-// verifyRelief returns an error unless the emulated cost was present in the baseline slices and absent in the relieved
-// slices. On success it adds the evidence to out.
+// verifyCostRemoval returns an error unless the emulated cost was present in the baseline slices and absent in the
+// slices that removed it. On success it adds the evidence to out.
 func (r *record) verifyRelief(out *Resource, subject plan.Subject, t trialSet) error {
 	for _, id := range t.removedCosts() {
 		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.BitYes {
@@ -208,8 +209,8 @@ func (r *record) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (s
 	}
 	requested, minRise := "+"+formatNanos(stats.Median(added)), stats.Median(added)/2
 	scale = before / (after - before)
-	// Use the requested slowdown, not the measured one: a slower node makes larger batches, which is part of the
-	// response.
+	// Use the requested CPU slowdown, not the measured one. A slower node processes larger batches, and that effect is
+	// part of the store's response to the slowdown.
 	if subject.Delay == plan.DeviceCPU {
 		requested = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown)
 		minRise = before * plan.CPUSlowdown / 4
@@ -245,6 +246,7 @@ func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	return mean, stats.StudentT(len(kept)-1+priorWeight, 1-(1-confidence)/2) * se
 }
 
+// costName returns the printed name of the quantity that measures a resource's cost.
 func costName(subject plan.Subject) string {
 	switch {
 	case subject.Links != nil:

@@ -13,7 +13,7 @@ import (
 
 const (
 	throughput     = metric.Throughput
-	minOpsPerSlice = 5 // fewest operations that give a slice a value
+	minOpsPerSlice = 5 // minimum number of operations for a time slice to have a value
 )
 
 // A rankingMetric is the metric that the resources are ranked by.
@@ -57,7 +57,8 @@ func isWrite(l plan.Load, op string) bool {
 	})
 }
 
-// shareOf returns the share of a plan's scheduled operations that the metric covers; 0 for background operations.
+// fractionOfLoad returns the fraction of a plan's scheduled operations that the metric covers. It is 0 for background
+// operations.
 func (m rankingMetric) shareOf(p *plan.Plan) (share float64) {
 	for _, s := range p.Load.Mix {
 		if m.Op == metric.All || m.Op == s.Kind {

@@ -17,20 +17,21 @@ import (
 	"brownout/internal/stats"
 )
 
-// Schema is the version of [run.WhatIfFile].
+// Schema is the format version of [run.WhatIfFile].
 const Schema = "brownout.whatif/1"
 
-// A Ranking is the result of an experiment.
+// A Ranking is the result of a what-if experiment: the store's resources, ordered by their share of the metric.
 type Ranking struct {
-	Schema   string  `json:"schema"`
-	Scenario string  `json:"scenario"`
-	Seed     uint64  `json:"seed"`
-	Metric   string  `json:"metric"`
-	Baseline float64 `json:"baseline"` // the metric in the baseline slices: ns, or operations per second
+	Schema   string `json:"schema"`
+	Scenario string `json:"scenario"`
+	Seed     uint64 `json:"seed"`
+	Metric   string `json:"metric"`
+	// the metric's value in the baseline slices, in nanoseconds or operations per second
+	Baseline float64 `json:"baseline"`
 	Leader   string  `json:"leader,omitempty"`
 
-	Resources []Resource `json:"resources"` // the largest share first, unknown shares last
-	// groups of resources whose share does not clearly exceed that of one member
+	Resources []Resource `json:"resources"` // sorted by descending share of the metric, with unknown shares last
+	// Groups holds the groups of resources, such as all disks, whose share does not clearly exceed that of one member.
 	Groups []Resource `json:"groups,omitempty"`
 
 	LeaderChanges int      `json:"leader_changes"`
@@ -41,16 +42,18 @@ type Ranking struct {
 	Dir       string `json:"dir,omitempty"`
 }
 
-// A Resource is one line of a [Ranking].
+// A Resource is one entry of a [Ranking]: a disk, CPU, set of links or other resource, with its share of the metric.
 type Resource struct {
+	// the type of the resource, such as "disk" or "cpu"
 	Culprit string `json:"culprit"`
 	Node    string `json:"node"`
 	Role    string `json:"role,omitempty"`
 	Name    string `json:"name"`
 	// fraction of the metric that the resource accounts for, from 0 to 1; nil if unknown
 	Share    *float64  `json:"share"`
-	Interval *Interval `json:"interval"`                // 95 % confidence interval of Share
-	Removed  *float64  `json:"removed_share,omitempty"` // the part of Share that was measured by removing a cost
+	Interval *Interval `json:"interval"` // 95 % confidence interval of Share
+	// the part of Share that was measured directly, by removing an emulated cost
+	Removed *float64 `json:"removed_share,omitempty"`
 	// the resource's cost in the baseline slices, such as its fsync latency
 	Cost     *int64   `json:"cost_ns,omitempty"`
 	Trials   int      `json:"trials"`
@@ -60,11 +63,12 @@ type Resource struct {
 	Remedy   string   `json:"remedy,omitempty"`
 	Command  string   `json:"command,omitempty"`
 
-	subject   plan.Subject
-	trials    trialSet
-	bound     shareBound
-	rank      float64 // Share before it was limited to 0..1
-	fromLimit bool    // whether most of the share comes from removing a limit or a fault, not a delay
+	subject plan.Subject
+	trials  trialSet
+	bound   shareBound
+	rank    float64 // Share before it was limited to 0..1
+	// whether most of the share was measured by removing a limit or a fault, as opposed to a fixed delay
+	fromLimit bool
 }
 
 // An Interval is a confidence interval.
@@ -215,7 +219,7 @@ func relativeNoise(values []float64) float64 {
 	for i := 1; i < len(values); i++ {
 		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
 	}
-	// The median of |N(0, 1)| is 0.6745, and a difference of two values is √2 times as spread.
+	// The median of |N(0, 1)| is 0.6745, and the difference of two values has √2 times their standard deviation.
 	return stats.Median(steps) / (0.6745 * math.Sqrt2)
 }
 
@@ -232,7 +236,7 @@ func (r *record) roleOf(node, leader string) string {
 	return ""
 }
 
-// knownOrder is a sort key: 1 if the resource's share is known, and otherwise 0.
+// knownShareSortKey returns 1 if the resource's share is known, and otherwise 0.
 func knownOrder(r Resource) int {
 	if r.Share == nil {
 		return 0
@@ -240,9 +244,11 @@ func knownOrder(r Resource) int {
 	return 1
 }
 
+// hasSignificantShare reports whether the confidence interval of the resource's share is above 0.
 func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low > 0 }
 
-// explainedBy reports whether r is a group, and one of its members has about the same share.
+// isExplainedBy reports whether r is a group of resources that contains member, and member has about the same share of
+// the metric.
 func (r Resource) explainedBy(member Resource) bool {
 	mine := nodesAndLinks(r.subject)
 	theirs := nodesAndLinks(member.subject)
@@ -253,8 +259,8 @@ func (r Resource) explainedBy(member Resource) bool {
 	return r.Share != nil && (*r.Share <= *member.Share+minGroupGain || r.Interval.Low <= *member.Share)
 }
 
-// describe sets the resource's node if that depends on where a fault was injected. For a significant share it also sets
-// the forecast, the remedy and the command.
+// setNodeAndAdvice sets the resource's node if that depends on where a fault was injected. For a significant share it
+// also sets the forecast, the remedy and the command.
 func (r *Resource) describe(m rankingMetric) {
 	t := r.trials
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {
@@ -286,8 +292,8 @@ func commonNode(places []string) string {
 	return plan.AllNodes
 }
 
-// forecast returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot be
-// halved, it gives the gain from removing it.
+// forecastText returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot
+// be halved, it gives the gain from removing it.
 func (r *Resource) forecast(t trialSet, m rankingMetric) string {
 	change := "halving " + r.Name
 	part := 0.5
@@ -309,7 +315,7 @@ func (r *Resource) forecast(t trialSet, m rankingMetric) string {
 		percent(r.Interval.Low), percent(r.Interval.High))
 }
 
-// describeRemoval returns a phrase for the faults and limits that a resource's relieved slices removed.
+// describeRemoval returns a phrase for the faults and limits that a resource's trials suspended.
 func describeRemoval(subject plan.Subject, t trialSet) string {
 	names := slices.Clone(t.removedCosts())
 	if i := slices.Index(names, string(subject.Lift)); i >= 0 {

@@ -15,16 +15,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A model is a store of two nodes whose latency is a known function of its resources' costs.
+// A latencyModel is a simulated store of two nodes whose latency is a known function of its resources' costs.
 type model struct {
 	costs    map[string]float64 // cost in ms, by keys such as "disk n1", "cpu n2" or "network n1>n2"; default 0.1
-	emulated map[string]float64 // the part of a cost that a relieved slice removes
+	emulated map[string]float64 // the part of each cost, in ms, that brownout emulates and that a trial can remove
 	latency  func(cost func(string) float64) float64
 	broken   plan.Device // a device on which added delays have no effect
-	election int         // the slice in which n2 takes over and latency triples; 0 for none
+	election int         // index of the time slice in which n2 becomes leader and latency triples; 0 for no election
 }
 
-// record returns the run directory of an experiment on the model.
+// simulateRun returns the run directory of an experiment on the model.
 func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 	p := mustDesign(t, "target: {nodes: 2}\n"+steadyTimeline+scenario, Options{Length: 30 * time.Second})
 	w, all := p.WhatIf, p.WhatIf.Slices()

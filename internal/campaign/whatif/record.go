@@ -16,10 +16,11 @@ import (
 	"brownout/internal/stats"
 )
 
-// settleTime is the time at the start of a slice that is not measured, because earlier requests are still in flight.
+// settleTime is the period at the start of a time slice that is not measured, because earlier requests are still in
+// flight.
 const settleTime = 80 * time.Millisecond
 
-// A record holds the plan, operations, events and telemetry of an experiment's run.
+// A recordedRun holds the plan, operations, events and telemetry of an experiment's run.
 type record struct {
 	plan    plan.Plan
 	ops     *judge.Recording     // the recorded operations; nil if no slice ended
@@ -31,14 +32,14 @@ type record struct {
 	steal   float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
 }
 
-// A slice is one time slice of the experiment, as the run recorded it.
+// A recordedSlice is one time slice of the experiment, as the run recorded it.
 type slice struct {
 	plan.TimeSlice
 	run.SliceData
-	from, to      int64    // the measured period: from [settleTime] after the slice's change until the next change
+	from, to      int64    // the measured period, from [settleTime] after the slice begins until the next slice begins
 	suspended     []string // nodes and links on which faults were suspended
 	failure       string
-	value         float64 // the metric in this slice; see [record.measure]
+	value         float64 // the metric's value in this slice, as computed by measureSlice
 	measured      bool
 	medianLatency float64 // the median latency, unless the metric is throughput
 }
@@ -120,13 +121,13 @@ func (r *record) samples(key seriesKey, from, to int64) []point {
 	return all[at(from):max(at(from), at(to))]
 }
 
-// completed returns the number of scheduled operations that succeeded between two times.
+// countCompleted returns the number of scheduled operations that succeeded between two times.
 func (r *record) completed(from, to int64) int64 {
 	return r.ops.Completed(metric.Ops{Kind: metric.All}, []metric.Span{{Start: from, End: to}})
 }
 
-// measure returns the metric of a slice in nanoseconds; for throughput, the time for each operation. ok is false if
-// the slice has too few operations.
+// measureSlice returns the metric's value in a time slice, in nanoseconds. For throughput, that is the time per
+// operation. ok is false if the slice has too few operations.
 func (r *record) measure(s *slice, m rankingMetric) (v float64, ok bool) {
 	src := r.ops.Source
 	src.Latencies = r.latencies
@@ -164,7 +165,7 @@ func (r *record) latencies(ops metric.Ops, service bool, spans []metric.Span) it
 	}
 }
 
-// baselines returns the metric of each baseline slice between two times.
+// baselineValues returns the metric's value in each baseline slice between two times.
 func (r *record) baselines(from, to int64) (all []float64) {
 	for _, s := range r.slices {
 		if s.measured && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
@@ -174,7 +175,7 @@ func (r *record) baselines(from, to int64) (all []float64) {
 	return all
 }
 
-// backlogged reports whether requests wait for a free client so long that one slice affects the next.
+// isBacklogged reports whether requests wait for a free client so long that one time slice affects the next.
 func (r *record) backlogged() bool {
 	var waits stats.Hist
 	for _, s := range r.slices {
@@ -187,7 +188,7 @@ func (r *record) backlogged() bool {
 	return waits.N() > 0 && waits.Quantile(0.75) > int64(settleTime)
 }
 
-// stableLeader returns the longest span of the experiment without a leader change, and the number of changes.
+// longestLeaderTerm returns the longest span of the experiment without a leader change, and the number of changes.
 func (r *record) stableLeader() (from, to int64, changes int) {
 	if len(r.slices) == 0 {
 		return 0, 0, 0

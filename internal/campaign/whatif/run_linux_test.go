@@ -16,7 +16,8 @@ import (
 
 func TestMain(m *testing.M) { scenariotest.Main(m) }
 
-// The clients' link adds 30 ms to each request, and the node takes far less, so the link must get most of the share.
+// The clients' link adds 30 ms to each request, and the node takes far less, so most of the latency must be attributed
+// to the link.
 func TestRealExperimentAttributesLatencyToClientLink(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()

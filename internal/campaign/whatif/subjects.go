@@ -11,7 +11,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// The faults that belong to a node's disk, its CPU and the links.
+// The fault kinds that affect a node's disk, a node's CPU and the network links.
 var (
 	diskFaults = []string{"disk.delay", "disk.hang", "disk.rate", "disk.iops", "disk.contend"}
 	cpuFaults  = []string{"cpu.contend", "cpu.steal", "cpu.pin"}
@@ -20,13 +20,14 @@ var (
 	}
 )
 
-// standaloneCulprits maps the fault kinds and families that are ranked as resources of their own to their culprits.
+// standaloneResourceTypes maps the fault kinds and families that are ranked as resources of their own to their resource
+// types.
 var standaloneCulprits = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
 	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
 }
 
-// subjects returns the resources of a plan that the experiment measures.
+// resourcesToMeasure returns the resources of a plan that the experiment measures.
 func subjects(p *plan.Plan) (all []plan.Subject) {
 	groups := map[string]plan.Group{}
 	for _, g := range p.Target.NodeGroups() {
@@ -57,7 +58,7 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 	return all
 }
 
-// nodeSubjects returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
+// nodeResources returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
 func nodeSubjects(
 	p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint,
 ) []plan.Subject {
@@ -85,7 +86,7 @@ func nodeSubjects(
 		}
 	}
 	limited := limit.Lift != "" || limit.Faults != nil
-	// Lift the quota while slowing the CPU, or the result would count the quota's effect a second time.
+	// Remove the CPU quota while slowing the CPU, or the result would count the quota's effect a second time.
 	if limited && cpu.Faults == nil {
 		cpu.Lift = limit.Lift
 		cpu.Faults = limit.Faults
@@ -102,7 +103,7 @@ func nodeSubjects(
 	return all
 }
 
-// linkClasses returns a resource for each class of links: all links between replicas, the subset for each entry of
+// linkResources returns a resource for each class of links: all links between replicas, the subset for each entry of
 // network.delays, the links of each auxiliary group, and the clients' links.
 func linkClasses(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subject) {
 	client := plan.Endpoint{Name: selector.Client}

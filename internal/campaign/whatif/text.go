@@ -84,7 +84,7 @@ func (r Resource) summary() string {
 	return fmt.Sprintf("%3.0f %%\t(%.0f to %.0f)\t%s", 100**r.Share, 100*r.Interval.Low, 100*r.Interval.High, cost)
 }
 
-// Outline describes an experiment before it runs.
+// Outline returns a one-line description of an experiment that has not run yet.
 func Outline(w *plan.WhatIf) string {
 	length := time.Duration(len(w.Slices())) * w.Slice
 	return fmt.Sprintf("%s of %d resources: %d rounds in slices of %v, %v in all", w.Metric, len(w.Resources), w.Rounds,
@@ -105,7 +105,8 @@ func PlanText(out io.Writer, p *plan.Plan) error {
 	return table.Flush()
 }
 
-// Progress returns a note in place of the event that starts a round, and any other event unchanged.
+// Progress converts the event that starts a round of the experiment into a progress note. It returns any other event
+// unchanged.
 func Progress(w *plan.WhatIf, e run.Event) run.Event {
 	d, err := run.Unpack[run.SliceData](e)
 	if perRound := len(w.Slices()) / w.Rounds; err == nil && d.Index%perRound == 0 && d.Index/perRound < w.Rounds {
