@@ -9,10 +9,10 @@ import (
 )
 
 // An actionSequence is a sequence of operator actions that the generator can add to a plan. Its parameters use the
-// placeholders of a [template].
+// placeholders of a [faultTemplate].
 type actionSequence struct {
 	steps         []actionStep
-	takesNodeDown bool // the sequence takes a node out of service, in addition to the plan's faults
+	takesNodeDown bool // whether the sequence takes a node out of service, in addition to the plan's faults
 }
 
 // An actionStep is one operator action and the time that a plan allows for it.
@@ -21,8 +21,8 @@ type actionStep struct {
 	length       time.Duration
 }
 
-// actionSequences lists the sequences that a plan can have. Each leaves the cluster's membership unchanged, so that
-// later plans can name the same nodes.
+// actionSequences lists the operator actions that a plan can have. Each sequence leaves the cluster's membership
+// unchanged, so that later plans can name the same nodes.
 var actionSequences = []actionSequence{
 	{steps: []actionStep{{plan.LeaderMove, "on: leader", time.Second}}},
 	{steps: []actionStep{{plan.LeaderMove, "on: leader, to: {who}", time.Second}}},
@@ -36,19 +36,19 @@ var actionSequences = []actionSequence{
 	}},
 }
 
-// IsAction reports whether the entry is an operator action, which belongs in timeline.actions.
+// IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.
 func (f Fault) IsAction() bool {
 	_, ok := plan.ActionNamed(f.Kind)
 	return ok
 }
 
-// splitEntries separates a plan's entries into faults and actions.
+// splitFaultsAndActions separates timeline entries into faults and operator actions.
 func splitEntries(all []Fault) (faults, actions []Fault) {
 	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
 		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
 }
 
-// entries returns the sequence as timeline entries that target node and start at the time at.
+// timelineEntries returns the sequence as timeline entries that target node and start at the time at.
 func (o actionSequence) entries(r sampler, node string, at time.Duration) (out []Fault) {
 	for _, s := range o.steps {
 		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fill(s.params, node)})
@@ -65,7 +65,8 @@ func (d *Generator) UseActions(valid func([]Fault) bool) {
 	})
 }
 
-// withAction returns p, in half of the cases with an action sequence that begins before p's last fault ends.
+// withAction returns the plan p. With probability 1/2, it adds a random sequence of operator actions that begins before
+// p's last fault ends.
 func (d *Generator) withAction(r sampler, p Plan) Plan {
 	if len(d.actionSequences) == 0 || r.IntN(2) == 0 {
 		return p
@@ -77,7 +78,7 @@ func (d *Generator) withAction(r sampler, p Plan) Plan {
 	return p
 }
 
-// leftCluster reports whether a node was not a full member at the end of a run, so that it need not be ready.
+// hasLeftCluster reports whether a node was not a full member at the end of a run, so that it need not be ready.
 func leftCluster(events []run.Event, node string) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Type == run.MemberChanged && e.Node == node {
@@ -87,7 +88,7 @@ func leftCluster(events []run.Event, node string) bool {
 	return false
 }
 
-// ActionCount counts the actions of one kind that a hunt ran.
+// An ActionCount counts the operator actions of one kind that a hunt ran, and how many of them were verified.
 type ActionCount struct {
 	Run      int `json:"run"`
 	Verified int `json:"verified"`

@@ -7,12 +7,12 @@ import (
 	"brownout/internal/seed"
 )
 
-// addedFaultSet is the [Report.FaultSet] of hunts that draw from addedTemplates.
+// addedFaultSet is the value of [Report.FaultSet] for hunts that also generate faults from addedTemplates.
 const addedFaultSet = 1
 
 // addedTemplates is the second set of fault templates. They get separate plans and a separate random stream, so a seed
-// gives the same plans from [templates] with and without them. Their families must differ from those of [templates]. A
-// correct store survives each of these faults.
+// gives the same plans from [baseTemplates] with and without them. Their families must differ from those of
+// [baseTemplates]. A correct store survives each of these faults.
 var addedTemplates = []template{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
@@ -24,11 +24,11 @@ var addedTemplates = []template{
 	{"zeros", "disk.torn", "on: {who}, prefix: {1..90}%, tail: zeros, restart: {for}", minFaultLength},
 }
 
-// addedPlans is the number of plans from addedTemplates in each run.
+// addedPlansPerRun is the number of plans from addedTemplates in each run.
 const addedPlans = 2
 
-// UseAddedFaults makes the generator draw from addedTemplates too, unless r is the report of a hunt that began without
-// them. It records the choice in r.
+// UseAddedFaults makes the generator use addedTemplates too, unless r is the report of a hunt that began without them.
+// It records the choice in r.
 func (d *Generator) UseAddedFaults(r *Report) {
 	if r.Runs == 0 {
 		r.FaultSet = addedFaultSet
@@ -43,7 +43,8 @@ func (d *Generator) UseAddedFaults(r *Report) {
 	})
 }
 
-// addedCells returns the cells of the added templates: each family with each role except roleAll, in the steady state.
+// addedCells returns the coverage cells of the added templates: each fault family with each node role except roleAll,
+// in the steady state.
 func (d *Generator) addedCells() (out []Cell) {
 	for _, family := range familiesOf(d.addedTemplates) {
 		for _, role := range d.roles[:len(d.roles)-1] {

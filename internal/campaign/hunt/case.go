@@ -14,10 +14,12 @@ import (
 	"brownout/internal/target"
 )
 
-// A Setting is a group of PATH=VALUE overrides that shrinking keeps or removes together.
+// A Setting is a group of PATH=VALUE scenario overrides. When a failing case is shrunk, they are kept or removed
+// together.
 type Setting []string
 
-// A Case holds the parts of a run that shrinking can reduce. The scenario supplies the rest.
+// A Case describes one run of a search: its faults, nodes, load and settings. These are the parts that shrinking can
+// reduce after a failure. The scenario supplies the rest.
 type Case struct {
 	Settings []Setting     `json:"settings,omitempty"`
 	Workload string        `json:"workload,omitempty"` // value of workload.kind; "" keeps the scenario's workload
@@ -28,7 +30,8 @@ type Case struct {
 	Faults   []Fault       `json:"faults"`           // the timeline's faults and actions
 	Before   time.Duration `json:"before_ns"`        // duration of the load before the first fault
 	After    time.Duration `json:"after_ns"`         // duration of the load after the last fault
-	Recover  time.Duration `json:"recover_ns"`       // recovery timeout after a plan; at least [MinRecover]
+	// how long the store may take to recover after each plan; at least [MinRecover] is used
+	Recover time.Duration `json:"recover_ns"`
 }
 
 // The expectations of a key-value workload.
@@ -37,10 +40,10 @@ const (
 	Durable      = "no acknowledged write is lost"
 )
 
-// Numbered returns the nodes of a target without groups: n1 to nN.
+// Numbered returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
 func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
 
-// resizable reports whether the override target.nodes can change the number of replicas, which holds for a target
+// isResizable reports whether the override target.nodes can change the number of replicas, which holds for a target
 // without node groups.
 func (c Case) resizable() bool { return c.Nodes.Groups() == nil }
 
@@ -53,9 +56,9 @@ func (c Case) expectations() []string {
 }
 
 const (
-	// MinRecover is the shortest outage that the judge reports as a hang.
+	// MinRecover is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a hang.
 	MinRecover = 5 * time.Second
-	// nodeCheckTime is the time for checking the nodes, between their recovery and the next plan.
+	// nodeCheckTime is the time allowed for checking the nodes, between their recovery and the next plan.
 	nodeCheckTime = 1500 * time.Millisecond
 	// electionGap is a fault-free period that is just long enough for a leader election.
 	electionGap = 1500 * time.Millisecond
@@ -77,21 +80,21 @@ func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover
 // quietPeriod returns the length of the fault-free period after each plan.
 func (c Case) quietPeriod() time.Duration { return c.recoveryTimeout() + nodeCheckTime }
 
-// Limits returns the limits by which the judge decides whether the store recovered in a run of the case.
+// Limits returns the time limits within which the store must recover in a run of the case.
 func (c Case) Limits() *plan.Search {
 	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*maxFaultLength + c.quietPeriod()}
 }
 
-// A Session is one run that injects several plans in sequence.
+// A Session is one run that injects several fault plans in sequence.
 type Session struct {
 	Case
 	Plans        []Plan
 	planStarts   []time.Duration // start time of each plan, on the same clock as the run's events
 	mainFaultIDs []string        // ID of each plan's main fault
-	leaders      []string        // the leader at the start of each plan; set by AsPlayed
+	leaders      []string        // the leader at the start of each plan; set by [Session.AsPlayed]
 }
 
-// NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
+// NewSession schedules plans with a fault-free period after each. base supplies the other fields of the case.
 func NewSession(like Case, plans []Plan) Session {
 	s := Session{Case: like, Plans: plans}
 	s.Faults = nil
@@ -140,7 +143,8 @@ func (s Session) withStartedPlans(events []run.Event) Session {
 	return out
 }
 
-// Trials returns the trial schedule for a run of the case, with one trial for each start time. No trial is skipped.
+// Trials returns the schedule that divides a run of the case into trials, one for each start time. A trial is one plan
+// of a hunt or one crash point of a crashtest. No trial is skipped.
 func (c Case) Trials(starts []time.Duration) *plan.Trials {
 	return &plan.Trials{Starts: starts, Recover: c.recoveryTimeout(), Begin: func(int) bool { return true }}
 }
@@ -148,7 +152,7 @@ func (c Case) Trials(starts []time.Duration) *plan.Trials {
 // Length returns the duration of the load.
 func (c Case) Length() time.Duration { return c.Before + Span(c.Faults) + c.After }
 
-// Set returns the case as scenario overrides, merged with own, the user's overrides.
+// Set returns the case as PATH=VALUE scenario overrides, merged with the user's own overrides.
 func (c Case) Set(own []string) []string {
 	var out []string
 	for _, s := range c.Settings {
@@ -174,7 +178,7 @@ func (c Case) Set(own []string) []string {
 // empty.
 func (c Case) startsWithWipe() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
-// wipedInTime reports whether all replicas had exited before the load began.
+// wasWipedInTime reports whether all replicas had exited, to have their disks emptied, before the load began.
 func (c Case) wipedInTime(events []run.Event) bool {
 	exited := map[string]bool{}
 	for _, e := range events {

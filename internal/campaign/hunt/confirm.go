@@ -19,18 +19,19 @@ type Failure struct {
 	Cases []Case `json:"cases"` // candidate reproductions, the smallest first and the whole run last
 	Seed  uint64 `json:"seed"`  // seed of the failed run
 
-	// the store did not recover, so the failure is reported as a [Stuck], not as a finding
+	// Stuck is set if the store did not recover. The failure is then reported as a [Stuck], and not as a [Finding].
 	Stuck bool `json:"stuck,omitempty"`
-	// the host may be the cause, so the run counts as inconclusive unless the failure reproduces
+	// Excused is set if a busy host may be the cause. The run then counts as inconclusive, unless the failure
+	// reproduces.
 	Excused bool `json:"excused,omitempty"`
 
 	seenAt time.Time
 }
 
 const (
-	// noRecovery is the [Finding.Kind] of all failures that become a [Stuck].
+	// noRecovery is the [Finding.Kind] of all failures in which the store did not recover.
 	noRecovery = "no recovery"
-	// maxExamineDelay is how long the search may continue before it pauses to reproduce a pending failure.
+	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
 	maxExamineDelay = 5 * time.Minute
 	// maxDismissals is the number of failures with one symptom that may fail to reproduce. For further failures with
 	// that symptom, the search tries only the shorter half of the cases, for one round.
@@ -61,7 +62,8 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 }
 
 // recordIfKnown reports whether a failure of the same kind as f is already confirmed. If so, and f is a failed
-// recovery, it also adds f to the report: as an inconclusive run if f is excused, and otherwise as a [Stuck].
+// recovery, it also adds f to the report: as an inconclusive run if a busy host may be the cause, and otherwise as a
+// [Stuck].
 func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 	switch {
 	case !f.Stuck:
@@ -80,22 +82,22 @@ func (f Failure) toStuck() Stuck {
 	return Stuck{Run: f.Run, Why: f.Why, Point: f.Point, Survivable: true}
 }
 
-// symptom returns the key under which similar failures are counted in Lab.dismissed.
+// symptomKey returns the key under which similar failures are counted in Lab.dismissalsBySymptom.
 func (f Failure) symptom() string {
-	if f.Excused { // a busy host can cause an excused failure at any crash point
+	if f.Excused { // A busy host can cause a failure at any crash point, so all such failures share one key.
 		return "excused"
 	}
 	return f.Kind + f.Point
 }
 
-// mustExamine reports whether the runs in progress should end so that a pending failure can be reproduced.
+// mustPauseToReproduce reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustExamine(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
 		return (!l.Collect && !f.Stuck) || time.Since(f.seenAt) > maxExamineDelay
 	})
 }
 
-// examinePending reproduces and shrinks the pending failures. That time does not count as search time.
+// reproducePending reproduces and shrinks the pending failures. That time does not count as search time.
 func (l *Lab) examinePending(ctx context.Context, all *Findings) error {
 	defer func() {
 		l.awaitEarlyReproduction()
@@ -128,7 +130,7 @@ func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 	if len(f.Cases) == 0 {
 		return fmt.Errorf("%s: a pending failure has no cases; remove the directory", l.Dir)
 	}
-	for i := range f.Cases { // the report does not store Nodes and Load
+	for i := range f.Cases { // The stored report omits Nodes and Load, so restore them.
 		f.Cases[i].Nodes = l.Like.Nodes
 		f.Cases[i].Load = l.Like.Load
 	}
@@ -172,7 +174,7 @@ func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 	return err
 }
 
-// dismiss records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
+// dismissFailure records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
 func (l *Lab) dismiss(all *Findings, f Failure, tries int) (err error) {
 	l.dismissed[f.symptom()]++
 	l.search.Dismiss(f.Point)
@@ -192,7 +194,7 @@ func (l *Lab) dismiss(all *Findings, f Failure, tries int) (err error) {
 	return err
 }
 
-// AddStuck records a store that did not recover, and writes its last faults as a scenario.
+// AddStuck records a run in which the store did not recover, and writes the run's last faults as a scenario.
 func (l *Lab) AddStuck(all *Findings, st Stuck, last Case, seed uint64) (err error) {
 	comment := "The last plan of a " + l.Command + " before the store failed to recover. It was not reproduced."
 	if st.Reproduced {

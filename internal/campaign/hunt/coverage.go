@@ -11,13 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tally holds a hunt's coverage so far.
+// A Tally accumulates a hunt's coverage: which faults were injected and verified, and in which cluster states.
 type Tally struct {
 	Plans    int
 	Compared int      // number of plans after which all replicas were found equal
-	Played   Coverage // number of plans whose main fault was injected
-	Reached  Coverage // number of those plans in which the targeted moment occurred
-	// number of played plans whose main fault was not verified; they never count as reached
+	Played   Coverage // number of plans whose main fault was injected, by coverage cell
+	Reached  Coverage // number of injected plans in which the targeted cluster state occurred, by coverage cell
+	// Doubted is the number of injected plans whose main fault was not verified, by coverage cell. Such plans never
+	// count as having reached their cluster state.
 	Doubted    Coverage
 	Verified   map[string]int    // number of verified faults, by kind
 	Unverified map[string]string // for each kind of fault, the reason why one such fault was not verified
@@ -27,21 +28,22 @@ type Tally struct {
 	Workloads  map[string]int // number of plans by [Case.Workload], not counting the scenario's own workload
 }
 
-// TriggerCount counts a hunt's triggers.
+// A TriggerCount counts how many triggers on file operations a hunt armed, and how many of them fired.
 type TriggerCount struct {
 	Armed int `json:"armed"`
 	Fired int `json:"fired"`
 }
 
-// Met counts the plans that targeted a moment (a cluster state) and those that reached it.
+// Met counts the plans that targeted one cluster state, such as an election, and the plans that reached it.
 type Met struct {
 	Moment string `json:"moment"`
 	Plans  int    `json:"plans"`
-	Met    int    `json:"met"`
-	Known  bool   `json:"known"` // whether the moment can be observed; if not, Met is 0
+	// number of plans in which the state occurred
+	Met   int  `json:"met"`
+	Known bool `json:"known"` // whether the state can be observed; if not, no plan counts as having reached it
 }
 
-// NewTally returns an empty tally.
+// NewTally returns a [Tally] without any coverage.
 func NewTally() *Tally {
 	t := &Tally{
 		Played: Coverage{}, Reached: Coverage{}, Doubted: Coverage{}, Verified: map[string]int{},
@@ -53,8 +55,8 @@ func NewTally() *Tally {
 	return t
 }
 
-// Never returns the cells that are not covered. A cell is covered if a plan reached its moment. If the moment cannot be
-// observed, a plan with a verified main fault is enough.
+// Never returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster state. If that
+// state cannot be observed, a plan with a verified main fault is enough.
 func (t *Tally) Never(cells []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool {
 		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
@@ -62,7 +64,7 @@ func (t *Tally) Never(cells []Cell) []Cell {
 	})
 }
 
-// Add counts a run's plans from its events and node logs.
+// Add adds the coverage of a run's plans, which it reads from the run's events and node logs.
 func (t *Tally) Add(s Session, fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
@@ -92,7 +94,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			return slices.ContainsFunc(events, func(e run.Event) bool { return start <= e.T && e.T < end && match(e) })
 		}
 		if !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired }) {
-			continue // the run ended before this plan
+			continue // The run ended before this plan.
 		}
 		t.Plans++
 		if s.Workload != "" {
@@ -103,7 +105,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		}
 		if id := s.mainFaultIDs[i]; !seen(events,
 			func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
-			continue // the main fault came too late, or no node had the targeted role
+			continue // The main fault came too late, or no node had the targeted role.
 		}
 		t.Played[p.Cell]++
 		if !verified[s.mainFaultIDs[i]] {
@@ -125,8 +127,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 }
 
 // Verified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is enough
-// that the fault hit a call on one node. A downtime that was only too long counts too, since a search does not cover
-// the length of downtimes.
+// that the fault hit a call on one node. A crash whose downtime was only longer than requested counts too, since a
+// search does not cover the length of downtimes.
 func Verified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
 	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
@@ -156,7 +158,8 @@ func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 	return verified
 }
 
-// readLogs returns the lines of the nodes' logs that indicate a moment, as events of type [run.Note].
+// readStateLogLines returns the lines of the nodes' logs that indicate a targeted cluster state, as events of type
+// [run.Note].
 func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 	at := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadStarted })
 	if at < 0 {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestTally counts the coverage of a run that ended during its third plan.
+// The run in this test ended during its third plan.
 func TestTally(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
@@ -28,7 +28,7 @@ func TestTally(t *testing.T) {
 		{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds() + 1},
 		{Type: run.ReplicasEqual, T: s.planStarts[1].Nanoseconds() - 1},
 		{Type: run.FaultFired, Fault: "f2", T: s.planStarts[1].Nanoseconds() + 1},
-		// this election happens after the first plan
+		// This election happens after the first plan.
 		{Type: run.LeaderChanged, T: s.planStarts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
 		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.BitYes},
 		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.BitYes},
@@ -66,7 +66,7 @@ func TestTally(t *testing.T) {
 }
 
 func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
-	cell := Cell{"power", roleLeader, "snapshot install"} // the store's logs do not show this moment
+	cell := Cell{"power", roleLeader, "snapshot install"} // The store's logs do not show this cluster state.
 	s := NewSession(Case{Nodes: Numbered(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
 	for bit, covered := range map[run.Bit]bool{run.BitYes: true, run.BitNo: false} {
 		var events bytes.Buffer

@@ -12,7 +12,7 @@ type earlyReproduction struct {
 	done chan struct{}
 }
 
-// earlyJobs returns the number of parallel runs of an early reproduction.
+// earlyReproductionJobs returns the number of parallel runs that may reproduce a failure while the search continues.
 func (l *Lab) earlyJobs() int { return max(1, l.jobs()/max(1, len(l.Like.Nodes))) }
 
 // reproduceEarly starts an early reproduction of the first pending failure that is not a liveness failure. The
@@ -29,7 +29,8 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 		defer close(e.done)
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyJobs()) {
 			e.tries += len(cases)
-			failed, _ := l.runCases(ctx, cases, e.finding, "") // the regular reproduction will report any error
+			// Ignore the error. The regular reproduction after the search pauses will report it.
+			failed, _ := l.runCases(ctx, cases, e.finding, "")
 			if i := slices.Index(failed, true); i >= 0 {
 				e.c = cases[i]
 				e.rate.Add(true)
@@ -39,8 +40,8 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 	}()
 }
 
-// reductionOf returns a reduction for f that includes the result of f's early reproduction, if there was one. No early
-// reproduction may be running.
+// newShrinkerWithEarlyResult returns a shrinker for f that includes the result of f's early reproduction, if there was
+// one. No early reproduction may be running.
 func (l *Lab) reductionOf(f *Finding) *reduction {
 	r := l.newReduction(f)
 	if e := l.earlyRepro; e != nil && e.finding.Run == f.Run {

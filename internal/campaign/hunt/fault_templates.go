@@ -13,15 +13,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A template describes a fault that the generator can draw. In params, {who} stands for the target nodes and {for} for
-// the fault's length; {a|b} is a random choice, and {1ms..1s} is a log-uniform random value in that range. minLength is
-// the shortest length at which a probe can measure the fault.
+// A faultTemplate describes a fault that the generator can produce with random values. In params, {who} stands for the
+// target nodes and {for} for the fault's length; {a|b} is a random choice, and {1ms..1s} is a log-uniform random value
+// in that range. minLength is the shortest length at which a probe can measure the fault.
 type template struct {
 	family, kind, params string
 	minLength            time.Duration
 }
 
-// templates lists the faults that a store must survive, whatever its settings. None removes or changes synced data.
+// baseTemplates lists the faults that a store must survive, whatever its settings. None removes or changes synced data.
 // None changes the wall clock, on which leases may depend. None makes a system call fail, after which a program may
 // legitimately exit.
 var templates = []template{
@@ -32,7 +32,7 @@ var templates = []template{
 	{"net", "net.partition", "from: {who}, plane: {peer|peer|both}", minFaultLength},
 	{"net", "net.partition", "{from|to}: {who}, one_way: true", minFaultLength},
 	{"net", "net.delay", "{from|to}: {who}, add: {5ms..250ms}", minFaultLength},
-	// delayed messages arrive after the next election
+	// This delay is long enough for messages to arrive after the next election.
 	{"net", "net.delay", "from: {who}, add: {300ms..1500ms}", 2 * time.Second},
 	{"net", "net.loss", "from: {who}, percent: {5..70}%", minFaultLength},
 	{"net", "net.reset", "from: {who}, every: {50ms..300ms}", time.Second},
@@ -45,30 +45,33 @@ var templates = []template{
 	{"cpu", "cpu.steal", "on: {who}, percent: {50..95}%, burst: {10ms..300ms}", minFaultLength},
 	{"memory", "memory.oom", "on: {who}, restart: {for}", minFaultLength},
 	{"memory", "memory.pressure", "on: {who}, limit: {4..32}MiB", minFaultLength},
-	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second}, // the fault begins with a restart
+	// This fault needs longer, because it begins with a restart.
+	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second},
 }
 
 // Roles of the nodes that a fault targets.
 const (
 	roleLeader   = "leader"
 	roleFollower = "follower"
-	roleOneNode  = "one node" // replaces leader and follower if there are no followers or they are not known
-	roleAll      = "all"
+	// any single node; used instead of leader and follower if the cluster has no followers or its roles are unknown
+	roleOneNode = "one node"
+	roleAll     = "all"
 )
 
-// A moment is the state of the cluster at the time of a plan's main fault. A setup fault, injected first, causes that
-// state.
+// A clusterState is the state of the cluster at the time of a plan's main fault, such as an election. A setup fault,
+// injected first, causes that state.
 type moment struct {
 	name                 string
 	kind, params         string        // kind and parameters of the setup fault; "" if there is none
 	minLength, maxLength time.Duration // range of the setup fault's length
-	afterSetup           bool          // the main fault starts after the setup fault has ended, instead of during it
-	sameNode             bool          // a main fault for a follower targets the node of the setup fault
-	event                run.EventType // the event that shows that the moment was reached
-	logText              string        // text in kvserver's log that shows the moment, if no event does
+	// whether the main fault starts after the setup fault has ended, instead of during it
+	afterSetup bool
+	sameNode   bool          // whether a main fault for a follower targets the node of the setup fault
+	event      run.EventType // the event that shows that the state was reached
+	logText    string        // text in kvserver's log that shows that the state was reached, if no event does
 }
 
-// The moments that kvserver reaches only with some of its settings; see [Variant].
+// The cluster states that kvserver reaches only with some of its settings; see [Variant].
 const (
 	snapshotInstall = "snapshot install"
 	logTruncation   = "log truncation"
@@ -104,7 +107,8 @@ var moments = []moment{
 	},
 }
 
-// momentNamed returns the moment with the given name, or a moment without a setup fault if the name is unknown.
+// clusterStateNamed returns the cluster state with the given name, or a state without a setup fault if the name is
+// unknown.
 func momentNamed(name string) moment {
 	for _, m := range moments {
 		if m.name == name {
@@ -116,15 +120,18 @@ func momentNamed(name string) moment {
 
 // A Fault is one entry of a scenario's timeline: a fault or an action.
 type Fault struct {
-	At     time.Duration `json:"at_ns"`
-	For    time.Duration `json:"for_ns"`
-	Kind   string        `json:"kind"`
-	Params string        `json:"words"` // parameters in YAML; {for} is a placeholder for For
+	At   time.Duration `json:"at_ns"`
+	For  time.Duration `json:"for_ns"`
+	Kind string        `json:"kind"`
+	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
+	Params string `json:"words"`
 
-	// A fault with a trigger begins when the trigger's event occurs, at most Wait after At.
-	When    string        `json:"when,omitempty"` // the trigger's fields in YAML
-	Wait    time.Duration `json:"wait_ns,omitempty"`
-	Chained bool          `json:"chained,omitempty"` // the trigger is armed once the previous fault has been injected
+	// When and Wait describe an optional trigger. A fault with a trigger begins when the trigger's event occurs, at
+	// most Wait after At.
+	When string        `json:"when,omitempty"` // the trigger's fields in YAML
+	Wait time.Duration `json:"wait_ns,omitempty"`
+	// whether the trigger is armed only once the previous fault has been injected
+	Chained bool `json:"chained,omitempty"`
 }
 
 const lengthPlaceholder = "{for}"
@@ -145,7 +152,7 @@ func (f Fault) String() string {
 
 func (f Fault) end() time.Duration { return f.At + f.Wait + f.For }
 
-// Span returns the latest time at which one of the entries can end.
+// Span returns the latest time at which one of the faults or actions can end.
 func Span(entries []Fault) (end time.Duration) {
 	for _, f := range entries {
 		end = max(end, f.end())
@@ -156,19 +163,19 @@ func Span(entries []Fault) (end time.Duration) {
 // Wipes reports whether the fault empties a node's disk.
 func (f Fault) Wipes() bool { return strings.Contains(f.Params, "data: lost") }
 
-// restarts reports whether the fault makes a node restart from the data on its disk.
+// restartsNode reports whether the fault makes a node restart from the data on its disk.
 func (f Fault) restarts() bool {
 	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
 		f.Kind == "node.restart"
 }
 
-// A sampler draws the random values of a fault.
+// A sampler generates the random values of a fault.
 type sampler struct{ *rand.Rand }
 
 var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
 
-// fill replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value. It leaves
-// {for} unchanged.
+// fillPlaceholders replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value.
+// It leaves {for} unchanged.
 func (d sampler) fill(params, nodes string) string {
 	return placeholder.ReplaceAllStringFunc(params, func(b string) string {
 		if b == lengthPlaceholder {
@@ -189,7 +196,8 @@ func (d sampler) fill(params, nodes string) string {
 // pickNode returns a random element of nodes.
 func (d sampler) pickNode(nodes []string) string { return nodes[d.IntN(len(nodes))] }
 
-// drawRange returns a random integer or duration between low and high, which are the two ends of a range placeholder.
+// randomInRange returns a random integer or duration between low and high, which are the two ends of a range
+// placeholder.
 func (d sampler) drawRange(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
@@ -199,12 +207,13 @@ func (d sampler) drawRange(low, high string) string {
 	from, errA := quantity.ParseDuration(low)
 	to, errB := quantity.ParseDuration(high)
 	if errA != nil || errB != nil {
-		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high)) // unreachable: a test draws from every template
+		// This is unreachable, because a test generates faults from every template.
+		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high))
 	}
 	return quantity.Duration(d.duration(from, to))
 }
 
-// duration returns a random duration between low and high, rounded to two significant digits for readability.
+// randomDuration returns a random duration between low and high, rounded to two significant digits for readability.
 func (d sampler) duration(low, high time.Duration) time.Duration {
 	t := time.Duration(d.logUniform(float64(low), float64(high)))
 	unit := time.Millisecond

@@ -17,26 +17,28 @@ import (
 	"brownout/internal/target"
 )
 
-// A Cell is one coverage unit: a fault family, the target node's role, and the cluster state at injection.
+// A Cell is one unit of a hunt's coverage: a combination of a fault family, the target node's role, and the cluster
+// state when the fault is injected.
 type Cell struct {
 	Family string `json:"family"`
 	Role   string `json:"role"`
 	Moment string `json:"moment"`
 }
 
-// blackoutCell is the cell of the power losses on all nodes that end a run.
+// allNodesPowerLossCell is the coverage cell of the power losses on all nodes that end a run.
 var blackoutCell = Cell{"power", roleAll, moments[0].name}
 
-// Coverage counts the plans of each cell.
+// Coverage holds a number of plans for each combination of fault family, node role and cluster state.
 type Coverage map[Cell]int
 
 // A Plan is a group of faults that overlap or follow each other closely.
 type Plan struct {
 	Cell   Cell
-	Faults []Fault // times are relative to the plan's start
-	Main   int     // index of the fault that Cell describes
+	Faults []Fault // the plan's faults and actions, with times relative to the plan's start
+	Main   int     // index in Faults of the main fault, which Cell describes
 
-	// Survivable is set if the faults affect only a minority at a time, so that liveness is required too.
+	// Survivable is set if the faults affect only a minority of the nodes at a time, so that the store must also stay
+	// available.
 	Survivable bool
 }
 
@@ -46,7 +48,8 @@ func (p Plan) length() time.Duration { return Span(p.Faults) }
 type Generator struct {
 	Seed uint64
 
-	// NoStrictNames gives every power loss the default model, without changing other random choices.
+	// NoStrictNames disables the strict power-loss model, which keeps only synced file names. It does not change any
+	// other random choice.
 	NoStrictNames bool
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
@@ -63,8 +66,8 @@ type Generator struct {
 	supports        func(Fault) bool
 }
 
-// NewGenerator returns a generator for the given nodes. It uses only those faults, roles and moments for which can,
-// called with an example fault, returns true.
+// NewGenerator returns a generator for the given nodes. It uses only those faults, roles and cluster states for which
+// can, called with an example fault, returns true.
 func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generator {
 	replicas := nodes.InSet(nodes.Sets()[0]).Names()
 	d := &Generator{Seed: seed, replicas: replicas, roles: []string{roleOneNode, roleAll}, supports: can}
@@ -89,7 +92,7 @@ func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generat
 	return d
 }
 
-// Cells returns all cells that the generator can produce.
+// Cells returns all combinations of fault family, node role and cluster state that the generator can produce.
 func (d *Generator) Cells() []Cell {
 	return slices.Concat(d.replicaCells(), d.otherGroupCells(), d.addedCells())
 }
@@ -117,10 +120,10 @@ func (d *Generator) replicaCells() (out []Cell) {
 	return out
 }
 
-// Draw returns the plans of a run. The result depends only on the seed, the run number and the coverage. Draw prefers
-// rarely covered cells and skips the moments in outOfReach. The last two plans cut the power of all nodes: acknowledged
-// writes must survive the first, and a faulty recovery often shows only in the second. Plans for other node groups and
-// for added templates are added to the requested number.
+// Draw generates the plans of a run. The result depends only on the seed, the run number and the coverage. Draw prefers
+// rarely covered cells and skips the cluster states in unreachableStates. The last two plans cut the power of all
+// nodes: acknowledged writes must survive the first, and a faulty recovery often shows only in the second. Plans for
+// other node groups and for added templates are added to the requested number.
 func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
@@ -133,7 +136,9 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 		i := r.weightedIndex(weights)
 		out = append(out, d.drawPlan(r, cells[i]))
 		weights[i] *= cellWeight(played[cells[i]]+1) / cellWeight(played[cells[i]])
-		for k, c := range cells { // each run has its own settings, and should test every moment with them
+		// Each run has its own settings and should test every cluster state with them, so make this state less likely
+		// to be chosen again.
+		for k, c := range cells {
 			if c.Moment == cells[i].Moment {
 				weights[k] *= cellWeight(1)
 			}
@@ -163,7 +168,7 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	return out
 }
 
-// cellWeight returns the relative probability of drawing a cell that already has the given number of plans.
+// cellWeight returns the relative probability of choosing a coverage cell that already has the given number of plans.
 func cellWeight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
 
 // weightedIndex returns a random index of weights, with a probability that is proportional to the weight.
@@ -182,7 +187,8 @@ func (d sampler) weightedIndex(weights []float64) int {
 	return len(weights) - 1
 }
 
-// Variant returns the settings that exercise a target's rarer paths in one run, and the moments that they rule out.
+// Variant returns the settings that exercise a target's rarer code paths in one run, and the cluster states that cannot
+// occur with those settings.
 func Variant(kind string, run int) (out []Setting, outOfReach []string) {
 	d, _ := target.Lookup(kind)
 	if d.Variants == nil {
@@ -199,13 +205,13 @@ const (
 	minFaultLength = 300 * time.Millisecond
 	maxFaultLength = 3500 * time.Millisecond
 
-	// maxDraws is the maximum number of attempts to draw valid values for a fault. If all fail, the last values are
-	// used, and the run reports why they are invalid.
+	// maxFaultAttempts is the maximum number of attempts to generate valid values for a fault. If all fail, the last
+	// values are used, and the run reports why they are invalid.
 	maxDraws = 20
 )
 
-// drawPlan returns a random plan for a cell: the moment's setup fault if it has one, the main fault, and sometimes a
-// further fault if the plan need not be survivable.
+// randomPlan returns a random plan for a coverage cell. The plan has the setup fault of the cell's cluster state, if
+// there is one, and the main fault. If the plan may affect a majority of the nodes, it sometimes has a further fault.
 func (d *Generator) drawPlan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != roleAll && r.IntN(3) > 0 && len(d.replicas) > 2}
 	m := momentNamed(c.Moment)
@@ -222,7 +228,7 @@ func (d *Generator) drawPlan(r sampler, c Cell) Plan {
 		case m.afterSetup:
 			at = setup.For + r.duration(10*time.Millisecond, 800*time.Millisecond)
 		case p.Survivable && len(d.replicas) < 5:
-			// the two faults may target different nodes, and a minority is only one node
+			// The two faults must not overlap: they may target different nodes, and a minority is only one node.
 			at = setup.For
 		default:
 			at = r.duration(100*time.Millisecond, setup.For)
@@ -239,7 +245,7 @@ func (d *Generator) drawPlan(r sampler, c Cell) Plan {
 	return p
 }
 
-// drawFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
+// randomFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
 func (d *Generator) drawFault(r sampler, from []template, family, target string, at time.Duration) Fault {
 	var candidates []template
 	for _, w := range from {

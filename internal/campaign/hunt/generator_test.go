@@ -13,7 +13,7 @@ import (
 
 func supportsAll(Fault) bool { return true }
 
-// TestDrawIsDeterministic also checks that a different seed, run number or coverage gives different plans.
+// This test also checks that a different seed, run number or coverage gives different plans.
 func TestDrawIsDeterministic(t *testing.T) {
 	d := NewGenerator(7, Numbered(3), supportsAll)
 	first := d.Draw(2, 10, Coverage{})
@@ -37,7 +37,7 @@ func TestDrawIsDeterministic(t *testing.T) {
 	}
 }
 
-// TestDrawnPlansAreValidScenarios draws until nearly all cells are covered, and loads every fifth run as a scenario.
+// This test generates plans until nearly all coverage cells are covered, and loads every fifth run as a scenario.
 func TestDrawnPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		d := NewGenerator(uint64(nodes), Numbered(nodes), supportsAll)
@@ -57,7 +57,7 @@ func TestDrawnPlansAreValidScenarios(t *testing.T) {
 					}
 				}
 			}
-			if n%5 > 0 { // loading a scenario is slower than drawing its plans
+			if n%5 > 0 { // Loading a scenario is slower than generating its plans.
 				continue
 			}
 			s := NewSession(Case{Settings: settings, Nodes: Numbered(nodes), Rate: 300}, plans)
@@ -78,7 +78,7 @@ func TestDrawnPlansAreValidScenarios(t *testing.T) {
 	}
 }
 
-// An invalid fault must be drawn again, because a scenario that rejects it would end the hunt.
+// An invalid fault must be generated again, because a scenario that rejects it would end the hunt.
 func TestDrawRetriesInvalidFaultValues(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
 	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
@@ -150,7 +150,7 @@ func TestDrawOmitsUnsupportedFaults(t *testing.T) {
 func TestSuspects(t *testing.T) {
 	plans := NewGenerator(1, Numbered(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: Numbered(3)}, plans)
-	// the last plan is one of these restarts
+	// Count the faults that restart a node. The power loss of the last plan is one of them.
 	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() }))
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {

@@ -13,16 +13,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A Hunter searches for plans that violate a guarantee.
+// A Hunter runs a hunt: it injects random fault plans until one makes the store violate a guarantee.
 type Hunter struct {
 	Lab
 	Generator *Generator
-	Vary      string   // target kind, if its settings vary between runs; see [Variant]
+	Vary      string   // kind of the target if its settings should vary between runs, and otherwise ""; see [Variant]
 	Workloads []string // workload kinds that alternate with the scenario's own workload, one per run
 	Report    Report   // report of the hunt to resume; zero for a new hunt
 
 	tally           *Tally
-	queuedSessions  []Session    // sessions that have been drawn but not started
+	queuedSessions  []Session    // sessions that have been generated but not started
 	runsStarted     int          // number of runs started, including those of earlier invocations
 	firstRun        int          // number of the first run of this invocation
 	plansInProgress atomic.Int64 // number of plans that the runs in progress have begun
@@ -34,8 +34,8 @@ const plansPerRun = 11
 // First returns the case of the first run.
 func (h *Hunter) First() Case { return h.drawSession(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case }
 
-// drawSession draws the plans of the run with the given number, and drops plans from the end until the run fits in
-// timeLeft.
+// generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
+// in timeLeft.
 func (h *Hunter) drawSession(number int, timeLeft time.Duration, played Coverage) Session {
 	settings, outOfReach := Variant(h.Vary, number)
 	like := h.Like
@@ -48,7 +48,8 @@ func (h *Hunter) drawSession(number int, timeLeft time.Duration, played Coverage
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
 		if plans[last].Cell == blackoutCell && like.keepsBlackout() {
-			// Prefer the default model: a POSIX compliance gap would hide whether the data survive.
+			// Prefer the default power-loss model. With the strict model, a missing directory fsync would hide whether
+			// the data survive.
 			plans[last].Faults = withDefaultNames(plans[last].Faults)
 			last--
 		}
@@ -63,9 +64,9 @@ func (s Session) minLength() time.Duration {
 	return s.Length() - time.Duration(len(s.Plans))*(s.quietPeriod()-time.Second)
 }
 
-// keepsBlackout reports whether a run that is shortened to the time limit still ends with a power loss. Without one,
-// the run may not test durability at all. The result is false for built-in clients on nodes n1 to nN, so that a seed's
-// plans for those targets stay the same.
+// keepsFinalPowerLoss reports whether a run that is shortened to the time limit still ends with a power loss. Without
+// one, the run may not test durability at all. The result is false for built-in clients on nodes n1 to nN, so that a
+// seed's plans for those targets stay the same.
 func (c Case) keepsBlackout() bool {
 	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
@@ -90,8 +91,9 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	return h.Report, err
 }
 
-// Next implements [Search]. The runs of a wave are drawn together, after all earlier runs have ended, so that their
-// plans do not depend on which run ends first.
+// Next returns the next run to start, or nil if there is none. It implements [Search]. The plans for a group of
+// parallel runs are generated together, after all earlier runs have ended, so that they do not depend on which run ends
+// first.
 func (h *Hunter) Next(running int) *Job {
 	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.Played)
@@ -140,7 +142,7 @@ func (h *Hunter) newJob(s Session) *Job {
 	}}
 }
 
-// Progress implements [Search].
+// Progress describes the coverage so far. It implements [Search].
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
@@ -158,7 +160,7 @@ func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 		}
 	}
 	until := o.At
-	// one fault starts an outage, but a later fault of the plan may be why it does not end
+	// One fault starts an outage, but a later fault of the same plan may be why the outage does not end.
 	if o.Unrecovered() || o.Excused {
 		until = s.endOfPlanAt(o.At)
 	}
@@ -174,7 +176,8 @@ func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
-	case o.Stuck, o.Excused, o.Unrecovered() && !survivable: // all faults have healed, so any store must recover
+	case o.Stuck, o.Excused, o.Unrecovered() && !survivable:
+		// All faults have healed, so the store must recover even if they affected a majority.
 		f.Stuck = true
 		f.Excused = o.Excused
 		f.Cases = []Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
@@ -187,11 +190,11 @@ func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 
 // addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
 func (h *Hunter) addCoverage(s Session, r Round, o Played) error {
-	s.Plans = s.Until(o.At) // later plans ran against a store that was already broken
+	s.Plans = s.Until(o.At) // Later plans ran against a store that was already broken, so they do not count.
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
 	}
-	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers records no file operations
+	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // A run without triggers records no file operations.
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
 			return !slices.Contains(h.Generator.replicas, op.Node)
 		})
@@ -207,7 +210,7 @@ func (h *Hunter) updateReport() {
 	h.tally.writeTo(&h.Report, h.Generator.Cells())
 }
 
-// Store implements [Search].
+// Store saves the report. It implements [Search].
 func (h *Hunter) Store() {
 	h.updateReport()
 	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.Begun())

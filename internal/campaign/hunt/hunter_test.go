@@ -16,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A fakeTestbed is a Testbed without nodes. The function returns the result of a round and the last events of its log.
+// A fakeTestbed is a Testbed without nodes. The function returns the result of a run and the last events of its log.
 type fakeTestbed func(Round) (run.Result, []run.Event, error)
 
 func (fakeTestbed) Source(c Case, _ ...string) ([]byte, error) {
@@ -72,9 +72,10 @@ func TestHunter(t *testing.T) {
 		name    string
 		testbed fakeTestbed
 		verdict run.Verdict
-		runs    int    // minimum number of runs
-		files   string // the first files, by name, that remain in the directory
-		text    string
+		runs    int // minimum number of runs
+		// the names of the files that remain in the directory, sorted; only the first names if there are many
+		files string
+		text  string
 	}{
 		{
 			"a sound store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },

@@ -18,48 +18,48 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// A Testbed runs cases.
+// A Testbed executes the runs of a search.
 type Testbed interface {
-	// Source returns the scenario text of a case, with additional overrides applied.
+	// Source returns the scenario text of a case, with the additional overrides in more applied.
 	Source(c Case, more ...string) ([]byte, error)
-	// Run executes a round. It is safe for concurrent use. A result without a verdict has only Why set. An error ends
+	// Run executes one run. It is safe for concurrent use. A result without a verdict has only Why set. An error ends
 	// the search.
 	Run(ctx context.Context, r Round) (run.Result, error)
 	// Judge returns the result of a recorded run, which may have been killed.
 	Judge(ctx context.Context, dir string) (run.Result, error)
 }
 
-// A Round is one run that a search requests.
+// A Round is a request for one run of a search.
 type Round struct {
 	Case
 	Seed    uint64
 	Dir     string
-	Label   string       // label of the progress line; "" hides it
-	Again   bool         // whether the run reproduces a finding
-	Trials  *plan.Trials // nil for an ordinary run
+	Label   string       // label of the run's progress line; "" hides the line
+	Again   bool         // whether the run tries to reproduce a failure
+	Trials  *plan.Trials // how the run is divided into plans or crash points; nil for an ordinary scenario run
 	FileOps bool         // whether to record the kinds of file operation
 }
 
 // Options holds a search's limits and output directory.
 type Options struct {
 	Dir     string        // output directory
-	For     time.Duration // time limit of this invocation, not counting reproducing and shrinking
+	For     time.Duration // time limit of this invocation, excluding the time for reproducing and shrinking failures
 	Collect bool          // whether to continue after a violation
 	Shrink  time.Duration // time limit for shrinking each finding; 0 disables shrinking
-	Tries   int           // number of runs that measure a failure rate
+	Tries   int           // number of runs with which a finding's failure rate is measured
 	Jobs    int           // number of parallel runs; 0 adapts it to the host
 }
 
 // A Lab runs the cases of a search (a hunt or a crashtest), and reproduces, shrinks and saves those that fail.
 type Lab struct {
 	Options
-	Command  string // name of the search in scenario files
+	Command  string // the search's command, "hunt" or "crashtest", as named in the scenario files that it writes
 	Campaign shard.Identity
 	Testbed  Testbed
 	Like     Case   // base case with the nodes, load, rate and recovery timeout of all runs
-	From     string // the scenario's directory, the base of its relative paths
-	// Brief skips shrinking for a reproduction with only a few entries, and skips measuring the failure rates of
-	// prefixes.
+	From     string // the scenario's directory, against which its relative paths are resolved
+	// Brief shortens the analysis of a finding. It skips shrinking if the reproduction has only a few faults and
+	// actions, and it skips measuring the failure rate for each prefix of the faults.
 	Brief  bool
 	Log    func(after time.Duration, line string)
 	Status func(line string) // redraws the progress line, or erases it; may be nil
@@ -73,13 +73,13 @@ type Lab struct {
 	NotChecked string   // what the search cannot find with its load; see [Findings.NotChecked]
 
 	startedAt       time.Time
-	pausedAt        time.Time     // when the search paused to examine a failure; zero while it is not paused
+	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused
 	priorSearchTime time.Duration // search time of earlier invocations
 
 	search     Search
-	earlyRepro *earlyReproduction // the early reproduction started since the last examination, or nil
+	earlyRepro *earlyReproduction // the reproduction that was started during the search since its last pause, or nil
 	dismissed  map[string]int     // number of failures that did not reproduce, by symptom
-	draining   *atomic.Bool       // when set, no run may begin another trial
+	draining   *atomic.Bool       // when set, no run may begin another plan or crash point
 }
 
 // MaxUnjudged is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
@@ -93,7 +93,7 @@ func ErrUnjudged(why string) error {
 	return fmt.Errorf("%w; the last: %s", errUnjudged, why)
 }
 
-// Start starts the search's clock. took is the search time of earlier invocations.
+// Start starts the search's clock. priorSearchTime is the search time of earlier invocations.
 func (l *Lab) Start(took time.Duration) {
 	l.startedAt = time.Now()
 	l.priorSearchTime = took
@@ -101,18 +101,18 @@ func (l *Lab) Start(took time.Duration) {
 	l.draining = new(atomic.Bool)
 }
 
-// Took returns the search time of all invocations.
+// Took returns the total search time of this invocation and all earlier ones.
 func (l *Lab) Took() time.Duration {
 	return l.priorSearchTime + cmp.Or(l.pausedAt, time.Now()).Sub(l.startedAt)
 }
 
-// Left returns the time until [Options.For] expires.
+// Left returns the time that remains until the time limit, [Options.For], expires.
 func (l *Lab) Left() time.Duration { return l.For - time.Since(l.startedAt) }
 
 // Logf prints a progress message.
 func (l *Lab) Logf(format string, a ...any) { l.Log(l.Took(), escape.Line(fmt.Sprintf(format, a...))) }
 
-// Round returns the round for the search's run with the given number, counted from 0.
+// Round returns the request for the search's run with the given number, counted from 0.
 func (l *Lab) Round(c Case, seed uint64, number int) Round {
 	return Round{
 		Case: c, Seed: seed + uint64(number),
@@ -120,14 +120,14 @@ func (l *Lab) Round(c Case, seed uint64, number int) Round {
 	}
 }
 
-// Played is the result of a round that has ended.
+// Played is the result of a search run that has ended.
 type Played struct {
 	Outcome
 	Events []run.Event
 	Time   TimeSplit // breakdown of the run's wall time; zero if the run has no verdict
 }
 
-// Play runs a round. It first removes the round's directory, which a killed search may have left behind.
+// Play executes one run. It first removes the run's directory, which a killed search may have left behind.
 func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
 	if err := os.RemoveAll(r.Dir); err != nil {
 		return Played{}, err
@@ -141,11 +141,12 @@ func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
 	return Played{r.OutcomeOf(res, events), events, splitTime(events, began, clock.Raw())}, err
 }
 
-// Begun returns the trials that a run has started.
+// Begun returns the trials (plans or crash points) that a run has started, according to its events.
 func Begun(events []run.Event) (trials []run.TrialData) {
 	for _, e := range events {
 		if e.Type == run.TrialStarted {
-			d, _ := run.Unpack[run.TrialData](e) // run.ReadEvents has checked all data
+			// This cannot fail, because run.ReadEvents has validated all event data.
+			d, _ := run.Unpack[run.TrialData](e)
 			trials = append(trials, d)
 		}
 	}
@@ -176,10 +177,10 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 func (l *Lab) Save(file string, report any, begun bool) {
 	path := filepath.Join(l.Dir, file)
 	if !begun {
-		_ = os.Remove(path) // a report exists only if the first runs could not start
+		_ = os.Remove(path) // Ignore the error: a report exists only if the first runs could not start.
 		return
 	}
 	if err := errors.Join(owner.MkdirAll(l.Dir, 0o755), run.WriteDocument(path, report)); err != nil {
-		l.Logf("%v", err) // not fatal: the report is still printed
+		l.Logf("%v", err) // The error is not fatal, because the report is still printed.
 	}
 }

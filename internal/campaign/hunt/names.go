@@ -7,8 +7,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// Templates for DNS faults and address changes. They belong to the added fault set, but apply only to nodes that find
-// each other by name.
+// Templates for DNS faults and address changes. Like addedTemplates, they get separate plans, but they apply only to
+// nodes that find each other by name.
 var (
 	dnsTemplates = []template{
 		{"dns", plan.DNSDelay, "on: all, add: {100ms..1500ms}", 2 * time.Second},
@@ -30,7 +30,7 @@ func (d *Generator) UseNames(newAddresses bool) {
 	}
 }
 
-// withLookups returns f and, if f is a DNS fault, a second fault that forces nodes to resolve a peer's name.
+// withForcedLookups returns f and, if f is a DNS fault, a second fault that forces nodes to resolve a peer's name.
 func (d *Generator) withLookups(r sampler, f Fault, target string) []Fault {
 	var cause template
 	switch f.Kind {

@@ -8,16 +8,16 @@ import (
 
 // An otherGroup is a node group outside the first replica set: coordinators, a proxy, a sidecar or further replicas.
 type otherGroup struct {
-	role      string // the Role of the group's cells
+	role      string // the value of [Cell.Role] for faults on this group
 	nodes     []string
 	templates []template
 }
 
-// replicaPlans is the number of plans for the replicas that precede each plan for another group.
+// replicaPlansPerGroupPlan is the number of plans for the replicas that precede each plan for another node group.
 const replicaPlans = 2
 
-// otherGroups returns the node groups outside the first replica set. Each gets the templates for which supports returns
-// true on the group's first node.
+// findOtherGroups returns the node groups outside the first replica set. Each gets the fault templates for which
+// supports returns true on the group's first node.
 func otherGroups(nodes plan.Layout, supports func(kind, params, target string) bool) (groups []otherGroup) {
 	first := nodes.Sets()[0]
 	others := nodes.Where(func(n plan.Node) bool { return !n.Job && (!n.Serves || n.Set != first) })

@@ -21,10 +21,11 @@ const (
 	Uptime   Property = "uptime"   // no process crashes
 )
 
-// An Outcome is a search's classification of a run. Kept means that the run upheld all guarantees, and Broken names the
-// property that it violated. The outcome is unknown if none of Kept, Broken and Stuck is set.
+// An Outcome is a search's classification of a run. The outcome is unknown if none of Kept, Broken and Stuck is set.
 type Outcome struct {
-	Kept   bool
+	// whether the run upheld all guarantees
+	Kept bool
+	// the property that the run violated, or ""
 	Broken Property
 	Stuck  bool   // whether the store or a node did not recover
 	Kind   string // short name of the violation
@@ -33,9 +34,9 @@ type Outcome struct {
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
-	// Excused is set for an unknown outcome in which the store did not recover, but the host may be the cause.
+	// Excused is set if the outcome is unknown because the store did not recover, but a busy host may be the cause.
 	Excused  bool
-	LostFrom int64 // when the first lost write was acknowledged; 0 if none is known
+	LostFrom int64 // when the first lost write was acknowledged, in ns of run time; 0 if no lost write is known
 
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
@@ -46,8 +47,8 @@ func (o Outcome) Known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // Unrecovered reports whether the run failed only because the store did not recover.
 func (o Outcome) Unrecovered() bool { return o.Stuck || o.Broken == Liveness }
 
-// Finding returns the violation of the run in dir as a finding. after and plans are the search time and the number of
-// plans so far.
+// Finding returns the violation of the run in dir as a finding. searchTime and plans are the search time and the number
+// of plans so far.
 func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 	return Finding{
 		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee,
@@ -58,9 +59,9 @@ func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 // atEnd is the timestamp of a result that is known only once the run is over.
 const atEnd = math.MaxInt64
 
-// OutcomeOf converts the judge's verdict on a run into an outcome. Only a run that failed, or has a violation, is
-// Broken or Stuck. An inconclusive run is Kept if its checks had enough evidence, because the coverage already excludes
-// faults that were not verified.
+// OutcomeOf converts a run's verdict into an outcome. Only a run that failed, or has a violation, counts as violating a
+// property or as not recovering. An inconclusive run counts as upholding all guarantees if its checks had enough
+// evidence, because the coverage already excludes faults that were not verified.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.startsWithWipe() && !c.wipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
@@ -80,7 +81,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	default:
 		c.describeEvidence(&o, res, events)
 	}
-	if late := firstEventTime(events, run.NodesNotBack); late < o.At { // the run injected no further plan after this event
+	// The run injected no further plan after this event.
+	if late := firstEventTime(events, run.NodesNotBack); late < o.At {
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
@@ -116,7 +118,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 // describeFailure sets the violated property and the time for a run with the verdict Fail.
 func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 	switch res.Reason {
-	case run.NeverReady: // no plan was tested
+	case run.NeverReady: // The store never became ready, so no plan was tested.
 	case run.Hang:
 		o.Broken = Liveness
 		o.At = res.Progress.Start
@@ -130,20 +132,20 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 		o.At = firstEventTime(events, run.NodeOOM)
 	case run.NotRecovered:
 		c.describeNoRecovery(o, res, events)
-	default: // a check command failed
+	default: // A check command failed.
 		o.describeViolation(res, events)
 	}
 }
 
-// describeNoRecovery distinguishes a store that is down (Stuck) from one that serves requests but has not fully
-// recovered (a Liveness violation).
+// describeNoRecovery distinguishes a store that is down ([Outcome.Stuck]) from a store that serves requests but has not
+// fully recovered (a Liveness violation).
 func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event) {
 	switch down := findPermanentExit(events, c.quietPeriod()); {
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
 		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.At(o.At))
-	case !slices.ContainsFunc(events, storeFailed): // the store served requests again, but too late
+	case !slices.ContainsFunc(events, storeFailed): // The store served requests again, but too late.
 		o.Stuck = true
 		o.At = lastStart(events, res.Progress)
 	case run.Rivals(res.FailedNodes) != nil:
@@ -158,13 +160,14 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	}
 }
 
-// describeEvidence decides whether a run that passed or was inconclusive counts as coverage, or is worth repeating.
+// classifyRunWithoutFailure decides whether a run that passed or was inconclusive counts as coverage, or is worth
+// repeating.
 func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
 	switch oomKill := killedByPressure(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
-	case oomKill >= 0: // the node is not restarted, so only the clients' history can be judged
+	case oomKill >= 0: // The killed node is not restarted, so only the clients' history can be judged.
 		killed := events[oomKill]
 		o.Kept = c.checksPassed(res)
 		o.At = killed.T
@@ -173,7 +176,7 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 		if o.Kept {
 			o.EndedEarly = o.Why
 		}
-	case res.Reason == run.NodeEnded: // something outside the run killed a node
+	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
 	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, storeFailed)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
 		o.Excused = !disturbed && Begun(events) != nil
@@ -181,7 +184,8 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 			o.At = res.Progress.Start
 		}
 	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingSeen:
-	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittle): // the load may be at fault
+	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittle):
+		// The stall may be caused by the load and not by the store.
 	default:
 		o.Kept = c.checksPassed(res)
 	}
@@ -195,7 +199,7 @@ func firstEventTime(events []run.Event, t run.EventType) int64 {
 	return atEnd
 }
 
-// failedAt reports whether the store failed at the given stage of the wait for recovery after the load.
+// hasFailedAtStage reports whether the store failed at the given stage of the wait for recovery after the load.
 func failedAt(events []run.Event, stage run.Stage) bool {
 	return slices.ContainsFunc(events, func(e run.Event) bool {
 		d, err := run.Unpack[run.FailureData](e)
@@ -240,14 +244,15 @@ func exitedUnexpectedly(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// killedByPressure returns the index of the first unexpected exit if it is an out-of-memory kill
-// of a node under memory.pressure, and -1 otherwise. The fault causes such a kill, not the store.
+// findMemoryPressureKill returns the index of the first unexpected exit if it is an out-of-memory kill of a node under
+// memory.pressure, and -1 otherwise. Such a kill is caused by the fault, not by the store.
 func killedByPressure(events []run.Event) int {
 	i := slices.IndexFunc(events, exitedUnexpectedly)
 	if i < 0 {
 		return -1
 	}
-	if d, _ := run.Unpack[run.ExitData](events[i]); !d.OutOfMemory { // exitedUnexpectedly has checked the data
+	// This cannot fail, because isUnexpectedExit has already unpacked the data.
+	if d, _ := run.Unpack[run.ExitData](events[i]); !d.OutOfMemory {
 		return -1
 	}
 	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
@@ -275,8 +280,8 @@ func findPermanentExit(events []run.Event, quiet time.Duration) int {
 	return -1
 }
 
-// lastStart returns when a node last started in the plan that a stall belongs to, or else when the stall began. A stall
-// begins just before the crash that causes it, so the stall's start time may fall in the previous plan.
+// lastNodeStartTime returns when a node last started in the plan that a stall belongs to, or else when the stall began.
+// A stall begins just before the crash that causes it, so the stall's start time may fall in the previous plan.
 func lastStart(events []run.Event, stall run.Progress) int64 {
 	at := stall.Start
 	for _, e := range events {

@@ -14,8 +14,8 @@ const (
 	defaultNames = "names: ordered"
 )
 
-// A ModelCheck is the result of repeating a finding with the default power-loss model, after it
-// was found with the strict one.
+// A ModelCheck is the result of repeating a finding with the default power-loss model, which keeps the file names that
+// common file systems keep. The finding was made with the strict model, which keeps only synced names.
 type ModelCheck struct {
 	// Needs is "synced" if only the strict model shows the finding, "ordered" if the default model shows it too, and
 	// "unknown" if the runs are not enough to decide.
@@ -43,10 +43,10 @@ func (m *ModelCheck) String() string {
 	return "unknown whether it requires the strict power-loss model: " + counts
 }
 
-// Strict reports whether the fault is a power loss with the strict model.
+// Strict reports whether the fault is a power loss with the strict model, which keeps only synced file names.
 func (f Fault) Strict() bool { return strings.Contains(f.Params, strictNames) }
 
-// withDefaultNames returns the faults with the default power-loss model in place of the strict one.
+// withDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
 func withDefaultNames(faults []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i := range faults {
@@ -55,17 +55,17 @@ func withDefaultNames(faults []Fault) []Fault {
 	return faults
 }
 
-// checkModel repeats a case with the default power-loss model. strict is the case's failure rate with the strict model.
-// checkModel stops at the first failure, or after enough passing runs to rule out that rate with 95 % confidence. It
-// returns nil for a case without the strict model. After an error, it returns the counts so far.
+// retryWithDefaultModel repeats a case with the default power-loss model. strict is the case's failure rate with the
+// strict model. It stops at the first failure, or after enough passing runs to rule out that rate with 95 % confidence.
+// It returns nil for a case without the strict model. After an error, it returns the counts so far.
 func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
 		return nil, nil
 	}
 	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
-	need := triesPerCase // without a failure rate, only a failing run is informative
+	need := triesPerCase // Without a known failure rate, only a failing run is informative.
 	if strict.Hits > 0 {
-		// adding 0.5 keeps a few tries from implying a rate of 100 %
+		// Adding 0.5 keeps a few tries from implying a failure rate of 100 %.
 		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}

@@ -17,7 +17,7 @@ func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 		name     string
 		loses    func(Fault) bool
 		noStrict bool
-		needs    string // "" for no finding
+		needs    string // the power-loss model that the finding needs; "" if no finding is expected
 		text     string
 	}{
 		{"a directory that is never synced", Fault.Strict, false, "synced", "a POSIX compliance gap"},

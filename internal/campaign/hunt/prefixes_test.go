@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestCurve uses a plan that sometimes fails after its second fault, and always after its third.
+// The plan in this test sometimes fails after its second fault, and always after its third.
 func TestCurve(t *testing.T) {
 	c := Case{Faults: []Fault{{At: 2 * time.Second, Kind: "two"}, {At: 3 * time.Second, Kind: "three"}, {At: time.Second, Kind: "one"}}}
 	tries, errTimeout := 0, errors.New("time is over")

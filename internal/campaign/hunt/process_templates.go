@@ -8,7 +8,7 @@ import (
 // UseProcess adds faults that target only the process with the given name on a replica. Call it after
 // [Generator.UseAddedFaults].
 func (d *Generator) UseProcess(name string) {
-	if strings.ContainsAny(name, "{}") { // braces would be parsed as a placeholder
+	if strings.ContainsAny(name, "{}") { // Braces in the name would be parsed as a template placeholder.
 		return
 	}
 	const family = "one process"

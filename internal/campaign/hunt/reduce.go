@@ -20,17 +20,17 @@ const (
 	triesPerCase = 3
 	// minReproduceTime is the time allowed for further rounds of reproduction if [Options.Shrink] is shorter.
 	minReproduceTime = time.Minute
-	// fileSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
+	// findingSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
 	// operations.
 	fileSeed = 1
-	// maxBriefEntries is the largest number of timeline entries that a search with [Lab.Brief] does not shrink.
+	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.Brief] is set.
 	maxBriefEntries = 3
 )
 
 // errShrinkTimeout means that the time allowed by [Options.Shrink] has run out.
 var errShrinkTimeout = errors.New("shrinking timed out")
 
-// A reduction reproduces a failure in ordinary runs, and then shrinks it.
+// A shrinker reproduces a failure in ordinary scenario runs, and then shrinks the failing case.
 type reduction struct {
 	*Lab
 	finding   *Finding
@@ -44,8 +44,8 @@ func (l *Lab) newReduction(f *Finding) *reduction {
 	return &reduction{Lab: l, finding: f, startedAt: time.Now()}
 }
 
-// reproduce finds the first case that fails. It tries every case for one round, and repeats the rounds until timeout
-// has passed.
+// reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
+// rounds until timeout has passed.
 func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
 	fails := r.newFails(ctx, r.finding, min(r.jobs(), triesPerCase), &r.tries)
 	calls := 0
@@ -76,8 +76,8 @@ func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Du
 	return err
 }
 
-// reduce shrinks the case, and stores the results in the finding. After an error, r.c is the smallest failing case so
-// far.
+// shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
+// fault, and stores the results in the finding. After an error, r.smallest is the smallest failing case so far.
 func (r *reduction) reduce(ctx context.Context) (err error) {
 	if r.Shrink > 0 {
 		err = r.shrink(ctx)
@@ -94,9 +94,11 @@ func (r *reduction) reduce(ctx context.Context) (err error) {
 func (r *reduction) shrink(ctx context.Context) (err error) {
 	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.Shrink), errShrinkTimeout)
 	defer cancel()
-	failsAlone := r.newFails(ctx, r.finding, 1, &r.tries) // the rate in the scenario file is measured without parallel runs
+	// The failure rate in the scenario file is measured without parallel runs.
+	failsAlone := r.newFails(ctx, r.finding, 1, &r.tries)
 	cutShort := false
-	// a wipe is not shrunk, since a store cannot survive a wipe of only some nodes
+	// A case that begins by emptying the disks is not shrunk, since a store cannot survive if only some nodes' disks
+	// are emptied.
 	if !r.Brief || (len(r.c.Faults) > maxBriefEntries && !r.c.startsWithWipe()) {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
@@ -127,16 +129,16 @@ func (r *reduction) shrink(ctx context.Context) (err error) {
 	return err
 }
 
-// newFails returns a [Fails] that reports whether a case fails in the same way as f, and that adds its runs to tries. A
-// case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one buffered
-// result per call. It returns an error once ctx has ended.
+// newFailFunc returns a [Fails] that reports whether a case fails in the same way as f, and that adds its runs to
+// tries. A case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one
+// buffered result per call. It returns an error once ctx has ended.
 func (l *Lab) newFails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (failed bool, err error) {
 		if len(pending) == 0 || !slices.Equal(pendingCase, c.Set(nil)) {
 			if _, err := l.Testbed.Source(c); err != nil {
-				return false, nil // the case is invalid: some settings depend on others
+				return false, nil // The case is invalid, which can happen because some settings depend on others.
 			}
 			if pending, err = l.runCases(ctx, slices.Repeat([]Case{c}, jobs), f,
 				fmt.Sprint("attempt ", *tries+1)); err != nil {
@@ -165,7 +167,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 			r.Label = label
 		}
 		group.Go(func() error {
-			for n := 1; ; n++ { // repeat an inconclusive run, which gives no information on the case
+			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.Play(ctx, r)
 				failed[i] = f.reproducedBy(o.Outcome)
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.Known() || ctx.Err() != nil {
@@ -187,12 +189,12 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 	return failed, nil
 }
 
-// reproducedBy reports whether a run with outcome o failed in the same way as the finding.
+// isReproducedBy reports whether a run with outcome o failed in the same way as the finding.
 func (f *Finding) reproducedBy(o Outcome) bool {
 	if f.Kind == noRecovery {
 		return o.Unrecovered()
 	}
-	// one bug can cause many kinds of wrong reply
+	// Any safety violation counts, because one bug can cause many kinds of wrong reply.
 	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety)
 }
 

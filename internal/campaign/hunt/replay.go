@@ -26,7 +26,7 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	return s
 }
 
-// nodeParam matches a parameter that may name a node.
+// nodeParamPattern matches a fault parameter that may name a node.
 var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
 // lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
@@ -55,7 +55,7 @@ func (s Session) lastPlans(n int) Case {
 	return c
 }
 
-// Suspects returns candidate reproductions of a failure after the last plan, fastest first:
+// Suspects returns cases that may reproduce a failure after the session's last plan, fastest first:
 //   - the load alone
 //   - the last plan
 //   - the last two plans

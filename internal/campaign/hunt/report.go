@@ -24,14 +24,15 @@ const ReportFile = "hunt.json"
 type Report struct {
 	Campaign shard.Identity `json:"campaign,omitzero"`
 	Seed     uint64         `json:"seed"`
-	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
-	Runs     int            `json:"runs"`
-	Plans    int            `json:"plans"`    // number of plans in runs with a verdict
-	Compared int            `json:"compared"` // number of plans after which all replicas were found equal
+	// search time in nanoseconds, excluding the time for reproducing and shrinking failures
+	Took     int64 `json:"took_ns"`
+	Runs     int   `json:"runs"`
+	Plans    int   `json:"plans"`    // number of plans in runs with a verdict
+	Compared int   `json:"compared"` // number of plans after which all replicas were found equal
 	Findings
 	Moments []Met  `json:"moments"`
 	Cells   int    `json:"combinations"`
-	Never   []Cell `json:"never"` // cells that were not run or missed their moment
+	Never   []Cell `json:"never"` // coverage cells that were never run or whose cluster state was not reached
 
 	Covered []CellCount            `json:"covered,omitempty"`
 	Actions map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
@@ -45,7 +46,7 @@ type Report struct {
 	Workloads map[string]int `json:"workloads,omitempty"`
 	FileOps   []FileOp       `json:"file_ops,omitempty"`
 	Time      TimeSplit      `json:"time,omitzero"` // wall time breakdown, summed over all runs
-	// which sets of fault templates the hunt uses; see [Generator.UseAddedFaults]
+	// FaultSet identifies the sets of fault templates that the hunt uses; see [Generator.UseAddedFaults].
 	FaultSet int `json:"fault_set,omitempty"`
 }
 
@@ -58,13 +59,13 @@ type Findings struct {
 
 	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
-	// describes the violations that the search could not have found
+	// NotChecked describes the violations that the search could not have found with its load.
 	NotChecked string `json:"not_checked,omitempty"`
 
 	Started []Started `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
 
-// Started holds the data needed to reproduce a run whose result is not in the report yet.
+// Started holds the data needed to reproduce a run that has started, but whose result is not in the report yet.
 type Started struct {
 	Run  string `json:"run"` // name of the run's directory
 	Case Case   `json:"case"`
@@ -74,7 +75,8 @@ type Started struct {
 // Begun reports whether a search has a run in progress or a failure, even if no run has ended.
 func (f Findings) Begun() bool { return len(f.Started)+len(f.Found)+len(f.Suspected()) > 0 }
 
-// Resume prepares the findings for a search that starts or continues. Empty lists are [] in JSON.
+// Resume prepares the findings for a search that starts or continues. It replaces nil lists with empty ones, which JSON
+// encodes as [].
 func (f *Findings) Resume() {
 	*f = Findings{
 		Found: append([]Finding{}, f.Found...), Stuck: append([]Stuck{}, f.Stuck...),
@@ -95,7 +97,8 @@ func (f Findings) Suspected() []Finding {
 
 // hasKind reports whether a finding of the same kind as found exists. c is the case of the run that produced found.
 func (f *Findings) hasKind(found Finding, c Case) bool {
-	// A finding that needs the strict power-loss model does not cover a failure of the same kind without that model.
+	// A finding that occurs only with the strict power-loss model does not cover a failure of the same kind with the
+	// default model.
 	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }
 	return slices.ContainsFunc(f.Found, same)
@@ -107,17 +110,18 @@ type Finding struct {
 	Kind     string   `json:"kind"` // short name, such as "stale read" or "hang"
 	Why      string   `json:"why"`
 	Point    string   `json:"point,omitempty"` // the crash point, in a crashtest
-	After    int64    `json:"after_ns"`        // time since the start of the hunt
-	Plans    int      `json:"plans"`           // number of plans run until then
+	After    int64    `json:"after_ns"`        // search time until the violation, in nanoseconds
+	Plans    int      `json:"plans"`           // number of plans run until the violation
 	Run      string   `json:"run"`             // the run's directory
 	File     string   `json:"file,omitempty"`
-	Failed   int      `json:"failed"` // failed runs of File, out of Tries
+	Failed   int      `json:"failed"` // number of runs of the scenario File that failed, out of [Finding.Tries] runs
 	Tries    int      `json:"tries"`
-	Shrunk   string   `json:"shrunk"` // summary of the shrinking
+	Shrunk   string   `json:"shrunk"` // a sentence on the result of reproducing and shrinking the failure
 	Curve    []Step   `json:"curve,omitempty"`
 
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
-	// result with the default power-loss model; nil unless the plan uses the strict model
+	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
+	// strict model.
 	Model *ModelCheck `json:"names,omitempty"`
 }
 
@@ -134,12 +138,13 @@ func (f *Finding) rateText() string {
 
 // Stuck is a run in which the store or a node did not recover after a plan.
 type Stuck struct {
-	Run        string `json:"run"`
-	Why        string `json:"why"`
-	Point      string `json:"point,omitempty"`      // the crash point, in a crashtest
-	File       string `json:"file,omitempty"`       // path of the scenario file with the plan
-	Survivable bool   `json:"survivable"`           // false only in reports of older versions, for faults on a majority
-	Reproduced bool   `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
+	Run   string `json:"run"`
+	Why   string `json:"why"`
+	Point string `json:"point,omitempty"` // the crash point, in a crashtest
+	File  string `json:"file,omitempty"`  // path of the scenario file with the plan
+	// always true, except in reports of older versions for faults on a majority of the nodes
+	Survivable bool `json:"survivable"`
+	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 }
 
 // Unjudged is an inconclusive run.
@@ -148,7 +153,8 @@ type Unjudged struct {
 	Why string `json:"why"`
 }
 
-// Verdict returns a pass only if some run had no violation and the store recovered from every plan.
+// Verdict returns the overall verdict. It is a pass only if some run had no violation and the store recovered from
+// every plan.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
 
 // VerdictOf returns the verdict of a search with the given numbers of runs and tested plans.
@@ -179,7 +185,7 @@ func (r Report) coverageSummary() string {
 	return text
 }
 
-// stateName returns the printed name of a moment.
+// displayStateName returns the printed name of a cluster state.
 func stateName(moment string) string { return strings.Replace(moment, "calm", "steady state", 1) }
 
 // maxListedCells is the maximum number of uncovered cells that the text report lists.
@@ -198,7 +204,7 @@ func NewPrinter(w io.Writer) Printer {
 // First returns the heading for line i of a list: head for the first line, and "" for the others.
 func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 
-// Seconds formats a search time.
+// Seconds formats a duration in nanoseconds, rounded to whole seconds.
 func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
 // Counted returns n followed by the noun in singular or plural, such as "1 plan" or "3 plans".
@@ -250,7 +256,8 @@ func (r Report) WriteText(w io.Writer) {
 	r.Print(line, "plan")
 }
 
-// Print prints the findings. unit names what [Finding.Plans] counts.
+// Print prints the findings. unit is the noun for the items that [Finding.Plans] counts, such as "plan" or "crash
+// point".
 func (f Findings) Print(line Printer, unit string) {
 	if f.NotChecked != "" {
 		line("Scope", "%s", f.NotChecked)
@@ -304,7 +311,7 @@ func (f Findings) Print(line Printer, unit string) {
 	}
 }
 
-// curveChart plots the failure rate of each prefix of a finding's faults.
+// newFailureRateChart plots the failure rate of each prefix of a finding's faults.
 func curveChart(f *Finding) plot.Chart {
 	c := plot.Chart{
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A CellCount is the stored coverage of one cell.
+// A CellCount is the stored coverage of one combination of fault family, node role and cluster state.
 type CellCount struct {
 	Cell
 	Plans   int `json:"plans"`
@@ -34,14 +34,15 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 	return r, r.Campaign, nil
 }
 
-// Resumable returns the report in dir, which is zero if there is none. It refuses the report of another campaign.
+// Resumable reads the report of an interrupted search from dir. It returns the zero report if there is none, and an
+// error if the report belongs to another campaign.
 func Resumable[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
 	r, have, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
 	}
 	have.Version = want.Version
-	if have.Name == "" { // older versions did not store the scenario
+	if have.Name == "" { // Older versions of brownout did not store the scenario's name and hash.
 		have.Name = want.Name
 		have.Hash = want.Hash
 	}
@@ -52,13 +53,13 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 	return r, err
 }
 
-// runDir matches the directories of a search's runs and reproductions.
+// runDirPattern matches the directories of a search's runs and reproductions.
 var runDir = regexp.MustCompile(`^(run|try)-\d+$`)
 
 // judgeUnfinished judges the runs that a killed search left behind. A run with a violation becomes a pending failure,
 // and the other runs are removed.
 func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
-	entries, _ := os.ReadDir(l.Dir) // if the directory is unusable, the first run reports that
+	entries, _ := os.ReadDir(l.Dir) // Ignore the error. If the directory is unusable, the first run reports that.
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
@@ -71,7 +72,8 @@ func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil || res.Verdict != run.Violation: // a run that recorded nothing cannot be judged
+		case err != nil || res.Verdict != run.Violation:
+			// An error means that the run recorded nothing that can be judged.
 			err = os.RemoveAll(dir)
 		case i < 0:
 			err = l.keepViolation(all, dir, res, nil)
@@ -116,7 +118,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// tallyOf returns the coverage of a stored report. Older versions stored only the cells that were never reached.
+// newTallyFromReport returns the coverage of a stored report. Older versions stored only the cells that were never
+// reached.
 func tallyOf(r Report, cells []Cell) *Tally {
 	t := NewTally()
 	if r.Covered == nil && r.Plans > 0 {
@@ -184,7 +187,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	all := Report{Campaign: first.Campaign, Seed: first.Seed}
 	all.Campaign.Shard = shard.Shard{}
 	t := NewTally()
-	var cells []Cell // union of the shards' cells, since hosts may support different faults
+	var cells []Cell // the union of the shards' coverage cells, since hosts may support different faults
 	var parts []Findings
 	for _, p := range set.Parts {
 		r := p.State
@@ -205,7 +208,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		}
 	}
 	t.writeTo(&all, cells)
-	all.Cells = max(all.Cells, first.Cells) // older versions did not store the covered cells
+	all.Cells = max(all.Cells, first.Cells) // Older versions did not store the covered cells.
 	var err error
 	if all.Findings, err = MergeFindings(parts, set.Missing, dir); err != nil {
 		return all, err
@@ -261,7 +264,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 	copyAs := func(file *string, name string, number int) {
 		source, missing := fs.ReadFile(run.FS(filepath.Dir(*file)), filepath.Base(*file))
 		if missing != nil {
-			return // the report keeps the shard's path
+			return // The file cannot be read, so the report keeps the path in the shard's directory.
 		}
 		source = rebasePaths(source, filepath.Dir(*file), dir)
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))

@@ -66,7 +66,7 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 				if r.Again {
 					return lost, nil, nil
 				}
-				if stored.Started == nil { // capture the report that a kill during the first run would leave
+				if stored.Started == nil { // Capture the report that a kill during the first run would leave.
 					stored, _, _ = Read(dir)
 				}
 				return cleanResult, nil, nil

@@ -9,8 +9,8 @@ type HostUsage struct {
 }
 
 const (
-	// smoothing is the weight of a new reading in the moving averages. It averages over about two seconds, because a
-	// cluster is idle during an election and busy after it.
+	// smoothingWeight is the weight of a new reading in the moving averages. It averages over about two seconds,
+	// because a cluster is idle during an election and busy after it.
 	smoothing = 0.06
 	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
 	minIdleShare = 0.05
@@ -28,7 +28,9 @@ type capacityEstimator struct {
 	readings          int
 	saturatedReadings int // number of consecutive readings without idle CPU time
 
-	busySum, runsSum float64 // sums over all readings, used because new clusters are idle at first
+	// Sums of the busy CPUs and of the runs in progress over all readings. The CPU usage per run is estimated from
+	// these sums, because new clusters are idle at first.
+	busySum, runsSum float64
 }
 
 func (r *capacityEstimator) addReading(u HostUsage, running int) {
@@ -46,8 +48,8 @@ func (r *capacityEstimator) addReading(u HostUsage, running int) {
 	}
 }
 
-// overloaded reports whether the host has been saturated for so long that the runs slow each other down. It resets the
-// count of saturated readings when it returns true.
+// shouldShedRun reports whether the host has been saturated for so long that the runs slow each other down. It resets
+// the count of saturated readings when it returns true.
 func (r *capacityEstimator) overloaded(runs int) bool {
 	if r.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(r.Busy))+1 {
 		return false
@@ -56,8 +58,8 @@ func (r *capacityEstimator) overloaded(runs int) bool {
 	return true
 }
 
-// fits reports whether some CPU time would stay idle with the given number of runs. Runs that have just started count
-// with their full estimated usage.
+// hasCapacityFor reports whether some CPU time would stay idle with the given number of runs. Runs that have just
+// started count with their full estimated usage.
 func (r *capacityEstimator) fits(runs int) bool {
 	cpusPerRun := min(r.busySum/max(r.runsSum, 1), maxCPUsPerRun)
 	busy := max(r.Busy+cpusPerRun*(float64(runs)-r.runs), cpusPerRun*float64(runs))

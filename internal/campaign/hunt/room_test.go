@@ -5,7 +5,7 @@ import "testing"
 func TestCapacityEstimatorAdmitsRunsWhileCPUsAreIdle(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
-		others, each float64 // CPUs used by other work and by each run, out of 2
+		others, each float64 // number of CPUs, out of 2, that other work uses and that each run uses
 		memoryShort  bool
 		want         int
 	}{

@@ -32,7 +32,8 @@ func CaseOf(p *plan.Plan, recovery time.Duration) Case {
 	return c
 }
 
-// NotChecked describes what a search with a plan's load cannot find; "" if the load has a history to check.
+// NotChecked returns a note on the violations that a search cannot find with the plan's load. It returns "" if the load
+// records a history that can be checked.
 func NotChecked(p *plan.Plan) string {
 	const text = "consistency was not checked, because this load records no keys or values; "
 	switch {

@@ -23,7 +23,7 @@ func (c Case) File(source []byte, comment string) []byte {
 	if !found {
 		head = blockTimeline.ReplaceAllString(head, "")
 	}
-	for line := range strings.Lines(head) { // drop the original scenario's comments, which do not describe this case
+	for line := range strings.Lines(head) { // Drop the original scenario's comments, which do not describe this case.
 		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
 			out.WriteString(line)
 		}
@@ -36,11 +36,11 @@ func (c Case) File(source []byte, comment string) []byte {
 	return out.Bytes()
 }
 
-// blockTimeline matches the block-style timeline section of a flattened scenario.
+// blockTimelinePattern matches the block-style timeline section of a flattened scenario.
 var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
-// pathCandidate matches a word that may be a path, or the part of a word after =. The first group is the text that
-// precedes the path.
+// pathCandidatePattern matches a word that may be a path, or the part of a word after =. The first group is the text
+// that precedes the path.
 var pathCandidate = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
 // rebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to

@@ -11,34 +11,35 @@ import (
 	"time"
 )
 
-// A Search is a hunt or a crashtest. [Lab.Drive] calls its methods, and [Job.Take], from one goroutine.
+// A Search is a hunt or a crashtest. [Lab.Drive] calls its methods, and [Job.Take], from a single goroutine.
 type Search interface {
 	// Next returns the next run to start, or nil if none is available yet. running is the number of runs in progress.
 	Next(running int) *Job
-	// Progress describes the coverage, and estimates the completed share of the search. done is 0 for a search without
-	// an end.
+	// Progress describes the coverage, and estimates the completed fraction of the search. done is 0 for a search that
+	// has no natural end.
 	Progress() (coverage string, done float64)
-	// Dismiss withdraws the failure at a [Finding.Point], because no ordinary run has confirmed it.
+	// Dismiss withdraws the failure at the named crash point, because no ordinary run has reproduced it.
 	Dismiss(point string)
 	// Store saves the report.
 	Store()
 }
 
-// A Job is a run of a search.
+// A Job is one run of a search, with the callback that records its result.
 type Job struct {
 	Round
-	// Optional is set for a run that only prepares others. It is discarded at the time limit.
+	// Optional is set for a run that only prepares other runs. It is cancelled and discarded at the time limit.
 	Optional bool
-	// Take adds the run to the report, and reports whether it tested anything.
+	// Take adds the finished run to the report, and reports whether the run tested anything.
 	Take func(Played) (tested bool, err error)
 }
 
 const (
-	// defaultJobs is the number of parallel runs of a hunt and of a reproduction, without [Options.Jobs].
+	// defaultJobs is the number of parallel runs of a hunt and of a reproduction if [Options.Jobs] is 0.
 	defaultJobs = 3
-	// admitInterval is how often the search checks whether the host has capacity for another run.
+	// capacityCheckInterval is how often the search checks whether the host has capacity for another run.
 	admitInterval = 100 * time.Millisecond
-	// minTrials is the number of trials that a run completes before it can be shed, so that every run tests something.
+	// minTrialsBeforeShedding is the number of plans or crash points that a run completes before it can be ended to
+	// reduce the host's load, so that every run tests something.
 	minTrials = 3
 	// logInterval is the minimum time between two progress messages.
 	logInterval = 10 * time.Second
@@ -49,21 +50,23 @@ func (l *Lab) jobs() int { return cmp.Or(l.Jobs, defaultJobs) }
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
 
-// Continues reports whether a run may begin a trial of the given length. It is safe for concurrent use.
+// Continues reports whether a run may begin another plan or crash point of the given length. It is safe for concurrent
+// use.
 func (l *Lab) Continues(length time.Duration) bool {
 	return !l.draining.Load() && (l.For == 0 || l.Left() > length)
 }
 
-// A driver runs the jobs of one search.
+// A searchDriver starts the runs of one search and collects their results.
 type driver struct {
 	*Lab
 	findings     *Findings
 	ended        chan endedJob
 	running      int
 	untestedRuns int   // number of consecutive runs that tested nothing
-	stopErr      error // set after too many consecutive untested runs; ends the search
+	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
 	lastLogged   time.Time
-	shedRun      atomic.Bool // the host is overloaded: the next run with Trials.Hurry that finishes a trial must end
+	// shedRun is set while the host is overloaded. The next run with Trials.Hurry that finishes a trial then ends.
+	shedRun atomic.Bool
 }
 
 type endedJob struct {
@@ -73,8 +76,8 @@ type endedJob struct {
 	interrupted bool // whether the run's context was cancelled
 }
 
-// Drive runs at most limit jobs at a time, until the search has none left or has a finding. Without [Options.Jobs], it
-// adds a run only while the host has spare capacity. Failures are examined when no run is active.
+// Drive runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0, it
+// adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
 func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
 	if err := l.judgeUnfinished(ctx, all); err != nil {
@@ -92,7 +95,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 		for ; d.running > 0; d.running-- {
 			e := <-d.ended
 			d.removeStarted(e.Job)
-			_ = os.RemoveAll(e.Dir) // ignore the error: the search has already failed
+			_ = os.RemoveAll(e.Dir) // Ignore the error, because the search has already failed.
 		}
 		l.setStatus("")
 	}()
@@ -136,7 +139,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 	}
 }
 
-// launch starts the next job, if there is one.
+// startNextJob starts the search's next job, and reports whether there was one.
 func (d *driver) launch(ctx context.Context) bool {
 	if ctx.Err() != nil || d.draining.Load() || d.hasFinalFinding(d.findings) {
 		return false
@@ -191,7 +194,7 @@ func (d *driver) finishJob(e endedJob) error {
 	if tested {
 		d.untestedRuns = 0
 	}
-	// one disturbance of the host can affect all parallel runs
+	// Allow for the runs in progress, because one disturbance of the host can affect all parallel runs.
 	if d.untestedRuns >= MaxUnjudged+d.running && d.stopErr == nil {
 		d.stopErr = ErrUnjudged(cmp.Or(e.result.Why, "it injected no fault"))
 	}
@@ -207,7 +210,8 @@ func (d *driver) showProgress() {
 		line += "; finishing"
 	case d.For > 0:
 		line += fmt.Sprintf("; %s left", Seconds(int64(d.Left())))
-	case done > 0.1: // an earlier estimate would be poor: the first runs only start and record
+	case done > 0.1:
+		// An earlier estimate would be poor, because the first runs only start clusters and record file operations.
 		line += fmt.Sprintf("; about %s left", Seconds(int64(float64(d.Took())*(1-done)/done)))
 	}
 	if time.Since(d.lastLogged) >= max(logInterval, time.Since(d.startedAt)/20) {

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// Fails runs a case once and reports whether it reproduces the violation. An error aborts the caller.
+// Fails is a function that runs a case once and reports whether it reproduces the violation. An error aborts the
+// caller.
 type Fails func(Case) (bool, error)
 
 // A Rate is a case's number of failures out of its attempts.
@@ -19,8 +20,8 @@ type Rate = stats.Ratio
 // maxReproduceRounds is the number of rounds over all candidates after which a failure counts as too rare to reproduce.
 const maxReproduceRounds = 4
 
-// Reproduce returns the first case that fails again, and its rate, which has no hits if none fails. Cases are ordered
-// smallest first; each gets tries attempts per round.
+// Reproduce returns the first case that fails again, and its failure rate. The rate has no failures if no case fails.
+// The cases must be ordered smallest first. Each gets tries attempts per round.
 func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	for round := range maxReproduceRounds {
 		for _, c = range cases {
@@ -34,7 +35,7 @@ func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error)
 	return c, r, nil
 }
 
-// Measure returns a case's failure rate over tries attempts, or over those before an error.
+// Measure returns a case's failure rate over tries attempts, or over the attempts before an error.
 func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 	for range tries {
 		hit, err := fails(c)
@@ -58,7 +59,8 @@ const (
 // Still returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
 // sequential probability ratio test of rate against a quarter of rate.
 func Still(rate Rate, fails Fails) Fails {
-	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries cannot establish a rate of 0 or 1
+	// Keep the rate away from 0 and 1, which a few tries cannot establish.
+	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1)
 	low := high / rejectRateFactor
 	threshold := math.Log((1 - decisionErrorRate) / decisionErrorRate)
 	return func(c Case) (bool, error) {
@@ -81,8 +83,8 @@ func Still(rate Rate, fails Fails) Fails {
 	}
 }
 
-// Shrink reduces a case step by step, and accepts each step for which still returns true. It returns the original case
-// and every accepted step, smallest last, even after an error.
+// Shrink reduces a failing case step by step, and accepts each step for which stillFails returns true. It returns the
+// original case and every accepted step, smallest last, even after an error.
 func Shrink(c Case, still Fails) ([]Case, error) {
 	steps := []Case{c}
 	var failed error
@@ -114,7 +116,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			}
 		}
 	}
-	if smaller := c; c.After > 2*electionGap { // start with the reductions that speed up all later attempts
+	if smaller := c; c.After > 2*electionGap { // Start with the reductions that speed up all later attempts.
 		smaller.After = 2 * electionGap
 		try(smaller)
 	}
@@ -139,7 +141,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	for n := max(len(c.Faults)/2, 1); n > 0; n /= 2 {
 		remove(n)
 	}
-	remove(1) // try again, because an earlier step may have been rejected wrongly
+	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
 		for _, simpler := range simplifications {
 			smaller := c
@@ -175,8 +177,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	return steps, failed
 }
 
-// Confirm measures the failure rate of the last case. If it never fails, an earlier step was wrongly accepted, so
-// Confirm retries at half the index, down to the first case.
+// Confirm measures the failure rate of the last and smallest of the cases that shrinking accepted. If that case never
+// fails, an earlier step was wrongly accepted, so the function retries at half the index, down to the first case.
 func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]

@@ -18,8 +18,8 @@ import (
 func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 	for _, tt := range []struct {
 		rate float64
-		// minimum number of results, out of 100, without an irrelevant fault; at rate 1 they must also be minimal
-		// otherwise
+		// Minimum number of results, out of 100, that have no irrelevant fault. At a failure rate of 1, the results
+		// must also have minimal settings, nodes, durations and load.
 		correct int
 		tries   int // upper bound on the average number of tries
 	}{
@@ -78,7 +78,7 @@ func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
 	}
 }
 
-// If shrinking went too far, Confirm must return an earlier case that does fail.
+// If shrinking went too far, [Confirm] must return an earlier case that does fail.
 func TestConfirmFallsBackToEarlierCase(t *testing.T) {
 	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
 	for _, tt := range []struct {

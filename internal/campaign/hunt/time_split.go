@@ -13,12 +13,14 @@ import (
 type TimeSplit struct {
 	Start       time.Duration `json:"start_ns"`       // time until the cluster is up and set up
 	Calibration time.Duration `json:"calibration_ns"` // time between the setup and the start of the load
-	// time with a healthy cluster under load: triggers, actions and checkpoints
-	Load  time.Duration `json:"load_ns"`
-	Fault time.Duration `json:"fault_ns"` // time with an active fault; a crash lasts until the node starts
-	// the store's own recovery time, while a node starts or a leader is missing
+	// Load is the time in which a healthy cluster is under load. It includes waiting for triggers, operator actions and
+	// the checks between plans.
+	Load time.Duration `json:"load_ns"`
+	// time with an active fault; a crash counts as active until the node starts again
+	Fault time.Duration `json:"fault_ns"`
+	// Recovery is the store's own recovery time, while a node is starting or a leader is missing.
 	Recovery time.Duration `json:"recovery_ns"`
-	// time after the load: replica comparison, final reads and check commands
+	// Checks is the time after the load, for the replica comparison, the final reads and the check commands.
 	Checks   time.Duration `json:"checks_ns"`
 	Shutdown time.Duration `json:"shutdown_ns"` // time for stopping the cluster and judging the run
 }
@@ -43,7 +45,8 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	if loads < 0 {
 		return TimeSplit{Start: time.Duration(ended - began)}
 	}
-	load, _ := run.Unpack[run.LoadStartData](events[loads]) // run.ReadEvents has checked all data
+	// This cannot fail, because run.ReadEvents has validated all event data.
+	load, _ := run.Unpack[run.LoadStartData](events[loads])
 	now := began
 	spend := func(part *time.Duration, until int64) {
 		next := min(max(load.Zero+until, now), ended)
@@ -84,7 +87,7 @@ func (r *runState) currentPart(s *TimeSplit) *time.Duration {
 	switch {
 	case r.loadEnded:
 		return &s.Checks
-	case len(r.faults) > 0: // takes precedence over a recovery, which the fault may delay
+	case len(r.faults) > 0: // An active fault takes precedence over a recovery, which the fault may delay.
 		return &s.Fault
 	case len(r.starting) > 0 || len(r.leaderless) > 0:
 		return &s.Recovery

@@ -29,8 +29,8 @@ var defaultFileOps = []FileOp{{Op: "fsync"}, {Op: "write"}}
 
 const (
 	triggerWait = 2 * time.Second
-	// minFrequentCalls is the number of calls during one process lifetime from which a kind of operation is frequent
-	// enough for a trigger.
+	// minFrequentCalls is the minimum number of calls during one process lifetime for a kind of file operation to be
+	// frequent enough for a trigger.
 	minFrequentCalls = 10
 	maxFileOps       = 200
 )
@@ -48,14 +48,15 @@ func (d *Generator) UseTriggers() {
 var (
 	opParam = regexp.MustCompile(`op: \w+`)
 	onParam = regexp.MustCompile(`^on: [^,]+`)
-	// narrowingParams matches the parameters that [Generator.withTrigger] adds to a disk fault.
+	// callFilterPattern matches the parameters with which [Generator.withTrigger] limits a disk fault to certain calls.
 	narrowingParams = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
 )
 
-// canNarrow reports whether a kind of fault can be limited to a file or to a share of the calls.
+// canFilterCalls reports whether a kind of fault can be limited to one file or to a share of the calls.
 func canNarrow(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
 
-// withTrigger returns p, in which it randomly narrows the main fault to certain calls or gives it a trigger.
+// withTrigger returns the plan p, after randomly limiting its main fault to certain calls or giving that fault a
+// trigger.
 func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 	if !d.useTriggers {
 		return p
@@ -99,8 +100,8 @@ func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
 	return known
 }
 
-// simplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to all
-// files and calls. Either may leave the fault unchanged.
+// faultSimplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to
+// all files and calls. Either may leave the fault unchanged.
 var simplifications = []func(Fault) Fault{
 	func(f Fault) Fault {
 		f.When = ""

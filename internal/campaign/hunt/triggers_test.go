@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios"
 )
 
-// TestTriggersChangeOnlyTheMainFault also checks that the shrinking simplifications undo those changes.
+// This test also checks that faultSimplifications undo the changes to the main fault.
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	plain, with := NewGenerator(1, Numbered(3), supportsAll), NewGenerator(1, Numbered(3), supportsAll)
 	with.UseTriggers()
