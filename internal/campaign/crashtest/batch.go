@@ -45,10 +45,10 @@ type batch struct {
 
 // newBatch returns a batch that runs the slots in order, with the other settings of base. settle is the time that the
 // store gets to recover after each crash in an ordinary scenario run.
-func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
-	b := batch{Case: like, slots: slots}
+func newBatch(base hunt.Case, slots []slot, settle time.Duration) batch {
+	b := batch{Case: base, slots: slots}
 	b.Before = baselineTime
-	if len(slots) > 0 && slots[0].wipes() {
+	if len(slots) > 0 && slots[0].wipesDisks() {
 		b.Before = 0
 	}
 	b.After = max(settle+probeBaselineTime/2, probeBaselineTime)
@@ -124,8 +124,8 @@ func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
 
 // slotResults returns the result of each slot that had begun by the time until. blamed is the index of the last slot
 // that injected a fault, which a failure is attributed to. It is -1 if no slot injected a fault.
-func (b batch) results(events []run.Event, until int64) (counts []Count, culprit int) {
-	culprit = -1
+func (b batch) slotResults(events []run.Event, until int64) (counts []Count, blamed int) {
+	blamed = -1
 	for i, id := range b.faultIDs {
 		if int64(b.slotStarts[i]) > until {
 			break
@@ -147,20 +147,20 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 			injects := e.Type == run.FaultFired || e.Type == run.TriggerFired || e.Type == run.ActionStarted
 			return injects && int64(b.slotStarts[i]) <= e.T && e.T <= end
 		}) {
-			culprit = i
+			blamed = i
 		}
 		counts = append(counts, c)
 	}
-	return counts, culprit
+	return counts, blamed
 }
 
 // opCauses returns, for each slot, its time span and the faults that caused the file operations in that span. The
 // recovery is recorded only for a slot without a trigger, or after a crash of a serving node. After a failed or hung
 // call, or a crash during a recovery, the list of faults needed to repeat an operation would grow without bound.
-func (b batch) causes() (out []cause) {
+func (b batch) opCauses() (out []opCause) {
 	for i, s := range b.slots {
-		c := cause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
-		if s.kind == nil || (whileServing(s.kind.Key) && s.variant.crashes() && !s.changesMembership()) {
+		c := opCause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
+		if s.kind == nil || (occursWhileServing(s.kind.Key) && s.variant.isCrash() && !s.changesMembership()) {
 			c.phase = Recovery
 		}
 		out = append(out, c)
@@ -193,16 +193,16 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 //   - an earlier slot that may have lost the write
 //   - the last two slots
 //   - all slots
-func (b batch) suspects(culprit int, o hunt.Played) [][]slot {
-	slots := b.slots[:culprit+1]
+func (b batch) reproductionCandidates(blamed int, o hunt.Played) [][]slot {
+	slots := b.slots[:blamed+1]
 	n := len(slots)
 	losing := b.slotOfNextCrash(o.LostFrom, o.Events)
 	lists := [][]slot{nil}
 	if n > 0 {
 		lists = append(lists, slots[n-1:])
-		if last := slots[n-1]; !last.changesMembership() && !last.wipes() {
+		if last := slots[n-1]; !last.changesMembership() && !last.wipesDisks() {
 			restart := slot{entries: []hunt.Fault{powerLoss}}
-			lists = append(lists, []slot{restart, b.withObservedTiming(culprit, o.Events)}, []slot{last, last})
+			lists = append(lists, []slot{restart, b.withObservedTiming(blamed, o.Events)}, []slot{last, last})
 		}
 	}
 	if 0 <= losing && losing < n-1 {

@@ -40,21 +40,21 @@ const atEnd = math.MaxInt64
 
 // Values of [hunt.Finding.Point] for failures that did not happen at a crash point.
 const (
-	atRecordingRun    = "the actions and power losses of the recording run"
-	atUntriggeredLoss = "a power loss without a trigger"
+	atRecordingRun         = "the actions and power losses of the recording run"
+	atUntriggeredPowerLoss = "a power loss without a trigger"
 )
 
 // UseVariants selects the fault variants for which supports, called with an example fault, returns true. strictNames
 // enables the power-loss model that keeps only synced file names. UseVariants reports whether a crashtest is possible.
-func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
+func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
 	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
-		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minWait}
-		f := point{k, v}.slot(t.Seed).entries[0]
-		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.Strict()) || !can(f)
+		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minTriggerWait}
+		f := point{k, v}.newSlot(t.Seed).entries[0]
+		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.Strict()) || !supports(f)
 	})
-	return len(t.variants) > 0 && can(powerLoss)
+	return len(t.variants) > 0 && supports(powerLoss)
 }
 
 // Run tests crash points until none is left, the time limit expires or a guarantee is violated. The report is valid
@@ -66,7 +66,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.Resume()
 	t.Report.NotChecked = t.NotChecked
 	t.runsStarted = t.Report.Runs
-	t.assigned = map[pointID]point{}
+	t.assignedPoints = map[pointID]point{}
 	err := t.Drive(ctx, t, &t.Report.Findings, t.maxParallelRuns())
 	err = errors.Join(err, t.recordingErr)
 	if err != nil {
@@ -83,9 +83,9 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, e
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
 		return false, nil
 	}
-	counts, culprit := b.results(o.Events, o.At)
+	counts, blamed := b.slotResults(o.Events, o.At)
 	if !o.Kept {
-		return t.recordFailure(b, counts, culprit, r, o)
+		return t.recordFailure(b, counts, blamed, r, o)
 	}
 	ops, err := run.ReadFileOps(run.FS(r.Dir))
 	if err != nil {
@@ -96,25 +96,25 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, e
 			s.add(c)
 			tested = tested || c.attempts() > 0
 			if c.Passed > 0 && s.count().Passed == 1 {
-				t.passTwins(s.point, b.verifyingEvent(i, o.Events), versionsAt(b.faultIDs[i], o.Events, ops))
+				t.passEquivalentPoints(s.point, b.verifyingEvent(i, o.Events), diskVersionsAt(b.faultIDs[i], o.Events, ops))
 			}
 		}
 	}
 	if o.EndedEarly != "" {
 		t.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 	}
-	t.addNewKinds(ops, o.Events, b.causes(), false)
+	t.addNewKinds(ops, o.Events, b.opCauses(), false)
 	return tested || !t.Continues(0), os.RemoveAll(r.Dir)
 }
 
 // recordFailure marks the crash point of the slot with index blamed as failed. The crash points before it will be tried
 // again, because their damage may show only in the final reads and checks, which need a working store.
-func (t *Tester) recordFailure(b batch, counts []Count, culprit int, r hunt.Round, o hunt.Played) (bool, error) {
-	pointName := atUntriggeredLoss
+func (t *Tester) recordFailure(b batch, counts []Count, blamed int, r hunt.Round, o hunt.Played) (bool, error) {
+	pointName := atUntriggeredPowerLoss
 	for i, c := range counts {
 		switch s := b.slots[i]; {
 		case s.kind == nil:
-		case i == culprit:
+		case i == blamed:
 			s.add(Count{Failed: 1})
 			pointName = s.point.String()
 		case c.Passed == 0:
@@ -122,9 +122,9 @@ func (t *Tester) recordFailure(b batch, counts []Count, culprit int, r hunt.Roun
 		}
 	}
 	t.updateReport()
-	f := t.newFailure(b, culprit, r, o)
+	f := t.newFailure(b, blamed, r, o)
 	f.Point = pointName
-	return pointName != atUntriggeredLoss, t.Suspect(&t.Report.Findings, f)
+	return pointName != atUntriggeredPowerLoss, t.Suspect(&t.Report.Findings, f)
 }
 
 // Dismiss implements [hunt.Search]. It marks the failed crash point as unverified, so that it can be tried again.
@@ -140,19 +140,19 @@ func (t *Tester) Dismiss(name string) {
 
 // newFailure returns the failure of a run, with its candidate reproductions. blamed is the index of the slot that the
 // failure is attributed to.
-func (t *Tester) newFailure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt.Failure {
+func (t *Tester) newFailure(b batch, blamed int, r hunt.Round, o hunt.Played) hunt.Failure {
 	f := hunt.Failure{
 		Finding: o.Finding(r.Dir, t.Took(), t.Report.Tested), Seed: r.Seed,
 		Stuck: o.Unrecovered() || o.Excused, Excused: o.Excused,
 	}
-	slots := b.slots[:culprit+1]
+	slots := b.slots[:blamed+1]
 	settle := t.Report.Settle
 	after := settle + 2*probeBaselineTime
-	lists := b.suspects(culprit, o)
+	lists := b.reproductionCandidates(blamed, o)
 	if f.Stuck {
 		after = t.Like.Recover + probeBaselineTime
-		lists = [][]slot{slots[max(culprit, 0):]}
-		if culprit > 0 {
+		lists = [][]slot{slots[max(blamed, 0):]}
+		if blamed > 0 {
 			lists = append(lists, slots)
 		}
 	}
@@ -165,7 +165,7 @@ func (t *Tester) newFailure(b batch, culprit int, r hunt.Round, o hunt.Played) h
 }
 
 // addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points.
-func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []cause, recording bool) {
+func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCause, recording bool) {
 	for _, seen := range observedKinds(ops, events, causes, func(k Key) bool { return t.Report.findKind(k) != nil }) {
 		// A node that is not in the plan is a member that was added during the run.
 		n, planned := t.Like.Nodes.Find(seen.Nodes[0])

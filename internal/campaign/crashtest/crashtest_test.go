@@ -31,7 +31,7 @@ type fakeTestbed struct {
 	measured   map[string]any        // the measured values that every probe returns
 	actions    []hunt.Fault
 	// reports whether a fault or action blocks its run until the run is cancelled; may be nil
-	stalls    func(hunt.Fault) bool
+	blocksRun func(hunt.Fault) bool
 	mu        sync.Mutex
 	timelines []string // timelines of all runs
 }
@@ -46,7 +46,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 	m.mu.Lock()
 	m.timelines = append(m.timelines, fmt.Sprint(r.Faults))
 	m.mu.Unlock()
-	if m.stalls != nil && slices.ContainsFunc(r.Faults, m.stalls) {
+	if m.blocksRun != nil && slices.ContainsFunc(r.Faults, m.blocksRun) {
 		<-ctx.Done()
 		return run.Result{}, nil
 	}
@@ -146,7 +146,7 @@ func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration
 // the write, 6 for the fsync, 1 for the read, and 5 for the rename, whose triggers never fire.
 var fullCoverage = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
 
-func TestCoverageText(t *testing.T) {
+func TestCoverageStringCountsFileOperationsAndCrashPoints(t *testing.T) {
 	for c, want := range map[Coverage]string{
 		fullCoverage: "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
 		{Seen: 1}:    "1 kind of file operation, no crash points",
@@ -157,7 +157,7 @@ func TestCoverageText(t *testing.T) {
 	}
 }
 
-func TestCrashtestTriesEveryPointOnce(t *testing.T) {
+func TestEveryCrashPointIsTriedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var first, second fakeTestbed
 		r := first.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
@@ -173,7 +173,7 @@ func TestCrashtestTriesEveryPointOnce(t *testing.T) {
 	})
 }
 
-func TestParallelRunsTryEachPointOnceAndEndSooner(t *testing.T) {
+func TestParallelRunsTryEachCrashPointOnceAndEndSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		three := (&fakeTestbed{jobs: 3}).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
@@ -187,11 +187,11 @@ func TestParallelRunsTryEachPointOnceAndEndSooner(t *testing.T) {
 	})
 }
 
-func TestPointsAreTestedBeforeTheRecordingEnds(t *testing.T) {
+func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}
-		interrupted := fakeTestbed{jobs: 3, actions: actions, stalls: hunt.Fault.IsAction}
+		interrupted := fakeTestbed{jobs: 3, actions: actions, blocksRun: hunt.Fault.IsAction}
 		if r := interrupted.runCrashtest(t, dir, 0, shard.Shard{}); r.Tested == 0 || !r.Recording {
 			t.Errorf("%d points tested; recording: %v", r.Tested, r.Recording)
 		}
@@ -205,7 +205,7 @@ func TestPointsAreTestedBeforeTheRecordingEnds(t *testing.T) {
 
 func TestControlRunIsCancelledAtTheTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fakeTestbed{jobs: 3, stalls: hunt.Fault.Wipes}
+		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.Wipes}
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
 		if took := time.Duration(r.Took); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
 			t.Errorf("%s after %v; first start: %q", r.Verdict(), took, r.FirstStart)
@@ -213,7 +213,7 @@ func TestControlRunIsCancelledAtTheTimeLimit(t *testing.T) {
 	})
 }
 
-func TestPointIsSkippedOnlyIfItLeavesAnIdenticalDisk(t *testing.T) {
+func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
 	for _, tt := range []struct {
 		strictOnly, lost float64
 		identical        int
@@ -232,7 +232,7 @@ func TestPointIsSkippedOnlyIfItLeavesAnIdenticalDisk(t *testing.T) {
 	}
 }
 
-func TestResume(t *testing.T) {
+func TestResumedCrashtestTriesRemainingCrashPointsThenRepeatsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		part := new(fakeTestbed).runCrashtest(t, dir, 25*time.Second, shard.Shard{})
@@ -269,7 +269,7 @@ func TestMergedShardsHaveFullCoverage(t *testing.T) {
 	})
 }
 
-func TestFailureWritesScenarioWithOnlyTheFailedPoint(t *testing.T) {
+func TestFailureWritesScenarioWithOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})

@@ -25,7 +25,7 @@ const (
 	// whether the store can start again on emptied disks.
 	minControlTime = 10 * time.Second
 	// initTimeout is the time that the scenario's init command gets in the control run.
-	initTimeout = maxWait
+	initTimeout = maxTriggerWait
 	// firstStartRepeatable is the value of [Report.FirstStart] for a store that can start again on emptied disks.
 	firstStartRepeatable = "repeatable"
 )
@@ -42,16 +42,16 @@ func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 }
 
 // wipesDisks reports whether the slot empties the disk of a node.
-func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
+func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
 
 // initialCrashSlots returns the slots that precede a run's crash points. They inject a power loss with the default
 // model, which makes the file names from the first start durable, as in an old installation. If the store has already
 // failed after a power loss at a fixed time, the nodes sync their files first. Otherwise the same failure would end
 // every run before its crash points.
-func (t *Tester) firstCrash() []slot {
+func (t *Tester) initialCrashSlots() []slot {
 	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, minSyncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
-	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecordingRun || f.Point == atUntriggeredLoss }
+	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecordingRun || f.Point == atUntriggeredPowerLoss }
 	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.Suspected()), withoutTrigger) {
 		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.Settle).Case); err == nil {
 			return synced
@@ -62,7 +62,7 @@ func (t *Tester) firstCrash() []slot {
 
 // newControlJob returns the control run, which restarts the nodes on empty disks without injecting a crash. It returns
 // nil if the scenario does not allow such a run.
-func (t *Tester) controlJob() *hunt.Job {
+func (t *Tester) newControlJob() *hunt.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil
@@ -95,14 +95,14 @@ func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, e
 		return true, nil
 	}
 	t.Report.FirstStart = firstStartRepeatable
-	t.Report.Init = initTime(o.Events)
+	t.Report.Init = measureInitTime(o.Events)
 	t.addStartPoints()
 	return true, os.RemoveAll(r.Dir)
 }
 
 // measureInitTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to
 // seconds.
-func initTime(events []run.Event) (longest time.Duration) {
+func measureInitTime(events []run.Event) (longest time.Duration) {
 	for _, lifetimes := range lifetimesOf(events) {
 		if len(lifetimes) > 1 {
 			longest = max(longest, time.Duration(lifetimes[1].start-lifetimes[0].end)-wipeTime)
@@ -117,7 +117,7 @@ func (t *Tester) addStartPoints() {
 	for _, k := range t.Report.Kinds {
 		if k.Phase == Start && t.Report.FirstStart == firstStartRepeatable {
 			k.Setup = wipeFaults(t.Like.Nodes.Replicas())
-			k.Wait = roundUpCoarsely(minWait + t.Report.Settle + 2*t.Report.Init)
+			k.Wait = roundUpCoarsely(minTriggerWait + t.Report.Settle + 2*t.Report.Init)
 			t.addPoints(k)
 		}
 	}

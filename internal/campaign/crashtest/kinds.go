@@ -81,12 +81,12 @@ func (c Count) plus(o Count) Count {
 }
 
 // withVerdict returns the number of attempts that passed or failed.
-func (c Count) tried() int { return c.Passed + c.Failed }
+func (c Count) withVerdict() int { return c.Passed + c.Failed }
 
-func (c Count) attempts() int { return c.tried() + c.Missed + c.Unverified }
+func (c Count) attempts() int { return c.withVerdict() + c.Missed + c.Unverified }
 
 // totalCount returns the sum of the results of all crash points of this kind of file operation.
-func (k *Kind) total() (sum Count) {
+func (k *Kind) totalCount() (sum Count) {
 	for _, c := range k.Points {
 		sum = sum.plus(c)
 	}
@@ -94,30 +94,30 @@ func (k *Kind) total() (sum Count) {
 }
 
 const (
-	minWait = 500 * time.Millisecond
-	maxWait = 16 * time.Second
+	minTriggerWait = 500 * time.Millisecond
+	maxTriggerWait = 16 * time.Second
 	// startupGrace is how long after a node is ready its first use of a file still counts as part of its start.
 	startupGrace = int64(time.Second)
 )
 
 // roundUpCoarsely rounds a measured time up to one of a few values, so that noise seldom changes a plan.
 func roundUpCoarsely(d time.Duration) time.Duration {
-	step := minWait
-	for step < d && step < maxWait {
+	step := minTriggerWait
+	for step < d && step < maxTriggerWait {
 		step *= 2
 	}
-	if between := step * 3 / 4; d <= between && step > 2*minWait {
+	if between := step * 3 / 4; d <= between && step > 2*minTriggerWait {
 		return between
 	}
 	return step
 }
 
 // A processLifetime holds the times at which one process of a node started, became ready and ended.
-type lifetime struct{ start, ready, end int64 }
+type processLifetime struct{ start, ready, end int64 }
 
 // lifetimesOf returns the process lifetimes of each node. A process that never became ready has ready == end.
-func lifetimesOf(events []run.Event) map[string][]lifetime {
-	lifetimes := map[string][]lifetime{}
+func lifetimesOf(events []run.Event) map[string][]processLifetime {
+	lifetimes := map[string][]processLifetime{}
 	last := int64(0)
 	for _, e := range events {
 		last = max(last, e.T)
@@ -126,7 +126,7 @@ func lifetimesOf(events []run.Event) map[string][]lifetime {
 		own := lifetimes[e.Node]
 		switch n := len(own) - 1; {
 		case e.Type == run.NodeStarted:
-			lifetimes[e.Node] = append(own, lifetime{e.T, last, last})
+			lifetimes[e.Node] = append(own, processLifetime{e.T, last, last})
 		case n < 0:
 		case e.Type == run.NodeReady:
 			own[n].ready = min(own[n].ready, e.T)
@@ -140,31 +140,31 @@ func lifetimesOf(events []run.Event) map[string][]lifetime {
 
 // An opCause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
 // span. Repeating the setup repeats those operations.
-type cause struct {
+type opCause struct {
 	phase    Phase // [Action] or [Recovery]; "" if the span's file operations cannot be repeated
 	from, to int64
 	setup    []hunt.Fault
 }
 
 // causeAt returns the cause that was active at a time.
-func causeAt(causes []cause, t int64) (cause, bool) {
-	i := slices.IndexFunc(causes, func(c cause) bool { return c.from <= t && t < c.to })
+func causeAt(causes []opCause, t int64) (opCause, bool) {
+	i := slices.IndexFunc(causes, func(c opCause) bool { return c.from <= t && t < c.to })
 	if i < 0 {
-		return cause{}, false
+		return opCause{}, false
 	}
 	return causes[i], true
 }
 
 // triggerTimeout returns the time limit of a trigger for a file operation that c caused at the time callTime. It
 // doubles the observed delay, because later runs share the host.
-func (c cause) triggerTimeout(call int64) time.Duration {
-	return roundUpCoarsely(2*time.Duration(call-c.from) + minWait)
+func (c opCause) triggerTimeout(callTime int64) time.Duration {
+	return roundUpCoarsely(2*time.Duration(callTime-c.from) + minTriggerWait)
 }
 
 // hasRestartUntil reports whether any node started between the beginning of c's time span and the time t.
-func (c cause) restartedBy(t int64, lifetimes map[string][]lifetime) bool {
+func (c opCause) hasRestartUntil(t int64, lifetimes map[string][]processLifetime) bool {
 	for _, own := range lifetimes {
-		if slices.ContainsFunc(own, func(l lifetime) bool { return c.from <= l.start && l.start <= t }) {
+		if slices.ContainsFunc(own, func(l processLifetime) bool { return c.from <= l.start && l.start <= t }) {
 			return true
 		}
 	}
@@ -173,7 +173,7 @@ func (c cause) restartedBy(t int64, lifetimes map[string][]lifetime) bool {
 
 // occursOnlyInActions reports whether op has calls after the given time and all of them happen during operator actions.
 // first is the time of the earliest of these calls.
-func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok bool) {
+func occursOnlyInActions(op run.FileOp, after int64, causes []opCause) (first int64, ok bool) {
 	for _, t := range append(slices.Clip(op.Again), op.Last) {
 		if t <= after {
 			continue
@@ -191,7 +191,7 @@ func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok 
 
 // observedKinds classifies a run's file operations by phase, and returns them as kinds without crash points. known
 // reports whether the report already has a kind of file operation.
-func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
+func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known func(Key) bool) (out []Kind) {
 	lifetimes := lifetimesOf(events)
 	seen := map[Key]bool{}
 	isKnown := func(k Key) bool { return seen[k] || known(k) }
@@ -225,14 +225,14 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
 		// crash.
 		recovering := c.phase == Recovery && (starting || (!knownOutsideStart && !recurs)) &&
-			c.restartedBy(max(op.First, l.start), lifetimes)
+			c.hasRestartUntil(max(op.First, l.start), lifetimes)
 		switch {
 		case c.phase == Action && !isLoad:
-			add(Action, c.triggerTimeout(op.First), op.Count, onNode(c.setup, op.Node))
+			add(Action, c.triggerTimeout(op.First), op.Count, restrictActionToNode(c.setup, op.Node))
 			continue
 		case recovering:
 			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))),
-				min(op.Count, maxNth), c.setup)
+				min(op.Count, maxCallNumber), c.setup)
 			// Once the node is ready, its durable data depend on the load and cannot be predicted.
 			if op.First <= l.ready {
 				out[len(out)-1].RecordedStart = op.Start
@@ -242,9 +242,9 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known f
 			add(Start, 0, 1, nil)
 		}
 		// A store may perform an operation at its start that it otherwise performs only during an operator action.
-		if t, ok := onlyInActions(op, settled, causes); ok && early && !knownOutsideStart {
+		if t, ok := occursOnlyInActions(op, settled, causes); ok && early && !knownOutsideStart {
 			c, _ = causeAt(causes, t)
-			add(Action, c.triggerTimeout(t), 1, onNode(c.setup, op.Node))
+			add(Action, c.triggerTimeout(t), 1, restrictActionToNode(c.setup, op.Node))
 		}
 		acting := slices.ContainsFunc(c.setup, hunt.Fault.IsAction)
 		if (recurs || (!starting && !recovering)) && (isLoad || !acting) &&

@@ -9,9 +9,9 @@ import (
 	"brownout/internal/run"
 )
 
-func TestObservedKindsClassifiesOperationThatRecursAfterStartup(t *testing.T) {
+func TestFileOperationThatRecursAfterStartupIsAttributedToActionOrLoad(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
-	causes := []cause{{Action, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
+	causes := []opCause{{Action, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
 	for _, tt := range []struct {
 		name  string
 		again []int64
@@ -35,7 +35,7 @@ func TestObservedKindsClassifiesOperationThatRecursAfterStartup(t *testing.T) {
 	}
 }
 
-func TestObservedKindsAssignsSingleCallAfterRestartToRecovery(t *testing.T) {
+func TestSingleFileOperationAfterRestartIsAttributedToRecovery(t *testing.T) {
 	events := []run.Event{
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n2"},
@@ -44,7 +44,7 @@ func TestObservedKindsAssignsSingleCallAfterRestartToRecovery(t *testing.T) {
 		{T: 3200 * ms, Type: run.NodeReady, Node: "n1"},
 		{T: 9000 * ms, Type: run.LoadEnded},
 	}
-	causes := []cause{{Recovery, 2000 * ms, atEnd, []hunt.Fault{powerLossOn("n1")}}}
+	causes := []opCause{{Recovery, 2000 * ms, atEnd, []hunt.Fault{powerLossOn("n1")}}}
 	for _, tt := range []struct {
 		name, node  string
 		start       int

@@ -33,11 +33,11 @@ type variant struct {
 
 const (
 	// crashDowntime is how long the nodes stay down after a crash of all of them.
-	downtime = 30 * time.Millisecond
+	crashDowntime = 30 * time.Millisecond
 	// singleNodeDowntime is the downtime of a single-node crash, after which the node must catch up with the others.
-	lagTime = 2 * time.Second
+	singleNodeDowntime = 2 * time.Second
 	// maxCallNumber is the highest number n for which a trigger waits for the nth matching call.
-	maxNth = 20
+	maxCallNumber = 20
 )
 
 // faultLengths holds the duration of each kind of fault that is not a crash.
@@ -47,42 +47,42 @@ var faultLengths = map[string]time.Duration{
 	"disk.error": 300 * time.Millisecond,
 }
 
-func anyOp(Key) bool          { return true }
-func isMutation(k Key) bool   { return k.Op != "read" && k.Op != "open" }
-func isFsync(k Key) bool      { return k.Op == "fsync" }
-func isWrite(k Key) bool      { return k.Op == "write" }
-func whileServing(k Key) bool { return k.Phase == Load || k.Phase == Action }
+func anyOp(Key) bool                { return true }
+func isMutation(k Key) bool         { return k.Op != "read" && k.Op != "open" }
+func isFsync(k Key) bool            { return k.Op == "fsync" }
+func isWrite(k Key) bool            { return k.Op == "write" }
+func occursWhileServing(k Key) bool { return k.Phase == Load || k.Phase == Action }
 
 func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == Load }
 
 // isVisibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
-func visibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
+func isVisibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
 
 // canPersist reports whether an operation can change the data that survive a power loss. A write can do so with O_SYNC.
 func canPersist(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
 
 // Names of the fault variants that may leave the same disk contents; see [milderVariants].
 const (
-	strictLoss  = "power.loss after, names: synced"
-	defaultLoss = "power.loss after"
-	killAfter   = "process.kill after"
+	strictPowerLossAfter  = "power.loss after, names: synced"
+	defaultPowerLossAfter = "power.loss after"
+	killAfter             = "process.kill after"
 )
 
 var variants = []variant{
 	{
-		name: strictLoss, kind: "power.loss", hold: plan.HoldAfter,
+		name: strictPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter,
 		params: "names: synced", appliesTo: isMutation,
 	},
-	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, appliesTo: whileServing},
+	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, appliesTo: occursWhileServing},
 	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, appliesTo: canPersist},
 	{
 		name: "disk.error", kind: "disk.error", hold: plan.HoldBefore,
 		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
 	},
-	{name: defaultLoss, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, appliesAtStart: isFsync},
+	{name: defaultPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, appliesAtStart: isFsync},
 	{
-		name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: visibleAfterKill,
-		appliesAtStart: visibleAfterKill,
+		name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: isVisibleAfterKill,
+		appliesAtStart: isVisibleAfterKill,
 	},
 	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, appliesTo: isWrite},
 	{
@@ -92,18 +92,18 @@ var variants = []variant{
 	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
 }
 
-func (v variant) crashes() bool { return faultLengths[v.kind] == 0 }
+func (v variant) isCrash() bool { return faultLengths[v.kind] == 0 }
 
 // newFault returns the variant as a fault without a trigger. on selects the nodes.
-func (v variant) fault(k Key, on string) hunt.Fault {
-	f := hunt.Fault{Kind: v.kind, For: downtime, Params: "on: " + on}
+func (v variant) newFault(k Key, on string) hunt.Fault {
+	f := hunt.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
 	if v.params != "" {
 		f.Params += ", " + v.params
 	}
 	if v.singleNode {
-		f.For = lagTime
+		f.For = singleNodeDowntime
 	}
-	if v.crashes() {
+	if v.isCrash() {
 		f.Params += ", restart: {for}"
 	} else {
 		f.For = faultLengths[v.kind]
@@ -117,7 +117,7 @@ func (v variant) fault(k Key, on string) hunt.Fault {
 var powerLoss = powerLossOn("all")
 
 func powerLossOn(nodes string) hunt.Fault {
-	return hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: " + nodes + ", restart: {for}"}
+	return hunt.Fault{Kind: "power.loss", For: crashDowntime, Params: "on: " + nodes + ", restart: {for}"}
 }
 
 // A crashPoint is one fault variant injected at one kind of file operation.
@@ -149,7 +149,7 @@ func (p point) shardHash() int {
 const maxMisses = 2
 
 // isWorthAttempting reports whether another attempt at the crash point may give new information.
-func (p point) isOpen() bool {
+func (p point) isWorthAttempting() bool {
 	c := p.count()
 	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
@@ -167,7 +167,7 @@ func (k *Kind) onlyVariantToRetry() string {
 
 // newSlot returns the part of a timeline for the next attempt at the crash point. The first attempt triggers on the
 // first matching call. Once the point has passed, attempts trigger on a random call.
-func (p point) slot(campaignSeed uint64) slot {
+func (p point) newSlot(campaignSeed uint64) slot {
 	k, c := p.kind, p.count()
 	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
 	allNodes := "all"
@@ -175,18 +175,18 @@ func (p point) slot(campaignSeed uint64) slot {
 		allNodes = strconv.Quote(strings.Join(k.Nodes, ","))
 	}
 	on := allNodes
-	if p.singleNode || (c.Passed%2 == 1 && !p.crashes()) {
+	if p.singleNode || (c.Passed%2 == 1 && !p.isCrash()) {
 		on = k.Nodes[r.IntN(len(k.Nodes))]
 	}
-	f := p.fault(k.Key, on)
+	f := p.newFault(k.Key, on)
 	f.When = fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s, hold: %s",
 		on, k.Op, strconv.Quote(k.File), k.Previous, p.hold)
-	if nth := 1 + r.IntN(min(k.Calls, maxNth)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
+	if nth := 1 + r.IntN(min(k.Calls, maxCallNumber)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 	}
 	f.Wait = k.Wait
 	if c.Missed > 0 {
-		f.Wait = min(3*k.Wait, maxWait)
+		f.Wait = min(3*k.Wait, maxTriggerWait)
 	}
 	entries := slices.Clone(k.Setup)
 	main := len(entries)
@@ -198,7 +198,7 @@ func (p point) slot(campaignSeed uint64) slot {
 		last := entries[main-1]
 		f.At = last.At
 		// Repeat the action, because the operation may occur only if the files of an earlier action exist.
-		if k.total().Missed > 0 && slices.Contains(maintenanceActions, last.Kind) {
+		if k.totalCount().Missed > 0 && slices.Contains(maintenanceActions, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)
 			main++
@@ -219,7 +219,7 @@ func (p point) slot(campaignSeed uint64) slot {
 
 // opsByPriority orders file operations by how much state a crash at each can expose. Operations that commit data come
 // first.
-var opRank = []string{
+var opsByPriority = []string{
 	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
 }
 
@@ -227,7 +227,7 @@ var opRank = []string{
 // second kind of any file, and the phases alternate.
 func orderForVariety(kinds []*Kind) []*Kind {
 	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
-		return cmp.Or(cmp.Compare(slices.Index(opRank, a.Op), slices.Index(opRank, b.Op)),
+		return cmp.Or(cmp.Compare(slices.Index(opsByPriority, a.Op), slices.Index(opsByPriority, b.Op)),
 			cmp.Compare(a.File, b.File), cmp.Compare(a.Previous, b.Previous),
 			cmp.Compare(slices.Index(phases, a.Phase), slices.Index(phases, b.Phase)))
 	})
@@ -249,7 +249,7 @@ func interleave(kinds []*Kind, group func(*Kind) string) {
 
 // busiestFsync returns the most frequent fsync under load, which acknowledged writes depend on. It returns nil if there
 // is none.
-func commitPoint(kinds []*Kind) (busiest *Kind) {
+func busiestFsync(kinds []*Kind) (busiest *Kind) {
 	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
 	for _, k := range kinds {
 		if isLoadFsync(k.Key) && (busiest == nil || rate(k) > rate(busiest)) {
@@ -274,11 +274,11 @@ func (k *Kind) firstPass() int {
 // The order consists of passes. Each pass tries every kind of file operation once, and successive kinds of a phase
 // begin with successive fault variants, so that even a short crashtest covers all phases, files and variants. All
 // variants of the [busiestFsync] come first. A rare operation begins in a later pass, since its trigger waits long.
-func queue(kinds []*Kind, variants []variant) []point {
+func prioritizedPoints(kinds []*Kind, variants []variant) []point {
 	var all []point
 	pass := map[*Kind]map[string]int{}
 	first := map[Phase]int{}
-	commit := commitPoint(kinds)
+	commit := busiestFsync(kinds)
 	for _, k := range orderForVariety(kinds) {
 		pass[k] = map[string]int{}
 		from := first[k.Phase]
@@ -291,7 +291,7 @@ func queue(kinds []*Kind, variants []variant) []point {
 				first[k.Phase] = from + i + 1
 			}
 			pass[k][p.name] = len(pass[k]) + k.firstPass()
-			if p.isOpen() {
+			if p.isWorthAttempting() {
 				all = append(all, p)
 			}
 			if k == commit {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestSlotTargetsTheNodesThatPerformTheOperation(t *testing.T) {
+func TestFaultTargetsTheNodesThatPerformTheFileOperation(t *testing.T) {
 	failedCall := variants[slices.IndexFunc(variants, func(v variant) bool { return v.kind == "disk.error" })]
 	for nodes, want := range map[string]string{
 		"db": "on: all,", "log-1 log-2": `on: "log-1,log-2",`, "log-1 db": "on: all,", "db log-1": "on: all,",
@@ -16,7 +16,7 @@ func TestSlotTargetsTheNodesThatPerformTheOperation(t *testing.T) {
 		for _, n := range strings.Fields(nodes) {
 			r.addKind(Kind{Key: Key{Load, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
 		}
-		entries := point{r.Kinds[0], failedCall}.slot(1).entries
+		entries := point{r.Kinds[0], failedCall}.newSlot(1).entries
 		for _, params := range []string{entries[0].When, entries[0].Params, entries[1].Params} {
 			if !strings.HasPrefix(params, want) {
 				t.Errorf("performed by %s: %s, want %s", nodes, params, want)
@@ -25,12 +25,12 @@ func TestSlotTargetsTheNodesThatPerformTheOperation(t *testing.T) {
 	}
 }
 
-func TestQueuePutsFrequentOperationsBeforeRareOnes(t *testing.T) {
+func TestCrashPointsAtFrequentOperationsComeBeforeRareOnes(t *testing.T) {
 	kind := func(file string, wait time.Duration) *Kind {
-		return &Kind{Key: Key{Load, "write", file, "none"}, Wait: wait, Points: map[string]Count{killAfter: {}, defaultLoss: {}}}
+		return &Kind{Key: Key{Load, "write", file, "none"}, Wait: wait, Points: map[string]Count{killAfter: {}, defaultPowerLossAfter: {}}}
 	}
 	var got []string
-	for _, p := range queue([]*Kind{kind("archive", maxWait), kind("log", minWait)}, variants) {
+	for _, p := range prioritizedPoints([]*Kind{kind("archive", maxTriggerWait), kind("log", minTriggerWait)}, variants) {
 		got = append(got, p.kind.File)
 	}
 	if want := []string{"log", "log", "archive", "archive"}; !slices.Equal(got, want) {

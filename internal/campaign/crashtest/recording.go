@@ -13,7 +13,7 @@ import (
 
 const (
 	// recordingLoadTime is the duration of the recording run's load before its actions and crashes.
-	recordTime = 2 * time.Second
+	recordingLoadTime = 2 * time.Second
 	// maintenanceTime is the time allowed for each default maintenance action, such as a snapshot.
 	maintenanceTime = 700 * time.Millisecond
 	// toolRestartDelay is the longest pause before a load tool that has lost its connection is started again.
@@ -35,13 +35,13 @@ func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 }
 
 // Recording returns the case of the first run, which records the store's file operations.
-func (t *Tester) Recording() hunt.Case { return t.recording().Case }
+func (t *Tester) Recording() hunt.Case { return t.newRecordingBatch().Case }
 
 // newRecordingBatch returns the batch of the recording run: the load, the actions and a power loss of all nodes. Unless
 // the actions change the membership, it runs the actions and the power loss twice, because a store removes old files
 // only the second time, and a faulty recovery often shows only in the next recovery. The second power loss keeps only
 // synced file names, if that strict model is enabled.
-func (t *Tester) recording() batch {
+func (t *Tester) newRecordingBatch() batch {
 	crash := powerLoss
 	crash.At = hunt.Span(t.Actions)
 	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
@@ -51,41 +51,41 @@ func (t *Tester) recording() batch {
 		}
 		slots = append(slots, slot{entries: append(slices.Clone(t.Actions), crash)})
 	}
-	return newBatch(t.Like, slots, (t.Like.Recover / 2).Round(minWait)).withBaseline(recordTime)
+	return newBatch(t.Like, slots, (t.Like.Recover / 2).Round(minTriggerWait)).withBaseline(recordingLoadTime)
 }
 
 // newRecordingJob returns the run that records the store's file operations.
-func (t *Tester) recordingJob() *hunt.Job {
+func (t *Tester) newRecordingJob() *hunt.Job {
 	t.recordingActive = true
 	t.Report.Recording = true
-	return t.newJob(t.recording(), func(b batch, r hunt.Round, o hunt.Played) (bool, error) {
+	return t.newJob(t.newRecordingBatch(), func(b batch, r hunt.Round, o hunt.Played) (bool, error) {
 		t.recordingActive = false
 		t.Report.Recording = !o.Known()
-		return t.recordRecordingRun(b, r, o)
+		return t.processRecordingRun(b, r, o)
 	})
 }
 
 // newPreviewJob returns a short recording run with only the load and one power loss. Its crash points can be tested
 // while the full recording run is still executing its actions.
-func (t *Tester) previewJob() *hunt.Job {
+func (t *Tester) newPreviewJob() *hunt.Job {
 	t.previewStarted = true
-	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordTime)
-	return t.newJob(b, t.recordRecordingRun)
+	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordingLoadTime)
+	return t.newJob(b, t.processRecordingRun)
 }
 
 // processRecordingRun extracts the kinds of file operation and the recovery time from a finished recording run.
-func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool, error) {
+func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool, error) {
 	if !o.Known() {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
 		return false, nil
 	}
-	var causes []cause
+	var causes []opCause
 	actions := 0
 	for _, e := range o.Events {
-		c := cause{Recovery, e.T, atEnd, []hunt.Fault{powerLoss}}
+		c := opCause{Recovery, e.T, atEnd, []hunt.Fault{powerLoss}}
 		if e.Type == run.ActionStarted {
 			c.phase = Action
-			c.setup = setupOf(t.Actions[:actions%len(t.Actions)+1])
+			c.setup = actionsToRepeatLast(t.Actions[:actions%len(t.Actions)+1])
 			actions++
 		} else if e.Type != run.FaultFired {
 			continue
@@ -112,8 +112,8 @@ func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool,
 		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
 	}
 	if !o.Kept {
-		_, culprit := b.results(o.Events, o.At)
-		f := t.newFailure(b, culprit, r, o)
+		_, blamed := b.slotResults(o.Events, o.At)
+		f := t.newFailure(b, blamed, r, o)
 		f.Point = atRecordingRun
 		t.recordingErr = err
 		return true, t.Suspect(&t.Report.Findings, f)
@@ -144,7 +144,7 @@ func recoveryTime(events []run.Event) (longest time.Duration) {
 
 // actionsToRepeatLast returns the actions that are needed to repeat the last of the given actions. That is the last
 // action alone, moved to time 0, or all actions if they include a membership change that it may depend on.
-func setupOf(actions []hunt.Fault) []hunt.Fault {
+func actionsToRepeatLast(actions []hunt.Fault) []hunt.Fault {
 	if (slot{entries: actions}).changesMembership() {
 		return slices.Clone(actions)
 	}
@@ -155,7 +155,7 @@ func setupOf(actions []hunt.Fault) []hunt.Fault {
 
 // restrictActionToNode returns a copy of setup whose final maintenance action targets only node. Such an action ends
 // when that node crashes.
-func onNode(setup []hunt.Fault, node string) []hunt.Fault {
+func restrictActionToNode(setup []hunt.Fault, node string) []hunt.Fault {
 	setup = slices.Clone(setup)
 	if last := &setup[len(setup)-1]; slices.Contains(maintenanceActions, last.Kind) {
 		last.Params = "on: " + node

@@ -106,7 +106,7 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Tested) }
 
 // maxListedItems is the maximum number of items in each list of the text report.
-const maxListed = 10
+const maxListedItems = 10
 
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
@@ -144,11 +144,11 @@ func (r Report) WriteText(w io.Writer) {
 
 // printList prints up to maxListedItems items under a heading, and the number of items that remain.
 func printList(line hunt.Printer, head string, items []string) {
-	for i, item := range items[:min(len(items), maxListed)] {
+	for i, item := range items[:min(len(items), maxListedItems)] {
 		line(hunt.First(i, head), "%s", item)
 	}
-	if len(items) > maxListed {
-		line("", "%d more, listed in %s", len(items)-maxListed, ReportFile)
+	if len(items) > maxListedItems {
+		line("", "%d more, listed in %s", len(items)-maxListedItems, ReportFile)
 	}
 }
 
@@ -178,23 +178,23 @@ func (c Coverage) String() string {
 }
 
 func (k *Kind) neverFired() bool {
-	all := k.total()
+	all := k.totalCount()
 	return all.Missed > 0 && all.Missed == all.attempts()
 }
 
 func coverageOf(kinds []*Kind) Coverage {
 	c := Coverage{Seen: len(kinds)}
 	for _, k := range kinds {
-		c.Tried += min(k.total().tried(), 1)
+		c.Tried += min(k.totalCount().withVerdict(), 1)
 		if k.neverFired() {
 			c.NeverFired++
 		}
 		for _, p := range k.Points {
 			c.Points++
-			if p.Identical > 0 && p.Identical == p.tried() {
+			if p.Identical > 0 && p.Identical == p.withVerdict() {
 				c.Identical++
 			}
-			if p.tried() > 0 {
+			if p.withVerdict() > 0 {
 				c.PointsTried++
 			} else if p.Unverified > 0 {
 				c.Unverified++
@@ -208,7 +208,7 @@ func coverageOf(kinds []*Kind) Coverage {
 func (r *Report) updateTotals() {
 	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
 	for _, k := range r.Kinds {
-		r.Tested += k.total().tried()
+		r.Tested += k.totalCount().withVerdict()
 	}
 	r.PerHour = int(float64(r.Tested) / time.Duration(max(r.Took, 1)).Hours())
 }
@@ -222,19 +222,19 @@ func (r *Report) findKind(key Key) *Kind {
 
 // addKind merges an observed kind of file operation into the report, and returns the report's entry for its key. A new
 // entry has no crash points. An existing entry gains the nodes that performed the observed operation.
-func (r *Report) addKind(seen Kind) *Kind {
-	k := r.findKind(seen.Key)
+func (r *Report) addKind(observed Kind) *Kind {
+	k := r.findKind(observed.Key)
 	if k == nil {
-		k = new(seen)
+		k = new(observed)
 		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
 	}
 	switch { // If both replicas and other nodes perform an operation, only the replicas are tested.
-	case seen.NonReplica && !k.NonReplica:
+	case observed.NonReplica && !k.NonReplica:
 		return k
-	case k.NonReplica && !seen.NonReplica:
-		seen.Points = k.Points
-		*k = seen
+	case k.NonReplica && !observed.NonReplica:
+		observed.Points = k.Points
+		*k = observed
 	}
-	k.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.Nodes, seen.Nodes))))
+	k.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.Nodes, observed.Nodes))))
 	return k
 }

@@ -15,8 +15,8 @@ const (
 	nodesPerCPU = 18
 	// Limits on the number of crash points in one run. A long run saves cluster starts, but is slow to reproduce as a
 	// whole.
-	minPoints = 4
-	maxPoints = 30
+	minPointsPerRun = 4
+	maxPointsPerRun = 30
 )
 
 // A pointID identifies a crash point, for use as a map key.
@@ -29,8 +29,8 @@ func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	runsStarted int               // number of runs started, including those of earlier invocations
-	assigned    map[pointID]point // crash points that belong to a run in progress
+	runsStarted    int               // number of runs started, including those of earlier invocations
+	assignedPoints map[pointID]point // crash points that belong to a run in progress
 	// number of assigned crash points that have begun and have no verdict from an earlier run
 	pointsInProgress atomic.Int64
 	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
@@ -58,22 +58,22 @@ func (t *Tester) Next(int) *hunt.Job {
 	case t.recordingErr != nil:
 		return nil
 	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.recordingActive:
-		return t.recordingJob()
+		return t.newRecordingJob()
 	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewStarted:
-		return t.previewJob()
+		return t.newPreviewJob()
 	case t.pointsStarted && !t.Continues(t.Report.Settle):
 		return nil
 	case t.Report.FirstStart == "" && !t.controlActive && t.Continues(minControlTime):
-		if job := t.controlJob(); job != nil {
+		if job := t.newControlJob(); job != nil {
 			return job
 		}
 	}
-	slots := t.nextSlots(t.openPoints())
+	slots := t.nextSlots(t.candidatePoints())
 	t.needsPoints.Store(slots == nil)
 	if slots == nil {
 		return nil
 	}
-	return t.pointsJob(newBatch(t.Like, slots, t.Report.Settle))
+	return t.newPointsJob(newBatch(t.Like, slots, t.Report.Settle))
 }
 
 // newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
@@ -94,12 +94,12 @@ func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.Played) (boo
 
 // newPointsJob returns a run that tests the batch's crash points until the time limit. Each invocation of the crashtest
 // tests at least one point.
-func (t *Tester) pointsJob(b batch) *hunt.Job {
+func (t *Tester) newPointsJob(b batch) *hunt.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
 		if s.kind != nil {
-			t.assigned[s.id()] = s.point
-			untried[i] = s.count().tried() == 0
+			t.assignedPoints[s.id()] = s.point
+			untried[i] = s.count().withVerdict() == 0
 		}
 	}
 	begun := int64(0)
@@ -108,7 +108,7 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 		tested, err := t.recordRun(played, r, o)
 		for _, s := range b.slots {
 			if s.kind != nil {
-				delete(t.assigned, s.id())
+				delete(t.assignedPoints, s.id())
 			}
 		}
 		return tested, err
@@ -121,7 +121,7 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 	skipping := false
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
-		splittable := i > minPoints && len(b.slots)-i > minPoints
+		splittable := i > minPointsPerRun && len(b.slots)-i > minPointsPerRun
 		skipping = skipping || (i > required && !t.Continues(0)) || (splittable && t.needsPoints.Swap(false))
 		if !skipping && untried[i] {
 			begun++
@@ -134,18 +134,18 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 
 // candidatePoints returns the crash points that the next run may test, in order of priority. With a time limit, points
 // are repeated once no untried point is left.
-func (t *Tester) openPoints() []point {
-	points := queue(t.Report.Kinds, t.variants)
-	tried := func(p point) bool { return p.count().tried() > 0 }
+func (t *Tester) candidatePoints() []point {
+	points := prioritizedPoints(t.Report.Kinds, t.variants)
+	tried := func(p point) bool { return p.count().withVerdict() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
 	if t.For == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
 	}
-	waiting, awaited := awaitingTwins(t.Report.Kinds, t.variants)
-	commit := commitPoint(t.Report.Kinds)
+	waiting, awaited := findEquivalentPoints(t.Report.Kinds, t.variants)
+	commit := busiestFsync(t.Report.Kinds)
 	var first, others []point
 	for _, p := range points {
-		switch _, assigned := t.assigned[p.id()]; {
+		switch _, assigned := t.assignedPoints[p.id()]; {
 		case assigned, waiting[p.id()]:
 		case awaited[p.id()], p.kind == commit && p.count().attempts() == 0:
 			first = append(first, p)
@@ -162,24 +162,24 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 	// A crash point in the nodes' first start needs a new cluster, and has no write to lose. Such points are deferred
 	// until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
-	quick := t.Report.Init+t.Report.Settle <= minWait && len(t.Like.Nodes) == 1
-	due := quick || 2*(c.PointsTried+len(t.assigned)) >= c.Points
+	quick := t.Report.Init+t.Report.Settle <= minTriggerWait && len(t.Like.Nodes) == 1
+	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
 	i := slices.IndexFunc(points, point.inFirstStart)
 	if i >= 0 && (len(others) == 0 || (due && points[i].count().attempts() <= others[0].count().attempts())) {
-		slots = append(slots, points[i].slot(t.Seed))
+		slots = append(slots, points[i].newSlot(t.Seed))
 	}
 	if len(others) == 0 {
 		return slots
 	}
-	slots = append(slots, t.firstCrash()...)
-	share := (len(others) + len(t.assigned)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
+	slots = append(slots, t.initialCrashSlots()...)
+	share := (len(others) + len(t.assignedPoints)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
 	// Each crash point in the first start needs its own cluster, so spread the other points over those clusters.
-	if slots[0].wipes() {
+	if slots[0].wipesDisks() {
 		share = len(others) / (len(points) - len(others))
 	}
-	share = min(max(share, minPoints), maxPoints)
+	share = min(max(share, minPointsPerRun), maxPointsPerRun)
 	for _, p := range others[:min(share, len(others))] {
-		slots = append(slots, p.slot(t.Seed))
+		slots = append(slots, p.newSlot(t.Seed))
 		if slots[len(slots)-1].changesMembership() {
 			break
 		}

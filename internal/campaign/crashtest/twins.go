@@ -16,8 +16,8 @@ import (
 // milderVariants maps a fault variant to the variants that drop less data. The inner value names the probe's count of
 // the changes in which the two variants differ. If that count is 0, both leave the same disk contents.
 var milderVariants = map[string]map[string]string{
-	strictLoss:  {defaultLoss: "strict_only_n", killAfter: "node_lost_n"},
-	defaultLoss: {killAfter: "node_lost_n"},
+	strictPowerLossAfter:  {defaultPowerLossAfter: "strict_only_n", killAfter: "node_lost_n"},
+	defaultPowerLossAfter: {killAfter: "node_lost_n"},
 }
 
 // A diskState identifies the disk contents that a power loss during a recovery leaves.
@@ -30,14 +30,14 @@ type diskState struct {
 // predictedDisk returns the disk state that the crash point will leave, according to the recording run. It returns
 // false if the recording does not predict the state.
 func (p point) predictedDisk() (diskState, bool) {
-	return p.diskIn(p.kind.RecordedStart, p.kind.Durable)
+	return p.diskStateAt(p.kind.RecordedStart, p.kind.Durable)
 }
 
 // diskStateAt returns the disk state that the crash point leaves in the given start of the node. versions holds the
 // versions of the disk's durable data before and after the point's call. The boolean reports whether the state is
 // known.
-func (p point) diskIn(start int, versions [2]uint64) (diskState, bool) {
-	d := diskState{start, versions[0], p.name == strictLoss}
+func (p point) diskStateAt(start int, versions [2]uint64) (diskState, bool) {
+	d := diskState{start, versions[0], p.name == strictPowerLossAfter}
 	if p.hold == plan.HoldAfter {
 		d.version = versions[1]
 	}
@@ -49,7 +49,7 @@ func (p point) diskIn(start int, versions [2]uint64) (diskState, bool) {
 func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 	for _, k := range kinds {
 		for _, v := range variants {
-			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (point{k, v}).isOpen() {
+			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (point{k, v}).isWorthAttempting() {
 				points = append(points, point{k, v})
 			}
 		}
@@ -61,11 +61,11 @@ func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 // contents. waiting holds the points whose result may be copied from such an equivalent point. awaited holds the points
 // that a waiting point is known to be equivalent to. Among points with the same disk state, the latest is awaited,
 // because the node may have acknowledged more requests by then. The points of the [busiestFsync] never wait.
-func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
+func findEquivalentPoints(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
 	latest := map[diskState]point{}
-	commit := commitPoint(kinds)
+	commit := busiestFsync(kinds)
 	for _, p := range slices.Backward(unattemptedPoints(kinds, variants)) {
 		if d, ok := p.predictedDisk(); ok && latest[d].kind != nil {
 			awaited[latest[d].id()] = true
@@ -83,13 +83,13 @@ func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[poin
 
 // diskVersionsAt returns the versions of the disk's durable data before and after each call of the recovery that a
 // fault's trigger interrupted.
-func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]uint64 {
+func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]uint64 {
 	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired && e.Fault == fault })
 	if i < 0 {
 		return nil
 	}
 	fired := events[i]
-	start := 1 + slices.IndexFunc(lifetimesOf(events)[fired.Node], func(l lifetime) bool { return fired.T <= l.end })
+	start := 1 + slices.IndexFunc(lifetimesOf(events)[fired.Node], func(l processLifetime) bool { return fired.T <= l.end })
 	versions := map[Key][2]uint64{}
 	for _, op := range ops {
 		if op.Node == fired.Node && op.Start == start {
@@ -102,16 +102,16 @@ func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]u
 // passEquivalentPoints marks as passed the crash points that leave the same disk contents as p, after p has passed for
 // the first time. The evidence comes from that attempt: the probe's reading, and the versions of the disk at the calls
 // up to the crash.
-func (t *Tester) passTwins(p point, reading run.Event, versions map[Key][2]uint64) {
-	disk, known := p.diskIn(0, versions[p.kind.Key])
-	for _, twin := range unattemptedPoints(t.Report.Kinds, t.variants) {
-		_, predicted := twin.predictedDisk()
-		d, _ := twin.diskIn(0, versions[twin.kind.Key])
-		notReached := twin.kind == p.kind && p.hold == plan.HoldBefore // The crash came before the call took effect.
+func (t *Tester) passEquivalentPoints(p point, reading run.Event, versions map[Key][2]uint64) {
+	disk, known := p.diskStateAt(0, versions[p.kind.Key])
+	for _, other := range unattemptedPoints(t.Report.Kinds, t.variants) {
+		_, predicted := other.predictedDisk()
+		d, _ := other.diskStateAt(0, versions[other.kind.Key])
+		notReached := other.kind == p.kind && p.hold == plan.HoldBefore // The crash came before the call took effect.
 		sameDisk := known && predicted && !notReached && d == disk
-		sameCall := twin.kind == p.kind && reading.Measured[milderVariants[p.name][twin.name]] == 0.0
-		if _, inProgress := t.assigned[twin.id()]; (sameDisk || sameCall) && !inProgress {
-			twin.add(Count{Passed: 1, Identical: 1})
+		sameCall := other.kind == p.kind && reading.Measured[milderVariants[p.name][other.name]] == 0.0
+		if _, inProgress := t.assignedPoints[other.id()]; (sameDisk || sameCall) && !inProgress {
+			other.add(Count{Passed: 1, Identical: 1})
 		}
 	}
 }

@@ -17,10 +17,10 @@ func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
 		versions[k.Key] = k.Durable
 	}
 	restarts := 0
-	for open := c.openPoints(); len(open) > 0; open = c.openPoints() {
+	for open := c.candidatePoints(); len(open) > 0; open = c.candidatePoints() {
 		p := open[0]
 		p.add(Count{Passed: 1})
-		c.passTwins(p, run.Event{}, versions)
+		c.passEquivalentPoints(p, run.Event{}, versions)
 		if p.variant.kind == "power.loss" && !p.singleNode {
 			restarts++
 		}
