@@ -21,9 +21,9 @@ const (
 // A slot is the part of a run's timeline that tests one crash point, or that crashes the nodes at a fixed time instead
 // of at a file operation.
 type slot struct {
-	point                  // the crash point under test; zero if the slot crashes the nodes at a fixed time
-	entries   []hunt.Fault // faults and actions, with times relative to the slot's start
-	mainIndex int          // index in entries of the fault that the file operation triggers
+	crashPoint              // the crash point under test; zero if the slot crashes the nodes at a fixed time
+	entries    []hunt.Fault // faults and actions, with times relative to the slot's start
+	mainIndex  int          // index in entries of the fault that the file operation triggers
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
@@ -160,7 +160,7 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []Count, bla
 func (b batch) opCauses() (out []opCause) {
 	for i, s := range b.slots {
 		c := opCause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
-		if s.kind == nil || (occursWhileServing(s.kind.Key) && s.variant.isCrash() && !s.changesMembership()) {
+		if s.kind == nil || (occursWhileServing(s.kind.Key) && s.faultVariant.isCrash() && !s.changesMembership()) {
 			c.phase = Recovery
 		}
 		out = append(out, c)

@@ -10,9 +10,9 @@ import (
 )
 
 func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
-	failedCall := variants[slices.IndexFunc(variants, func(v variant) bool { return v.kind == "disk.error" })]
+	failedCall := faultVariants[slices.IndexFunc(faultVariants, func(v faultVariant) bool { return v.kind == "disk.error" })]
 	k := &Kind{Key: Key{Load, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
-	b := newBatch(hunt.Case{}, []slot{point{k, failedCall}.newSlot(1)}, time.Second)
+	b := newBatch(hunt.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
 	const healed = 400 * time.Millisecond
 	o := hunt.Played{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
 	if all := b.reproductionCandidates(0, o); !slices.ContainsFunc(all[1:], func(slots []slot) bool {

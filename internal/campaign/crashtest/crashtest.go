@@ -29,7 +29,7 @@ type Tester struct {
 	Actions []hunt.Fault // operator actions whose file operations are tested too
 	Report  Report       // report of the crashtest to resume; zero for a new crashtest
 
-	variants     []variant
+	variants     []faultVariant
 	strictNames  bool
 	recordingErr error // why a failed recording run yielded no file operations; this error ends the crashtest
 	schedule
@@ -49,9 +49,9 @@ const (
 func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
-	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
+	t.variants = slices.DeleteFunc(slices.Clone(faultVariants), func(v faultVariant) bool {
 		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minTriggerWait}
-		f := point{k, v}.newSlot(t.Seed).entries[0]
+		f := crashPoint{k, v}.newSlot(t.Seed).entries[0]
 		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.Strict()) || !supports(f)
 	})
 	return len(t.variants) > 0 && supports(powerLoss)
@@ -66,7 +66,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.Resume()
 	t.Report.NotChecked = t.NotChecked
 	t.runsStarted = t.Report.Runs
-	t.assignedPoints = map[pointID]point{}
+	t.assignedPoints = map[pointID]crashPoint{}
 	err := t.Drive(ctx, t, &t.Report.Findings, t.maxParallelRuns())
 	err = errors.Join(err, t.recordingErr)
 	if err != nil {
@@ -96,7 +96,7 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, e
 			s.add(c)
 			tested = tested || c.attempts() > 0
 			if c.Passed > 0 && s.count().Passed == 1 {
-				t.passEquivalentPoints(s.point, b.verifyingEvent(i, o.Events), diskVersionsAt(b.faultIDs[i], o.Events, ops))
+				t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events), diskVersionsAt(b.faultIDs[i], o.Events, ops))
 			}
 		}
 	}
@@ -116,7 +116,7 @@ func (t *Tester) recordFailure(b batch, counts []Count, blamed int, r hunt.Round
 		case s.kind == nil:
 		case i == blamed:
 			s.add(Count{Failed: 1})
-			pointName = s.point.String()
+			pointName = s.crashPoint.String()
 		case c.Passed == 0:
 			s.add(c)
 		}
@@ -131,7 +131,7 @@ func (t *Tester) recordFailure(b batch, counts []Count, blamed int, r hunt.Round
 func (t *Tester) Dismiss(name string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
-			if p := (point{k, v}); p.count().Failed > 0 && p.String() == name {
+			if p := (crashPoint{k, v}); p.count().Failed > 0 && p.String() == name {
 				p.add(Count{Failed: -1, Unverified: 1})
 			}
 		}
@@ -188,7 +188,7 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCa
 // addPoints adds the crash points for the kind of file operation k that belong to this shard of the crashtest.
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
-		p := point{k, v}
+		p := crashPoint{k, v}
 		reachable := k.Phase != Start || (k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
 		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
 			p.add(Count{})

@@ -16,7 +16,7 @@ import (
 )
 
 // A faultVariant is one way to disrupt a kind of file operation, such as a power loss just after the call.
-type variant struct {
+type faultVariant struct {
 	name string
 	kind string
 	// plan.HoldBefore or plan.HoldAfter: whether the fault is injected before or after the call takes effect
@@ -68,7 +68,7 @@ const (
 	killAfter             = "process.kill after"
 )
 
-var variants = []variant{
+var faultVariants = []faultVariant{
 	{
 		name: strictPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter,
 		params: "names: synced", appliesTo: isMutation,
@@ -92,10 +92,10 @@ var variants = []variant{
 	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
 }
 
-func (v variant) isCrash() bool { return faultLengths[v.kind] == 0 }
+func (v faultVariant) isCrash() bool { return faultLengths[v.kind] == 0 }
 
 // newFault returns the variant as a fault without a trigger. on selects the nodes.
-func (v variant) newFault(k Key, on string) hunt.Fault {
+func (v faultVariant) newFault(k Key, on string) hunt.Fault {
 	f := hunt.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
 	if v.params != "" {
 		f.Params += ", " + v.params
@@ -121,24 +121,24 @@ func powerLossOn(nodes string) hunt.Fault {
 }
 
 // A crashPoint is one fault variant injected at one kind of file operation.
-type point struct {
+type crashPoint struct {
 	kind *Kind
-	variant
+	faultVariant
 }
 
-func (p point) String() string {
+func (p crashPoint) String() string {
 	return fmt.Sprintf("%s at %s, in %s", p.name, p.kind.Key, p.kind.Phase)
 }
 
-func (p point) inFirstStart() bool { return p.kind.Phase == Start }
+func (p crashPoint) inFirstStart() bool { return p.kind.Phase == Start }
 
-func (p point) count() Count { return p.kind.Points[p.name] }
+func (p crashPoint) count() Count { return p.kind.Points[p.name] }
 
-func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
+func (p crashPoint) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
 
 // shardHash returns the number that assigns the crash point to a shard. It does not depend on the other kinds of file
 // operation, which may differ between hosts.
-func (p point) shardHash() int {
+func (p crashPoint) shardHash() int {
 	h := fnv.New32a()
 	fmt.Fprint(h, p)
 	return int(h.Sum32() >> 8)
@@ -149,7 +149,7 @@ func (p point) shardHash() int {
 const maxMisses = 2
 
 // isWorthAttempting reports whether another attempt at the crash point may give new information.
-func (p point) isWorthAttempting() bool {
+func (p crashPoint) isWorthAttempting() bool {
 	c := p.count()
 	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
@@ -158,16 +158,16 @@ func (p point) isWorthAttempting() bool {
 // onlyVariantToRetry returns the name of the only fault variant that is retried as long as every trigger on this kind
 // of file operation has expired. It returns "" if all variants may be attempted.
 func (k *Kind) onlyVariantToRetry() string {
-	i := slices.IndexFunc(variants, func(v variant) bool { return k.Points[v.name].Missed > 0 })
+	i := slices.IndexFunc(faultVariants, func(v faultVariant) bool { return k.Points[v.name].Missed > 0 })
 	if !k.neverFired() || i < 0 {
 		return ""
 	}
-	return variants[i].name
+	return faultVariants[i].name
 }
 
 // newSlot returns the part of a timeline for the next attempt at the crash point. The first attempt triggers on the
 // first matching call. Once the point has passed, attempts trigger on a random call.
-func (p point) newSlot(campaignSeed uint64) slot {
+func (p crashPoint) newSlot(campaignSeed uint64) slot {
 	k, c := p.kind, p.count()
 	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
 	allNodes := "all"
@@ -207,7 +207,7 @@ func (p point) newSlot(campaignSeed uint64) slot {
 		f.At = wipeTime
 	}
 	entries = append(entries, f)
-	if p.variant.kind == "disk.error" {
+	if p.faultVariant.kind == "disk.error" {
 		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
 		// loss.
 		restart := powerLossOn(allNodes)
@@ -274,8 +274,8 @@ func (k *Kind) firstPass() int {
 // The order consists of passes. Each pass tries every kind of file operation once, and successive kinds of a phase
 // begin with successive fault variants, so that even a short crashtest covers all phases, files and variants. All
 // variants of the [busiestFsync] come first. A rare operation begins in a later pass, since its trigger waits long.
-func prioritizedPoints(kinds []*Kind, variants []variant) []point {
-	var all []point
+func prioritizedPoints(kinds []*Kind, variants []faultVariant) []crashPoint {
+	var all []crashPoint
 	pass := map[*Kind]map[string]int{}
 	first := map[Phase]int{}
 	commit := busiestFsync(kinds)
@@ -283,7 +283,7 @@ func prioritizedPoints(kinds []*Kind, variants []variant) []point {
 		pass[k] = map[string]int{}
 		from := first[k.Phase]
 		for i := range variants {
-			p := point{k, variants[(from+i)%len(variants)]}
+			p := crashPoint{k, variants[(from+i)%len(variants)]}
 			if _, own := k.Points[p.name]; !own {
 				continue
 			}
@@ -299,7 +299,7 @@ func prioritizedPoints(kinds []*Kind, variants []variant) []point {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b point) int {
+	slices.SortStableFunc(all, func(a, b crashPoint) int {
 		return cmp.Or(cmp.Compare(a.count().attempts(), b.count().attempts()),
 			cmp.Compare(pass[a.kind][a.name], pass[b.kind][b.name]))
 	})

@@ -156,9 +156,9 @@ func printList(line hunt.Printer, head string, items []string) {
 // finding covers all points with the same symptom.
 func (r Report) failedPoints() (failed []string) {
 	for _, k := range r.Kinds {
-		for _, v := range variants {
+		for _, v := range faultVariants {
 			if k.Points[v.name].Failed > 0 {
-				failed = append(failed, point{k, v}.String())
+				failed = append(failed, crashPoint{k, v}.String())
 			}
 		}
 	}

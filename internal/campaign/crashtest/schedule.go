@@ -25,12 +25,12 @@ type pointID struct {
 	variant string
 }
 
-func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
+func (p crashPoint) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	runsStarted    int               // number of runs started, including those of earlier invocations
-	assignedPoints map[pointID]point // crash points that belong to a run in progress
+	runsStarted    int                    // number of runs started, including those of earlier invocations
+	assignedPoints map[pointID]crashPoint // crash points that belong to a run in progress
 	// number of assigned crash points that have begun and have no verdict from an earlier run
 	pointsInProgress atomic.Int64
 	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
@@ -98,7 +98,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
 		if s.kind != nil {
-			t.assignedPoints[s.id()] = s.point
+			t.assignedPoints[s.id()] = s.crashPoint
 			untried[i] = s.count().withVerdict() == 0
 		}
 	}
@@ -134,16 +134,16 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 
 // candidatePoints returns the crash points that the next run may test, in order of priority. With a time limit, points
 // are repeated once no untried point is left.
-func (t *Tester) candidatePoints() []point {
+func (t *Tester) candidatePoints() []crashPoint {
 	points := prioritizedPoints(t.Report.Kinds, t.variants)
-	tried := func(p point) bool { return p.count().withVerdict() > 0 }
+	tried := func(p crashPoint) bool { return p.count().withVerdict() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
 	if t.For == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
 	}
 	waiting, awaited := findEquivalentPoints(t.Report.Kinds, t.variants)
 	commit := busiestFsync(t.Report.Kinds)
-	var first, others []point
+	var first, others []crashPoint
 	for _, p := range points {
 		switch _, assigned := t.assignedPoints[p.id()]; {
 		case assigned, waiting[p.id()]:
@@ -157,14 +157,14 @@ func (t *Tester) candidatePoints() []point {
 }
 
 // nextSlots returns the slots of the next run, which takes its share of the given crash points.
-func (t *Tester) nextSlots(points []point) (slots []slot) {
-	others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart)
+func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
+	others := slices.DeleteFunc(slices.Clone(points), crashPoint.inFirstStart)
 	// A crash point in the nodes' first start needs a new cluster, and has no write to lose. Such points are deferred
 	// until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.Init+t.Report.Settle <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
-	i := slices.IndexFunc(points, point.inFirstStart)
+	i := slices.IndexFunc(points, crashPoint.inFirstStart)
 	if i >= 0 && (len(others) == 0 || (due && points[i].count().attempts() <= others[0].count().attempts())) {
 		slots = append(slots, points[i].newSlot(t.Seed))
 	}

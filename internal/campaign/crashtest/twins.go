@@ -29,28 +29,28 @@ type diskState struct {
 
 // predictedDisk returns the disk state that the crash point will leave, according to the recording run. It returns
 // false if the recording does not predict the state.
-func (p point) predictedDisk() (diskState, bool) {
+func (p crashPoint) predictedDisk() (diskState, bool) {
 	return p.diskStateAt(p.kind.RecordedStart, p.kind.Durable)
 }
 
 // diskStateAt returns the disk state that the crash point leaves in the given start of the node. versions holds the
 // versions of the disk's durable data before and after the point's call. The boolean reports whether the state is
 // known.
-func (p point) diskStateAt(start int, versions [2]uint64) (diskState, bool) {
+func (p crashPoint) diskStateAt(start int, versions [2]uint64) (diskState, bool) {
 	d := diskState{start, versions[0], p.name == strictPowerLossAfter}
 	if p.hold == plan.HoldAfter {
 		d.version = versions[1]
 	}
-	return d, p.variant.kind == "power.loss" && !p.singleNode && d.version > 0
+	return d, p.faultVariant.kind == "power.loss" && !p.singleNode && d.version > 0
 }
 
 // unattemptedPoints returns the crash points that are worth attempting and have no attempt yet, in the order in which
 // they were recorded.
-func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
+func unattemptedPoints(kinds []*Kind, variants []faultVariant) (points []crashPoint) {
 	for _, k := range kinds {
 		for _, v := range variants {
-			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (point{k, v}).isWorthAttempting() {
-				points = append(points, point{k, v})
+			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (crashPoint{k, v}).isWorthAttempting() {
+				points = append(points, crashPoint{k, v})
 			}
 		}
 	}
@@ -61,10 +61,10 @@ func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 // contents. waiting holds the points whose result may be copied from such an equivalent point. awaited holds the points
 // that a waiting point is known to be equivalent to. Among points with the same disk state, the latest is awaited,
 // because the node may have acknowledged more requests by then. The points of the [busiestFsync] never wait.
-func findEquivalentPoints(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
+func findEquivalentPoints(kinds []*Kind, variants []faultVariant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
-	latest := map[diskState]point{}
+	latest := map[diskState]crashPoint{}
 	commit := busiestFsync(kinds)
 	for _, p := range slices.Backward(unattemptedPoints(kinds, variants)) {
 		if d, ok := p.predictedDisk(); ok && latest[d].kind != nil {
@@ -102,7 +102,7 @@ func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key]
 // passEquivalentPoints marks as passed the crash points that leave the same disk contents as p, after p has passed for
 // the first time. The evidence comes from that attempt: the probe's reading, and the versions of the disk at the calls
 // up to the crash.
-func (t *Tester) passEquivalentPoints(p point, reading run.Event, versions map[Key][2]uint64) {
+func (t *Tester) passEquivalentPoints(p crashPoint, reading run.Event, versions map[Key][2]uint64) {
 	disk, known := p.diskStateAt(0, versions[p.kind.Key])
 	for _, other := range unattemptedPoints(t.Report.Kinds, t.variants) {
 		_, predicted := other.predictedDisk()

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
-	c := &Tester{variants: variants}
+	c := &Tester{variants: faultVariants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
 		c.addPoints(c.Report.addKind(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
 	}
@@ -21,7 +21,7 @@ func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
 		p := open[0]
 		p.add(Count{Passed: 1})
 		c.passEquivalentPoints(p, run.Event{}, versions)
-		if p.variant.kind == "power.loss" && !p.singleNode {
+		if p.faultVariant.kind == "power.loss" && !p.singleNode {
 			restarts++
 		}
 	}
