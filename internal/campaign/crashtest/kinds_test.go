@@ -17,9 +17,9 @@ func TestFileOperationThatRecursAfterStartupIsAttributedToActionOrLoad(t *testin
 		again []int64
 		want  []Phase
 	}{
-		{"only in an action", []int64{3100 * ms}, []Phase{Start, Action}},
-		{"also before it", []int64{1000 * ms, 3100 * ms}, []Phase{Start, Load}},
-		{"also after it", []int64{3100 * ms, 4500 * ms}, []Phase{Start, Load}},
+		{"recurs only during an action", []int64{3100 * ms}, []Phase{Start, Action}},
+		{"recurs before and during an action", []int64{1000 * ms, 3100 * ms}, []Phase{Start, Load}},
+		{"recurs during and after an action", []int64{3100 * ms, 4500 * ms}, []Phase{Start, Load}},
 	} {
 		op := run.FileOp{
 			Node: "n1", Start: 1, Op: "rename", File: "manifest", Previous: "fsync", Count: int64(1 + len(tt.again)),
