@@ -13,21 +13,21 @@ import (
 // boundByCPUTime limits the share of latency that is attributed to a CPU. The limit is the time that its nodes ran
 // during a request: the request's own CPU time, and that of the other requests meanwhile. A closed loop's time per
 // operation already includes the other requests.
-func (r *record) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, baseline float64) {
-	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.removedCosts()) > 0 || m.shareOf(&r.plan) == 0 {
+func (r *recordedRun) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, baseline float64) {
+	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.removedCosts()) > 0 || m.fractionOfLoad(&r.plan) == 0 {
 		return
 	}
 	var requests, length float64
-	for _, s := range t.baselines() {
-		requests = requests + float64(r.completed(s.from, s.to))
+	for _, s := range t.baselineSlices() {
+		requests = requests + float64(r.countCompleted(s.from, s.to))
 		length += float64(s.to - s.from)
 	}
 	maxShare := float64(*out.Cost) * requests / length
 	if m.Name != throughput {
 		// In the worst case, the metric's operations cause all of the CPU time.
-		maxShare += float64(*out.Cost) / m.shareOf(&r.plan) / baseline
+		maxShare += float64(*out.Cost) / m.fractionOfLoad(&r.plan) / baseline
 	}
-	out.boundBy(maxShare, "the CPU time that it uses meanwhile")
+	out.lowerShareBound(maxShare, "the CPU time that it uses meanwhile")
 }
 
 // boundByRemovals limits each resource's share of the metric to the part that remains once the emulated cost of another
@@ -35,8 +35,8 @@ func (r *record) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, base
 func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
-			if other.Removed != nil && other.Culprit != all[i].Culprit && other.significant() {
-				all[i].boundBy(1-*other.Removed, "what remains without "+other.Name)
+			if other.Removed != nil && other.Culprit != all[i].Culprit && other.hasSignificantShare() {
+				all[i].lowerShareBound(1-*other.Removed, "what remains without "+other.Name)
 			}
 		}
 	}
@@ -50,7 +50,7 @@ type shareBound struct {
 }
 
 // lowerShareBound records an upper limit on the resource's share of the metric, unless it already has a lower limit.
-func (r *Resource) boundBy(maxShare float64, why string) {
+func (r *Resource) lowerShareBound(maxShare float64, why string) {
 	if r.bound.why == "" || maxShare < r.bound.maxShare {
 		r.bound = shareBound{clampShare(maxShare), why}
 	}
@@ -67,8 +67,8 @@ func (r *Resource) applyBound() {
 		r.Evidence = append(r.Evidence, fmt.Sprintf("the response suggests %.0f %%, which is more than %s (%.0f %%)",
 			100**r.Share, r.bound.why, 100*maxShare))
 		r.Interval.Low = clampShare(r.Interval.Low * maxShare / *r.Share)
-		r.rank = clampShare((r.Interval.Low + maxShare) / 2)
-		r.Share = new(r.rank)
+		r.unclampedShare = clampShare((r.Interval.Low + maxShare) / 2)
+		r.Share = new(r.unclampedShare)
 	}
 	r.Interval.High = maxShare
 }

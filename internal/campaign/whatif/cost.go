@@ -15,7 +15,7 @@ const sampleGrace = 20 * time.Millisecond
 // resourceCost returns the cost of a resource in some time slices, in nanoseconds, as the telemetry measured it: the
 // latency of an fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is
 // false if there was nothing to measure.
-func (r *record) cost(subject plan.Subject, timeSlices []*slice) (ns float64, ok bool) {
+func (r *recordedRun) resourceCost(subject plan.Subject, timeSlices []*recordedSlice) (ns float64, ok bool) {
 	var costs []float64
 	add := func(v float64, ok bool) {
 		if ok {
@@ -30,9 +30,9 @@ func (r *record) cost(subject plan.Subject, timeSlices []*slice) (ns float64, ok
 		case run.CulpritDisk:
 			add(r.fsyncLatency(node, timeSlices))
 		case run.CulpritCPU:
-			add(r.perRequest(node, run.CgroupCPU, timeSlices))
+			add(r.counterPerRequest(node, run.CgroupCPU, timeSlices))
 		case run.CulpritThrottling:
-			add(r.perRequest(node, run.CgroupThrottledTime, timeSlices))
+			add(r.counterPerRequest(node, run.CgroupThrottledTime, timeSlices))
 		}
 	}
 	mean := stats.NewMean(costs)
@@ -42,7 +42,7 @@ func (r *record) cost(subject plan.Subject, timeSlices []*slice) (ns float64, ok
 	return mean.Mean * float64(mean.N), mean.N > 0
 }
 
-func (r *record) linkLatency(from, to string, timeSlices []*slice) (float64, bool) {
+func (r *recordedRun) linkLatency(from, to string, timeSlices []*recordedSlice) (float64, bool) {
 	var all []float64
 	for _, s := range timeSlices {
 		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
@@ -58,7 +58,7 @@ func (r *record) linkLatency(from, to string, timeSlices []*slice) (float64, boo
 // fsyncLatency returns the median, over the slices, of a node's mean fsync latency in each. It prefers kernel
 // tracepoints, which time the whole call. The fallback is slowfs, which does not see the time in which the kernel
 // flushes pages to it and wakes the caller.
-func (r *record) fsyncLatency(node string, timeSlices []*slice) (float64, bool) {
+func (r *recordedRun) fsyncLatency(node string, timeSlices []*recordedSlice) (float64, bool) {
 	calls := seriesKey{node, run.KernelSource, run.KernelSyncs}
 	total := seriesKey{node, run.KernelSource, run.KernelSync}
 	if all := r.series[calls]; len(all) == 0 || all[len(all)-1].v == 0 {
@@ -78,20 +78,20 @@ func (r *record) fsyncLatency(node string, timeSlices []*slice) (float64, bool) 
 
 // counterPerRequest returns the increase of a node's cgroup counter in the time slices, divided by the number of
 // completed requests.
-func (r *record) perRequest(node, counter string, timeSlices []*slice) (float64, bool) {
+func (r *recordedRun) counterPerRequest(node, counter string, timeSlices []*recordedSlice) (float64, bool) {
 	sum := 0.0
 	requests := 0
 	for _, s := range timeSlices {
 		used, from, to := r.counterIncrease(seriesKey{node, run.CgroupSource, counter}, s)
 		sum += used
-		requests = requests + int(r.completed(from, to))
+		requests = requests + int(r.countCompleted(from, to))
 	}
 	return sum / float64(max(requests, 1)), requests > 0
 }
 
 // counterIncrease returns the increase of a counter from its first sample in a slice to its last, and the times of
 // those two samples.
-func (r *record) counterIncrease(key seriesKey, s *slice) (delta float64, from, to int64) {
+func (r *recordedRun) counterIncrease(key seriesKey, s *recordedSlice) (delta float64, from, to int64) {
 	all := r.samples(key, s.from-int64(settleTime), s.to+int64(sampleGrace))
 	if len(all) == 0 {
 		return 0, 0, 0

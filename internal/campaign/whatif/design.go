@@ -66,7 +66,7 @@ func Design(original *plan.Plan, opt Options) (*plan.Plan, error) {
 	if during != "" && opt.During != "" && during != opt.During {
 		return nil, fmt.Errorf("--metric %q and --during %q name different periods; remove one", opt.Metric, opt.During)
 	}
-	if p.Faults, err = heldFaults(original.Faults, cmp.Or(during, opt.During)); err != nil {
+	if p.Faults, err = faultsToKeepActive(original.Faults, cmp.Or(during, opt.During)); err != nil {
 		return nil, err
 	}
 	w.Metric = m.String()
@@ -74,20 +74,20 @@ func Design(original *plan.Plan, opt Options) (*plan.Plan, error) {
 	if !p.HurtsDisks() {
 		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
 	}
-	w.Resources = subjects(&p)
+	w.Resources = resourcesToMeasure(&p)
 	perRound := 0
 	for _, r := range w.Resources {
 		perRound += len(r.Treatments())
 	}
 	longest := max(minSlice, maxDefaultLength/time.Duration(minRounds*perRound))
-	w.Slice = cmp.Or(opt.Slice, min(sliceFor(&p, m), longest).Truncate(100*time.Millisecond))
+	w.Slice = cmp.Or(opt.Slice, min(chooseSliceLength(&p, m), longest).Truncate(100*time.Millisecond))
 	round := time.Duration(perRound) * w.Slice
 	w.Rounds = max(minRounds, int((cmp.Or(opt.Length, DefaultLength)+round/2)/round))
 	rng := seed.Stream(p.Seed, "whatif")
 	for range w.Rounds {
 		w.Order = append(w.Order, rng.Perm(len(w.Resources))...)
 	}
-	schedule(&p)
+	setTimeline(&p)
 	return &p, nil
 }
 
@@ -102,7 +102,7 @@ func explainOmittedMetric(err error, text string, scenario *plan.Plan) error {
 }
 
 // setTimeline sets the plan's phases, and makes its faults last until the last time slice has ended.
-func schedule(p *plan.Plan) {
+func setTimeline(p *plan.Plan) {
 	w := p.WhatIf
 	warmup := minWarmup
 	if len(p.Phases) > 0 && p.Phases[0].Name == "warmup" {
@@ -128,7 +128,7 @@ func schedule(p *plan.Plan) {
 
 // chooseSliceLength returns a length for the time slices that suits the latency that the plan implies and yields enough
 // operations for the metric.
-func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
+func chooseSliceLength(p *plan.Plan, m rankingMetric) time.Duration {
 	link := p.Network.Delay
 	disk := time.Duration(0)
 	if t := p.Network.Topology; t != nil {
@@ -147,7 +147,7 @@ func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 		}
 	}
 	slice := 4 * (4*link + 3*disk) // A write takes two round trips and up to three fsyncs.
-	if rate := p.Load.Rate * m.shareOf(p); rate > 0 {
+	if rate := p.Load.Rate * m.fractionOfLoad(p); rate > 0 {
 		slice = max(slice, time.Duration(3*float64(m.requiredOps())/rate*float64(time.Second)))
 	}
 	return max(minSlice, settleTime+slice)
@@ -155,7 +155,7 @@ func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 
 // hasConstantEffect reports whether a fault's intensity does not vary, so that it can stay active for the whole
 // experiment.
-func isSteady(f plan.Fault) bool {
+func hasConstantEffect(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
 	varies := f.Params.Has("idle_ns") || (f.Kind == "net.rate" && f.Params.Has("trace"))
@@ -165,7 +165,7 @@ func isSteady(f plan.Fault) bool {
 // faultsToKeepActive returns the faults that stay active for the whole experiment. These are the faults of constant
 // intensity that are active at the midpoint of the fault named by during. If during is empty, the longest such fault is
 // used.
-func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
+func faultsToKeepActive(all []plan.Fault, during string) ([]plan.Fault, error) {
 	held := []plan.Fault{}
 	if during == "baseline" {
 		return held, nil
@@ -173,7 +173,7 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 	var chosen *plan.Fault
 	choices := []string{"baseline"}
 	for _, f := range all {
-		if !isSteady(f) {
+		if !hasConstantEffect(f) {
 			continue
 		}
 		choices = append(choices, f.ID)
@@ -187,7 +187,7 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 			during, strings.Join(choices, ", "))
 	}
 	for _, f := range all {
-		if chosen != nil && isSteady(f) && 2*f.Start <= chosen.Start+chosen.End && chosen.Start+chosen.End < 2*f.End {
+		if chosen != nil && hasConstantEffect(f) && 2*f.Start <= chosen.Start+chosen.End && chosen.Start+chosen.End < 2*f.End {
 			held = append(held, f)
 		}
 	}

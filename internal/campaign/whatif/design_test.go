@@ -11,9 +11,9 @@ import (
 	"brownout/scenarios"
 )
 
-const steadyTimeline = "timeline: {baseline: 1s}\n"
+const faultFreeTimeline = "timeline: {baseline: 1s}\n"
 
-func design(t *testing.T, text string, opt Options) (*plan.Plan, error) {
+func designFromYAML(t *testing.T, text string, opt Options) (*plan.Plan, error) {
 	t.Helper()
 	sc, err := scenarios.Parse([]byte("version: 1\nname: test\n"+text), "test.yaml")
 	if err != nil {
@@ -28,24 +28,24 @@ func design(t *testing.T, text string, opt Options) (*plan.Plan, error) {
 
 func mustDesign(t *testing.T, text string, opt Options) *plan.Plan {
 	t.Helper()
-	p, err := design(t, text, opt)
+	p, err := designFromYAML(t, text, opt)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
-func TestSeedDeterminesTrialOrder(t *testing.T) {
-	a, b := mustDesign(t, steadyTimeline, Options{}), mustDesign(t, steadyTimeline, Options{})
+func TestSeedDeterminesTheOrderInWhichResourcesAreMeasured(t *testing.T) {
+	a, b := mustDesign(t, faultFreeTimeline, Options{}), mustDesign(t, faultFreeTimeline, Options{})
 	if !bytes.Equal(plan.Encode(a), plan.Encode(b)) {
 		t.Error("one seed gave two plans")
 	}
-	if other := mustDesign(t, steadyTimeline+"seed: 1", Options{}); slices.Equal(a.WhatIf.Order, other.WhatIf.Order) {
+	if other := mustDesign(t, faultFreeTimeline+"seed: 1", Options{}); slices.Equal(a.WhatIf.Order, other.WhatIf.Order) {
 		t.Error("two seeds gave one order")
 	}
 }
 
-func TestDesignListsResources(t *testing.T) {
+func TestExperimentCoversDisksCPUsLimitsAndLinksOfTheScenario(t *testing.T) {
 	for _, tt := range []struct{ name, scenario, want string }{
 		{"one node", "target: {nodes: 1}", "disk@n1 cpu@n1 network@client"},
 		{
@@ -63,7 +63,7 @@ func TestDesignListsResources(t *testing.T) {
 		},
 	} {
 		var got []string // A * marks a resource whose emulated cost the experiment removes.
-		for _, r := range mustDesign(t, steadyTimeline+tt.scenario, Options{}).WhatIf.Resources {
+		for _, r := range mustDesign(t, faultFreeTimeline+tt.scenario, Options{}).WhatIf.Resources {
 			got = append(got, r.Culprit+"@"+r.Node+strings.Repeat("*", min(len(r.Lift), 1)))
 		}
 		if strings.Join(got, " ") != tt.want {
@@ -72,7 +72,7 @@ func TestDesignListsResources(t *testing.T) {
 	}
 }
 
-func TestDesignHoldsSteadyFaultsAndOmitsOthers(t *testing.T) {
+func TestExperimentKeepsConstantFaultsActiveAndOmitsOthers(t *testing.T) {
 	const scenario = `
 timeline:
   baseline: 2s
@@ -93,13 +93,13 @@ timeline:
 			t.Errorf("%q: held %v, want %s; notes %q", during, ids, want, w.Notes)
 		}
 	}
-	if _, err := design(t, scenario, Options{During: "f4"}); err == nil ||
+	if _, err := designFromYAML(t, scenario, Options{During: "f4"}); err == nil ||
 		!strings.Contains(err.Error(), "f1, f2, f3") {
 		t.Errorf("a kill cannot be held: %v", err)
 	}
 }
 
-func TestDesignChoosesAndValidatesMetric(t *testing.T) {
+func TestExperimentChoosesDefaultMetricAndRejectsUnusableOnes(t *testing.T) {
 	const reads = "{kind: http, requests: [{name: list, path: /, weight: 9}"
 	const app = "]}\ntarget: {kind: exec, command: ./app, port: 8080}"
 	for _, tt := range []struct{ workload, metric, want string }{
@@ -116,7 +116,7 @@ func TestDesignChoosesAndValidatesMetric(t *testing.T) {
 		{"{}", "trimmed_mean(put) of shard 0", "trimmed_mean(put) of shard 0"},
 		{"{}", "p50(cas)", "has no cas"},
 	} {
-		p, err := design(t, steadyTimeline+"workload: "+tt.workload, Options{Metric: tt.metric})
+		p, err := designFromYAML(t, faultFreeTimeline+"workload: "+tt.workload, Options{Metric: tt.metric})
 		if (err == nil && p.WhatIf.Metric != tt.want) || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s, %q: want %s; error %v", tt.workload, tt.metric, tt.want, err)
 		}

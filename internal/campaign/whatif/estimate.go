@@ -29,14 +29,14 @@ const (
 // a slice with the resource's emulated cost removed (costRemoved), a slice with a delay added (delayed), and another
 // baseline slice (after). Element i of each list belongs to trial i. A list is empty if the resource has no such slice.
 type trialSet struct {
-	before, relieved, delayed, after []*slice
+	before, costRemoved, delayed, after []*recordedSlice
 
-	base []float64 // the metric's baseline value at the time of each trial
+	baselineValues []float64 // the metric's baseline value at the time of each trial
 }
 
 // trialsOf returns the trials of a resource that lie between from and to and have a value in each time slice. It
 // returns an error if there are too few.
-func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t trialSet, err error) {
+func (r *recordedRun) trialsOf(resource int, m rankingMetric, from, to int64) (t trialSet, err error) {
 	n := len(r.plan.WhatIf.Resources[resource].Treatments())
 	why := "the experiment ended early"
 	for i := 0; i+n < len(r.slices); i++ {
@@ -44,26 +44,26 @@ func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t tria
 		if all[0].Treatment != plan.Unchanged || all[0].Resource != resource {
 			continue
 		}
-		failed := slices.IndexFunc(all, func(s slice) bool { return s.failure != "" })
+		failed := slices.IndexFunc(all, func(s recordedSlice) bool { return s.failure != "" })
 		switch {
 		case failed >= 0:
 			why = all[failed].failure
 		case all[0].from < from || all[n].to > to:
 			why = "the leader changed"
-		case slices.ContainsFunc(all, func(s slice) bool { return !s.measured }):
+		case slices.ContainsFunc(all, func(s recordedSlice) bool { return !s.hasValue }):
 			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.requiredOps())
 		default:
 			t.before = append(t.before, &all[0])
 			t.after = append(t.after, &all[n])
 			// Use two baseline slices on each side, so that a stall of the host in one slice does not move the median.
-			earlier := r.baselines(from, all[0].to)
-			later := r.baselines(all[n].from, to)
+			earlier := r.baselineValues(from, all[0].to)
+			later := r.baselineValues(all[n].from, to)
 			near := slices.Concat(earlier[max(len(earlier)-2, 0):], later[:min(len(later), 2)])
-			t.base = append(t.base, max(stats.Median(near), 1))
+			t.baselineValues = append(t.baselineValues, max(stats.Median(near), 1))
 			for k := range all {
 				switch s := &all[k]; s.Treatment {
 				case plan.Relieved:
-					t.relieved = append(t.relieved, s)
+					t.costRemoved = append(t.costRemoved, s)
 				case plan.Delayed:
 					t.delayed = append(t.delayed, s)
 				}
@@ -76,27 +76,27 @@ func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t tria
 	return t, nil
 }
 
-func (t trialSet) baselines() []*slice { return slices.Concat(t.before, t.after) }
+func (t trialSet) baselineSlices() []*recordedSlice { return slices.Concat(t.before, t.after) }
 
 // removedCosts returns the IDs of the faults and the names of the device limits that the trials suspended. It is empty
 // if the resource's faults are on other nodes.
 func (t trialSet) removedCosts() []string {
-	if len(t.relieved) == 0 {
+	if len(t.costRemoved) == 0 {
 		return nil
 	}
-	return t.relieved[0].Relieved
+	return t.costRemoved[0].Relieved
 }
 
 // estimateShare fills in a resource's share of the metric, or returns an error that explains why it is unknown. noise
 // is the relative standard deviation of the baseline slices.
-func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise float64) error {
+func (r *recordedRun) estimateShare(out *Resource, subject plan.Subject, t trialSet, noise float64) error {
 	out.Trials = len(t.before)
-	if cost, ok := r.cost(subject, t.baselines()); ok {
+	if cost, ok := r.resourceCost(subject, t.baselineSlices()); ok {
 		out.Cost = new(int64(cost))
 	}
 	credited := len(t.removedCosts()) > 0 && !subject.Aside
 	if credited {
-		if err := r.verifyRelief(out, subject, t); err != nil {
+		if err := r.verifyCostRemoval(out, subject, t); err != nil {
 			return err
 		}
 	}
@@ -106,14 +106,14 @@ func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise
 		scale, delayErr = r.verifyDelay(out, subject, t)
 	}
 	var shares, gains, remainders []float64
-	for i, base := range t.base {
+	for i, base := range t.baselineValues {
 		// All three are fractions of the baseline: what remains after the removal, what the removal gained, and what is
 		// extrapolated from the delay.
 		remaining := 1.0
 		gain := 0.0
 		extrapolated := 0.0
 		if len(t.removedCosts()) > 0 {
-			remaining = t.relieved[i].value / base
+			remaining = t.costRemoved[i].value / base
 		}
 		if credited {
 			gain = 1 - remaining
@@ -140,7 +140,7 @@ func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise
 	if share-half <= 0 && share+half >= maxNoisyShare {
 		return fmt.Errorf("too noisy: the share is between 0 and %.0f %%; use a longer --for", 100*min(share+half, 1))
 	}
-	out.rank, out.Share, out.Interval = share, new(clampShare(share)), &Interval{
+	out.unclampedShare, out.Share, out.Interval = share, new(clampShare(share)), &Interval{
 		clampShare(share - half),
 		clampShare(share + half),
 	}
@@ -155,22 +155,22 @@ func clampShare(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) /
 
 // verifyCostRemoval returns an error unless the emulated cost was present in the baseline slices and absent in the
 // slices that removed it. On success it adds the evidence to out.
-func (r *record) verifyRelief(out *Resource, subject plan.Subject, t trialSet) error {
+func (r *recordedRun) verifyCostRemoval(out *Resource, subject plan.Subject, t trialSet) error {
 	for _, id := range t.removedCosts() {
 		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.BitYes {
 			return fmt.Errorf("%s was not verified: %s", id, e.Text)
 		}
 	}
-	for _, e := range r.limits {
+	for _, e := range r.limitProbes {
 		device, _, _ := strings.Cut(e.Kind, ".")
-		if device == string(subject.Lift) && e.Bit != run.BitYes && overlap(e.Nodes, nodesAndLinks(subject)) {
+		if device == string(subject.Lift) && e.Bit != run.BitYes && haveCommonElement(e.Nodes, nodesAndLinks(subject)) {
 			return fmt.Errorf("the scenario's %s was not verified: %s", e.Kind, e.Text)
 		}
 	}
 	evidence := "without " + describeRemoval(subject, t)
-	before, ok := r.cost(subject, t.baselines())
-	after, measured := r.cost(subject, t.relieved)
-	minDrop := float64(t.relieved[0].Removed) / 2
+	before, ok := r.resourceCost(subject, t.baselineSlices())
+	after, measured := r.resourceCost(subject, t.costRemoved)
+	minDrop := float64(t.costRemoved[0].Removed) / 2
 	if subject.Culprit == run.CulpritThrottling {
 		minDrop = before / 2
 	}
@@ -186,7 +186,7 @@ func (r *record) verifyRelief(out *Resource, subject plan.Subject, t trialSet) e
 
 // verifyDelay returns an error unless the added delay raised the resource's cost. scale is the cost without the delay,
 // as a multiple of the delay.
-func (r *record) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (scale float64, err error) {
+func (r *recordedRun) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (scale float64, err error) {
 	var added, latencies []float64
 	for _, s := range t.delayed {
 		added = append(added, float64(s.Added))
@@ -195,12 +195,12 @@ func (r *record) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (s
 	if took := stats.Median(latencies); took > float64(r.plan.WhatIf.Slice)/2 {
 		return 0, fmt.Errorf("requests take %s, more than half of a slice; use a longer --slice", formatNanos(took))
 	}
-	undelayed := t.baselines()
+	undelayed := t.baselineSlices()
 	if len(t.removedCosts()) > 0 {
-		undelayed = t.relieved
+		undelayed = t.costRemoved
 	}
-	before, ok := r.cost(subject, undelayed)
-	after, measured := r.cost(subject, t.delayed)
+	before, ok := r.resourceCost(subject, undelayed)
+	after, measured := r.resourceCost(subject, t.delayed)
 	if !ok || !measured {
 		if subject.Delay == plan.DeviceDisk {
 			return 0, errors.New("the delay was not verified: no fsync happened in its slices")
@@ -268,7 +268,7 @@ func nodesAndLinks(subject plan.Subject) []string {
 	return all
 }
 
-func overlap(a, b []string) bool {
+func haveCommonElement(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 

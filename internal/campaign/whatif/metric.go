@@ -59,7 +59,7 @@ func isWrite(l plan.Load, op string) bool {
 
 // fractionOfLoad returns the fraction of a plan's scheduled operations that the metric covers. It is 0 for background
 // operations.
-func (m rankingMetric) shareOf(p *plan.Plan) (share float64) {
+func (m rankingMetric) fractionOfLoad(p *plan.Plan) (share float64) {
 	for _, s := range p.Load.Mix {
 		if m.Op == metric.All || m.Op == s.Kind {
 			share += s.P

@@ -63,12 +63,12 @@ type Resource struct {
 	Remedy   string   `json:"remedy,omitempty"`
 	Command  string   `json:"command,omitempty"`
 
-	subject plan.Subject
-	trials  trialSet
-	bound   shareBound
-	rank    float64 // Share before it was limited to 0..1
+	subject        plan.Subject
+	trials         trialSet
+	bound          shareBound
+	unclampedShare float64 // Share before it was limited to 0..1
 	// whether most of the share was measured by removing a limit or a fault, as opposed to a fixed delay
-	fromLimit bool
+	causedByLimit bool
 }
 
 // An Interval is a confidence interval.
@@ -85,7 +85,7 @@ const (
 
 // Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
 func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
-	r := &record{}
+	r := &recordedRun{}
 	if err := run.ReadJSON(fsys, run.PlanFile, &r.plan); err != nil {
 		return nil, err
 	}
@@ -116,16 +116,16 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 			return nil, err
 		}
 	}
-	out := r.rank(m)
+	out := r.rankResources(m)
 	if r.ops != nil {
 		if err := r.ops.Close(); err != nil {
 			return nil, err
 		}
 	}
 	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
-	if r.steal > stealNoteThreshold {
+	if r.maxStolenCPU > stealNoteThreshold {
 		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
-			"every latency; repeat the experiment on a quieter host", 100*r.steal))
+			"every latency; repeat the experiment on a quieter host", 100*r.maxStolenCPU))
 	}
 	switch {
 	case res.Verdict == run.Violation:
@@ -141,25 +141,25 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	return out, nil
 }
 
-func (r *record) rank(m rankingMetric) *Ranking {
+func (r *recordedRun) rankResources(m rankingMetric) *Ranking {
 	w := r.plan.WhatIf
 	out := &Ranking{
 		Schema: Schema, Scenario: r.plan.Scenario, Seed: r.plan.Seed, Notes: slices.Clone(w.Notes),
 		Resources: []Resource{},
 	}
-	if m.Name != throughput && !m.Service && r.backlogged() {
+	if m.Name != throughput && !m.Service && r.isBacklogged() {
 		m.Service = true
 		out.Notes = append(out.Notes, "the store does not keep up with the load, so latency counts from the send "+
 			"time: the wait for a free client would carry over from slice to slice")
 	}
-	from, to, changes := r.stableLeader()
+	from, to, changes := r.longestLeaderTerm()
 	out.Metric = m.String()
 	out.Leader = r.leaderAt(from)
 	out.LeaderChanges = changes
 	for i := range r.slices {
-		r.slices[i].value, r.slices[i].measured = r.measure(&r.slices[i], m)
+		r.slices[i].value, r.slices[i].hasValue = r.measureSlice(&r.slices[i], m)
 	}
-	baselines := r.baselines(from, to)
+	baselines := r.baselineValues(from, to)
 	out.Baseline = stats.Median(baselines)
 	if m.Name == throughput && out.Baseline > 0 {
 		out.Baseline = 1e9 / out.Baseline
@@ -181,7 +181,7 @@ func (r *record) rank(m rankingMetric) *Ranking {
 			continue // The CPU quota applies to other nodes.
 		}
 		if err == nil {
-			err = r.estimate(&resource, subject, t, noise)
+			err = r.estimateShare(&resource, subject, t, noise)
 			r.boundByCPUTime(&resource, t, m, stats.Median(baselines))
 		}
 		if err != nil {
@@ -193,20 +193,20 @@ func (r *record) rank(m rankingMetric) *Ranking {
 	boundByRemovals(all)
 	for i := range all {
 		all[i].applyBound()
-		all[i].describe(m)
+		all[i].setNodeAndAdvice(m)
 		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}
 	slices.SortStableFunc(all, func(a, b Resource) int {
-		return cmp.Or(cmp.Compare(knownOrder(b), knownOrder(a)), cmp.Compare(b.rank, a.rank))
+		return cmp.Or(cmp.Compare(knownShareSortKey(b), knownShareSortKey(a)), cmp.Compare(b.unclampedShare, a.unclampedShare))
 	})
 	for _, resource := range all {
-		if slices.ContainsFunc(all, resource.explainedBy) {
+		if slices.ContainsFunc(all, resource.isExplainedBy) {
 			out.Groups = append(out.Groups, resource)
 		} else {
 			out.Resources = append(out.Resources, resource)
 		}
 	}
-	if len(out.Resources) == 0 || !out.Resources[0].significant() {
+	if len(out.Resources) == 0 || !out.Resources[0].hasSignificantShare() {
 		out.ExitCode = run.Inconclusive.ExitCode()
 	}
 	return out
@@ -223,7 +223,7 @@ func relativeNoise(values []float64) float64 {
 	return stats.Median(steps) / (0.6745 * math.Sqrt2)
 }
 
-func (r *record) roleOf(node, leader string) string {
+func (r *recordedRun) roleOf(node, leader string) string {
 	replicas := slices.IndexFunc(r.plan.WhatIf.Resources, func(s plan.Subject) bool {
 		return s.Node == plan.AllNodes && slices.Contains(s.Nodes, node)
 	})
@@ -237,7 +237,7 @@ func (r *record) roleOf(node, leader string) string {
 }
 
 // knownShareSortKey returns 1 if the resource's share is known, and otherwise 0.
-func knownOrder(r Resource) int {
+func knownShareSortKey(r Resource) int {
 	if r.Share == nil {
 		return 0
 	}
@@ -245,14 +245,14 @@ func knownOrder(r Resource) int {
 }
 
 // hasSignificantShare reports whether the confidence interval of the resource's share is above 0.
-func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low > 0 }
+func (r Resource) hasSignificantShare() bool { return r.Share != nil && r.Interval.Low > 0 }
 
 // isExplainedBy reports whether r is a group of resources that contains member, and member has about the same share of
 // the metric.
-func (r Resource) explainedBy(member Resource) bool {
+func (r Resource) isExplainedBy(member Resource) bool {
 	mine := nodesAndLinks(r.subject)
 	theirs := nodesAndLinks(member.subject)
-	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.significant() ||
+	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.hasSignificantShare() ||
 		slices.ContainsFunc(theirs, func(s string) bool { return !slices.Contains(mine, s) }) {
 		return false
 	}
@@ -261,18 +261,18 @@ func (r Resource) explainedBy(member Resource) bool {
 
 // setNodeAndAdvice sets the resource's node if that depends on where a fault was injected. For a significant share it
 // also sets the forecast, the remedy and the command.
-func (r *Resource) describe(m rankingMetric) {
+func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 	t := r.trials
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {
-		first := t.relieved[0]
-		r.fromLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
+		first := t.costRemoved[0]
+		r.causedByLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
 		if r.subject.Node == "" || (r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil) {
 			r.Node = commonNode(first.suspended)
 		}
 	}
-	if r.significant() {
+	if r.hasSignificantShare() {
 		remedy := run.RemedyFor(r.Culprit)
-		r.Forecast = r.forecast(t, m)
+		r.Forecast = r.forecastText(t, m)
 		r.Remedy = remedy.Action
 		r.Command = remedy.Command
 	}
@@ -294,10 +294,10 @@ func commonNode(places []string) string {
 
 // forecastText returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot
 // be halved, it gives the gain from removing it.
-func (r *Resource) forecast(t trialSet, m rankingMetric) string {
+func (r *Resource) forecastText(t trialSet, m rankingMetric) string {
 	change := "halving " + r.Name
 	part := 0.5
-	if r.fromLimit {
+	if r.causedByLimit {
 		change = "removing " + r.Name
 		part = 1
 		if r.subject.Delay != "" {

@@ -16,17 +16,17 @@ import (
 )
 
 // A latencyModel is a simulated store of two nodes whose latency is a known function of its resources' costs.
-type model struct {
-	costs    map[string]float64 // cost in ms, by keys such as "disk n1", "cpu n2" or "network n1>n2"; default 0.1
-	emulated map[string]float64 // the part of each cost, in ms, that brownout emulates and that a trial can remove
-	latency  func(cost func(string) float64) float64
-	broken   plan.Device // a device on which added delays have no effect
-	election int         // index of the time slice in which n2 becomes leader and latency triples; 0 for no election
+type latencyModel struct {
+	costs              map[string]float64 // cost in ms, by keys such as "disk n1", "cpu n2" or "network n1>n2"; default 0.1
+	emulated           map[string]float64 // the part of each cost, in ms, that brownout emulates and that a trial can remove
+	latency            func(cost func(string) float64) float64
+	unresponsiveDevice plan.Device // a device on which added delays have no effect
+	electionSlice      int         // index of the time slice in which n2 becomes leader and latency triples; 0 for no election
 }
 
 // simulateRun returns the run directory of an experiment on the model.
-func (m model) record(t *testing.T, scenario string) fstest.MapFS {
-	p := mustDesign(t, "target: {nodes: 2}\n"+steadyTimeline+scenario, Options{Length: 30 * time.Second})
+func (m latencyModel) simulateRun(t *testing.T, scenario string) fstest.MapFS {
+	p := mustDesign(t, "target: {nodes: 2}\n"+faultFreeTimeline+scenario, Options{Length: 30 * time.Second})
 	w, all := p.WhatIf, p.WhatIf.Slices()
 	var events, samples, ops bytes.Buffer
 	write := func(to *bytes.Buffer, v any) {
@@ -41,7 +41,7 @@ func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 	counters, factor, id := map[string]float64{}, 1.0, int64(0)
 	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
 		start, subject := int64(w.Start+time.Duration(i)*w.Slice), w.Resources[s.Resource]
-		if i == m.election && i > 0 {
+		if i == m.electionSlice && i > 0 {
 			lead(start, "n2")
 			factor = 3
 		}
@@ -88,7 +88,7 @@ func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 	}
 }
 
-func (m model) cost(name string, subject plan.Subject, treatment plan.Treatment) float64 {
+func (m latencyModel) cost(name string, subject plan.Subject, treatment plan.Treatment) float64 {
 	cost, ok := m.costs[name]
 	if !ok {
 		cost = 0.1
@@ -99,7 +99,7 @@ func (m model) cost(name string, subject plan.Subject, treatment plan.Treatment)
 	}
 	cost -= m.emulated[name]
 	switch {
-	case treatment == plan.Relieved || subject.Delay == m.broken:
+	case treatment == plan.Relieved || subject.Delay == m.unresponsiveDevice:
 		return cost
 	case subject.Delay == plan.DeviceCPU:
 		return cost * (1 + plan.CPUSlowdown)
@@ -107,7 +107,7 @@ func (m model) cost(name string, subject plan.Subject, treatment plan.Treatment)
 	return cost + 0.5
 }
 
-func TestRanking(t *testing.T) {
+func TestResourceWithLargestShareOfLatencyIsRankedFirst(t *testing.T) {
 	serial := func(c func(string) float64) float64 {
 		return c("cpu n1") + c("disk n1") + c("network n1>n2") + c("disk n2") + c("network n2>n1")
 	}
@@ -116,49 +116,49 @@ func TestRanking(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name, scenario string
-		model          model
+		model          latencyModel
 		first          string
 		share          float64
 		says           string
 	}{
 		{
 			"one disk explains its group", "",
-			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
+			latencyModel{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
 			"disk@n1", 0.8, "halving the fsync latency of n1 would cut p50(put) by 40 %",
 		},
 		{
-			"a quorum hides each disk", "", model{
+			"a quorum hides each disk", "", latencyModel{
 				costs:   map[string]float64{"disk n1": 3, "disk n2": 3},
 				latency: func(c func(string) float64) float64 { return 1 + min(c("disk n1"), c("disk n2")) },
 			}, "disk@all", 0.75, "all nodes",
 		},
-		{"CPU", "", model{costs: map[string]float64{"cpu n1": 0.6}, latency: serial}, "cpu@n1", 0.6, "(leader)"},
+		{"CPU", "", latencyModel{costs: map[string]float64{"cpu n1": 0.6}, latency: serial}, "cpu@n1", 0.6, "(leader)"},
 		{
-			"a removed delay shows the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", model{
+			"a removed delay shows the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
 				costs: links(5.1), emulated: links(5),
 				latency: func(c func(string) float64) float64 { return max(4.2, serial(c)) },
 			}, "network@all", 0.6, "halving the delay between nodes",
 		},
 		{
-			"a CPU that queues only when it is slowed down", "network: {delays: [{between: all, delay: 5ms}]}", model{
+			"a CPU that queues only when it is slowed down", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
 				costs: links(5.1), emulated: links(5),
 				latency: func(c func(string) float64) float64 { return serial(c) + 400*max(0, c("cpu n1")-0.11) },
 			}, "network@all", 0.97, "halving the delay between nodes",
 		},
 		{
 			"a delay without effect is unknown", "",
-			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, broken: plan.DeviceDisk},
+			latencyModel{costs: map[string]float64{"disk n1": 1.6}, latency: serial, unresponsiveDevice: plan.DeviceDisk},
 			"network@all", 0.1, "the delay was not verified: fsync latency 1.6ms → 1.6ms",
 		},
 		{
 			"a leader change", "",
-			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, election: 15},
+			latencyModel{costs: map[string]float64{"disk n1": 1.6}, latency: serial, electionSlice: 15},
 			"disk@n1", 0.8, "leader changes: 1",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			r, err := Analyze(tt.model.record(t, tt.scenario), "")
+			r, err := Analyze(tt.model.simulateRun(t, tt.scenario), "")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -172,7 +172,7 @@ func TestRanking(t *testing.T) {
 				t.Errorf("want %s first with %v, and %q:\n%s", tt.first, tt.share, tt.says, &text)
 			}
 			for _, resource := range r.Resources {
-				if (resource.Share == nil) != (resource.subject.Delay == tt.model.broken) {
+				if (resource.Share == nil) != (resource.subject.Delay == tt.model.unresponsiveDevice) {
 					t.Errorf("%s: share %v, %s", resource.Name, resource.Share, resource.Why)
 				}
 			}
@@ -182,7 +182,7 @@ func TestRanking(t *testing.T) {
 
 func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 	for _, lines := range []int{1, 2, 30} {
-		dir := model{latency: func(c func(string) float64) float64 { return c("disk n1") }}.record(t, "")
+		dir := latencyModel{latency: func(c func(string) float64) float64 { return c("disk n1") }}.simulateRun(t, "")
 		events := dir[run.EventsFile]
 		events.Data = bytes.Join(bytes.SplitAfter(events.Data, []byte("\n"))[:lines], nil)
 		r, err := Analyze(dir, "")
@@ -195,14 +195,14 @@ func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 
 func TestFsyncLatencyPrefersKernelTracepoints(t *testing.T) {
 	for traced, want := range map[float64]float64{0: 200, 1: 300} {
-		counter := func(by float64) []point { return []point{{1e9, 0}, {2e9, by}} }
-		r := record{series: map[seriesKey][]point{
+		counter := func(by float64) []seriesPoint { return []seriesPoint{{1e9, 0}, {2e9, by}} }
+		r := recordedRun{series: map[seriesKey][]seriesPoint{
 			{"n1", run.DeviceSource, run.DeviceSyncs}: counter(1),
 			{"n1", run.DeviceSource, run.DeviceSync}:  counter(200),
 			{"n1", run.KernelSource, run.KernelSyncs}: counter(traced),
 			{"n1", run.KernelSource, run.KernelSync}:  counter(300 * traced),
 		}}
-		if got, ok := r.fsyncLatency("n1", []*slice{{from: 1e9, to: 2e9}}); !ok || got != want {
+		if got, ok := r.fsyncLatency("n1", []*recordedSlice{{from: 1e9, to: 2e9}}); !ok || got != want {
 			t.Errorf("%v traced calls: %v ns, want %v", traced, got, want)
 		}
 	}

@@ -21,37 +21,37 @@ import (
 const settleTime = 80 * time.Millisecond
 
 // A recordedRun holds the plan, operations, events and telemetry of an experiment's run.
-type record struct {
-	plan    plan.Plan
-	ops     *judge.Recording     // the recorded operations; nil if no slice ended
-	slices  []slice              // the slices that ended, in order
-	leaders []run.Event          // leader change events, in order
-	faults  map[string]run.Event // the result of each fault's probe, by fault ID
-	limits  []run.Event          // the probe results for the scenario's resource limits and delays
-	series  map[seriesKey][]point
-	steal   float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
+type recordedRun struct {
+	plan         plan.Plan
+	ops          *judge.Recording     // the recorded operations; nil if no slice ended
+	slices       []recordedSlice      // the slices that ended, in order
+	leaders      []run.Event          // leader change events, in order
+	faults       map[string]run.Event // the result of each fault's probe, by fault ID
+	limitProbes  []run.Event          // the probe results for the scenario's resource limits and delays
+	series       map[seriesKey][]seriesPoint
+	maxStolenCPU float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
 }
 
 // A recordedSlice is one time slice of the experiment, as the run recorded it.
-type slice struct {
+type recordedSlice struct {
 	plan.TimeSlice
 	run.SliceData
 	from, to      int64    // the measured period, from [settleTime] after the slice begins until the next slice begins
 	suspended     []string // nodes and links on which faults were suspended
 	failure       string
 	value         float64 // the metric's value in this slice, as computed by measureSlice
-	measured      bool
+	hasValue      bool
 	medianLatency float64 // the median latency, unless the metric is throughput
 }
 
 type seriesKey struct{ node, source, name string }
 
-type point struct {
+type seriesPoint struct {
 	t int64
 	v float64
 }
 
-func (r *record) readEvents(fsys fs.FS) error {
+func (r *recordedRun) readEvents(fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
@@ -66,10 +66,10 @@ func (r *record) readEvents(fsys fs.FS) error {
 			r.faults[e.Fault] = e
 		case run.HostNoise:
 			if d, err := run.Unpack[run.HostData](e); err == nil && d.StolenCPU != nil && len(r.slices) > 0 {
-				r.steal = max(r.steal, *d.StolenCPU)
+				r.maxStolenCPU = max(r.maxStolenCPU, *d.StolenCPU)
 			}
 		case run.ResourceMeasured:
-			r.limits = append(r.limits, e)
+			r.limitProbes = append(r.limitProbes, e)
 		case run.SliceStarted:
 			d, err := run.Unpack[run.SliceData](e)
 			if err != nil {
@@ -78,7 +78,7 @@ func (r *record) readEvents(fsys fs.FS) error {
 			if d.Index != len(r.slices) || d.Index > len(planned) {
 				return fmt.Errorf("%s: slice %d is out of order", run.EventsFile, d.Index)
 			}
-			s := slice{SliceData: d, from: e.T + int64(settleTime), suspended: e.Nodes, failure: e.Text}
+			s := recordedSlice{SliceData: d, from: e.T + int64(settleTime), suspended: e.Nodes, failure: e.Text}
 			if d.Index < len(planned) {
 				s.TimeSlice = planned[d.Index]
 			}
@@ -92,8 +92,8 @@ func (r *record) readEvents(fsys fs.FS) error {
 	return nil
 }
 
-func (r *record) readTelemetry(fsys fs.FS) error {
-	r.series = map[seriesKey][]point{}
+func (r *recordedRun) readTelemetry(fsys fs.FS) error {
+	r.series = map[seriesKey][]seriesPoint{}
 	names := []string{
 		run.KernelSyncs, run.KernelSync, run.DeviceSyncs, run.DeviceSync, run.CgroupCPU, run.CgroupThrottledTime,
 	}
@@ -110,25 +110,25 @@ func (r *record) readTelemetry(fsys fs.FS) error {
 			return nil
 		}
 		key := seriesKey{s.Node, s.Source, s.Name}
-		return func(t int64, v float64) { r.series[key] = append(r.series[key], point{t, v}) }
+		return func(t int64, v float64) { r.series[key] = append(r.series[key], seriesPoint{t, v}) }
 	})
 }
 
 // samples returns the samples of a series in the period [from, to).
-func (r *record) samples(key seriesKey, from, to int64) []point {
+func (r *recordedRun) samples(key seriesKey, from, to int64) []seriesPoint {
 	all := r.series[key]
 	at := func(t int64) int { return sort.Search(len(all), func(i int) bool { return all[i].t >= t }) }
 	return all[at(from):max(at(from), at(to))]
 }
 
 // countCompleted returns the number of scheduled operations that succeeded between two times.
-func (r *record) completed(from, to int64) int64 {
+func (r *recordedRun) countCompleted(from, to int64) int64 {
 	return r.ops.Completed(metric.Ops{Kind: metric.All}, []metric.Span{{Start: from, End: to}})
 }
 
 // measureSlice returns the metric's value in a time slice, in nanoseconds. For throughput, that is the time per
 // operation. ok is false if the slice has too few operations.
-func (r *record) measure(s *slice, m rankingMetric) (v float64, ok bool) {
+func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64, ok bool) {
 	src := r.ops.Source
 	src.Latencies = r.latencies
 	spans := func(until int64) []metric.Span { return []metric.Span{{Start: s.from, End: until}} }
@@ -153,7 +153,7 @@ func (r *record) measure(s *slice, m rankingMetric) (v float64, ok bool) {
 
 // latencies returns the latencies of the operations that start within spans. For service times, the start is the send
 // time, because under a backlog an operation was due in an earlier slice.
-func (r *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, s := range spans {
 			for o := range r.ops.Operations(ops, s) {
@@ -166,9 +166,9 @@ func (r *record) latencies(ops metric.Ops, service bool, spans []metric.Span) it
 }
 
 // baselineValues returns the metric's value in each baseline slice between two times.
-func (r *record) baselines(from, to int64) (all []float64) {
+func (r *recordedRun) baselineValues(from, to int64) (all []float64) {
 	for _, s := range r.slices {
-		if s.measured && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
+		if s.hasValue && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
 			all = append(all, s.value)
 		}
 	}
@@ -176,7 +176,7 @@ func (r *record) baselines(from, to int64) (all []float64) {
 }
 
 // isBacklogged reports whether requests wait for a free client so long that one time slice affects the next.
-func (r *record) backlogged() bool {
+func (r *recordedRun) isBacklogged() bool {
 	var waits stats.Hist
 	for _, s := range r.slices {
 		for o := range r.ops.Scheduled().During(s.from, s.to) {
@@ -189,7 +189,7 @@ func (r *record) backlogged() bool {
 }
 
 // longestLeaderTerm returns the longest span of the experiment without a leader change, and the number of changes.
-func (r *record) stableLeader() (from, to int64, changes int) {
+func (r *recordedRun) longestLeaderTerm() (from, to int64, changes int) {
 	if len(r.slices) == 0 {
 		return 0, 0, 0
 	}
@@ -211,7 +211,7 @@ func (r *record) stableLeader() (from, to int64, changes int) {
 }
 
 // leaderAt returns the leader at a time, or "" if there is none or each shard has its own.
-func (r *record) leaderAt(t int64) (node string) {
+func (r *recordedRun) leaderAt(t int64) (node string) {
 	for _, e := range r.leaders {
 		if e.T <= t && r.plan.Target.Shards() == 1 {
 			node = e.Node

@@ -22,7 +22,7 @@ func TestRealExperimentAttributesLatencyToClientLink(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	p := mustDesign(t, "target: {nodes: 1}\nnetwork: {delay: 15ms}\nworkload: {load: {rate: 300/s, clients: 64}}\n"+
-		steadyTimeline, Options{Metric: "p50", Slice: 350 * time.Millisecond})
+		faultFreeTimeline, Options{Metric: "p50", Slice: 350 * time.Millisecond})
 	w := p.WhatIf
 	w.Resources = slices.DeleteFunc(w.Resources, func(r plan.Subject) bool { return r.Links == nil })
 	w.Order, w.Start = []int{0, 0, 0, 0}, 200*time.Millisecond

@@ -22,13 +22,13 @@ var (
 
 // standaloneResourceTypes maps the fault kinds and families that are ranked as resources of their own to their resource
 // types.
-var standaloneCulprits = map[string]string{
+var standaloneResourceTypes = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
 	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
 }
 
 // resourcesToMeasure returns the resources of a plan that the experiment measures.
-func subjects(p *plan.Plan) (all []plan.Subject) {
+func resourcesToMeasure(p *plan.Plan) (all []plan.Subject) {
 	groups := map[string]plan.Group{}
 	for _, g := range p.Target.NodeGroups() {
 		groups[g.Name] = g
@@ -43,15 +43,15 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 		if !n.Auxiliary {
 			replicas = append(replicas, e)
 		}
-		all = append(all, nodeSubjects(p, groups, n.Name, n.Name, e)...)
+		all = append(all, nodeResources(p, groups, n.Name, n.Name, e)...)
 	}
 	if len(replicas) > 1 { // Also measure all replicas together, because a quorum hides a delay on one follower.
-		all = append(all, nodeSubjects(p, groups, plan.AllNodes, "all nodes", replicas...)...)
+		all = append(all, nodeResources(p, groups, plan.AllNodes, "all nodes", replicas...)...)
 	}
-	all = append(all, linkClasses(p, nodes, replicas)...)
+	all = append(all, linkResources(p, nodes, replicas)...)
 	for _, f := range p.Faults {
 		family, _, _ := strings.Cut(f.Kind, ".")
-		if culprit := cmp.Or(standaloneCulprits[f.Kind], standaloneCulprits[family]); culprit != "" {
+		if culprit := cmp.Or(standaloneResourceTypes[f.Kind], standaloneResourceTypes[family]); culprit != "" {
 			all = append(all, plan.Subject{Culprit: culprit, Name: f.ID + " " + f.Kind, Faults: []string{f.ID}})
 		}
 	}
@@ -59,7 +59,7 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 }
 
 // nodeResources returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
-func nodeSubjects(
+func nodeResources(
 	p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint,
 ) []plan.Subject {
 	disk := plan.Subject{
@@ -105,7 +105,7 @@ func nodeSubjects(
 
 // linkResources returns a resource for each class of links: all links between replicas, the subset for each entry of
 // network.delays, the links of each auxiliary group, and the clients' links.
-func linkClasses(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subject) {
+func linkResources(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subject) {
 	client := plan.Endpoint{Name: selector.Client}
 	ends := append(slices.Clip(nodes), client)
 	class := func(culprit, node, name string, has func(from, to plan.Endpoint) bool) {

@@ -48,7 +48,7 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 			fmt.Fprintf(&b, "  %s\n", resource.Forecast)
 		}
 	}
-	if len(r.Resources) > 0 && r.Resources[0].significant() {
+	if len(r.Resources) > 0 && r.Resources[0].hasSignificantShare() {
 		fmt.Fprintf(&b, "  remedy: %s\n  in production: %s\n", r.Resources[0].Remedy, r.Resources[0].Command)
 	} else {
 		b.WriteString("  inconclusive: no resource has a share that is clearly above 0\n")
