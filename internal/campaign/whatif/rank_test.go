@@ -122,19 +122,19 @@ func TestResourceWithLargestShareOfLatencyIsRankedFirst(t *testing.T) {
 		says           string
 	}{
 		{
-			"one disk explains its group", "",
+			"one slow disk outranks the group of all disks", "",
 			latencyModel{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
 			"disk@n1", 0.8, "halving the fsync latency of n1 would cut p50(put) by 40 %",
 		},
 		{
-			"a quorum hides each disk", "", latencyModel{
+			"all disks rank first if a quorum hides any single one", "", latencyModel{
 				costs:   map[string]float64{"disk n1": 3, "disk n2": 3},
 				latency: func(c func(string) float64) float64 { return 1 + min(c("disk n1"), c("disk n2")) },
 			}, "disk@all", 0.75, "all nodes",
 		},
 		{"CPU", "", latencyModel{costs: map[string]float64{"cpu n1": 0.6}, latency: serial}, "cpu@n1", 0.6, "(leader)"},
 		{
-			"a removed delay shows the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
+			"removing the link delay exposes the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
 				costs: links(5.1), emulated: links(5),
 				latency: func(c func(string) float64) float64 { return max(4.2, serial(c)) },
 			}, "network@all", 0.6, "halving the delay between nodes",
@@ -146,7 +146,7 @@ func TestResourceWithLargestShareOfLatencyIsRankedFirst(t *testing.T) {
 			}, "network@all", 0.97, "halving the delay between nodes",
 		},
 		{
-			"a delay without effect is unknown", "",
+			"the share is unknown if the added delay has no effect", "",
 			latencyModel{costs: map[string]float64{"disk n1": 1.6}, latency: serial, unresponsiveDevice: plan.DeviceDisk},
 			"network@all", 0.1, "the delay was not verified: fsync latency 1.6ms → 1.6ms",
 		},
