@@ -43,15 +43,15 @@ func (f Fault) IsAction() bool {
 }
 
 // splitFaultsAndActions separates timeline entries into faults and operator actions.
-func splitEntries(all []Fault) (faults, actions []Fault) {
+func splitFaultsAndActions(all []Fault) (faults, actions []Fault) {
 	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
 		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
 }
 
 // timelineEntries returns the sequence as timeline entries that target node and start at the time at.
-func (o actionSequence) entries(r sampler, node string, at time.Duration) (out []Fault) {
+func (o actionSequence) timelineEntries(r sampler, node string, at time.Duration) (out []Fault) {
 	for _, s := range o.steps {
-		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fill(s.params, node)})
+		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fillPlaceholders(s.params, node)})
 		at += s.length
 	}
 	return out
@@ -61,7 +61,7 @@ func (o actionSequence) entries(r sampler, node string, at time.Duration) (out [
 // accepts a timeline. Actions use a separate random stream, so a seed gives the same faults with and without them.
 func (d *Generator) UseActions(valid func([]Fault) bool) {
 	d.actionSequences = slices.DeleteFunc(slices.Clone(actionSequences), func(o actionSequence) bool {
-		return !valid(o.entries(sampler{}, d.replicas[0], 0))
+		return !valid(o.timelineEntries(sampler{}, d.replicas[0], 0))
 	})
 }
 
@@ -73,13 +73,13 @@ func (d *Generator) withAction(r sampler, p Plan) Plan {
 	}
 	o := d.actionSequences[r.IntN(len(d.actionSequences))]
 	at := time.Duration(r.Int64N(int64(p.length()))).Truncate(10 * time.Millisecond)
-	p.Faults = append(slices.Clone(p.Faults), o.entries(r, r.pickNode(d.replicas), at)...)
+	p.Faults = append(slices.Clone(p.Faults), o.timelineEntries(r, r.pickNode(d.replicas), at)...)
 	p.Survivable = p.Survivable && !o.takesNodeDown
 	return p
 }
 
 // hasLeftCluster reports whether a node was not a full member at the end of a run, so that it need not be ready.
-func leftCluster(events []run.Event, node string) bool {
+func hasLeftCluster(events []run.Event, node string) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Type == run.MemberChanged && e.Node == node {
 			return e.Kind != run.MemberJoined

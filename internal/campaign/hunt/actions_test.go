@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestUseActionsDoesNotChangeDrawnFaults(t *testing.T) {
+func TestEnablingOperatorActionsDoesNotChangeGeneratedFaults(t *testing.T) {
 	can := func(Fault) bool { return true }
 	plain, acting := NewGenerator(7, Numbered(3), can), NewGenerator(7, Numbered(3), can)
 	acting.UseActions(func(all []Fault) bool { return all[0].Kind != plan.StoreDefragment })
@@ -16,7 +16,7 @@ func TestUseActionsDoesNotChangeDrawnFaults(t *testing.T) {
 	for run := range 20 {
 		with := acting.Draw(run, plansPerRun, Coverage{})
 		for i, p := range plain.Draw(run, plansPerRun, Coverage{}) {
-			faults, actions := splitEntries(with[i].Faults)
+			faults, actions := splitFaultsAndActions(with[i].Faults)
 			if !slices.Equal(faults, p.Faults) {
 				t.Fatalf("run %d, plan %d has the faults %v, and %v without actions", run, i, faults, p.Faults)
 			}

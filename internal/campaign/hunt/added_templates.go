@@ -13,7 +13,7 @@ const addedFaultSet = 1
 // addedTemplates is the second set of fault templates. They get separate plans and a separate random stream, so a seed
 // gives the same plans from [baseTemplates] with and without them. Their families must differ from those of
 // [baseTemplates]. A correct store survives each of these faults.
-var addedTemplates = []template{
+var addedTemplates = []faultTemplate{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
 	{"packet filter", "net.reset", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
@@ -25,7 +25,7 @@ var addedTemplates = []template{
 }
 
 // addedPlansPerRun is the number of plans from addedTemplates in each run.
-const addedPlans = 2
+const addedPlansPerRun = 2
 
 // UseAddedFaults makes the generator use addedTemplates too, unless r is the report of a hunt that began without them.
 // It records the choice in r.
@@ -37,9 +37,9 @@ func (d *Generator) UseAddedFaults(r *Report) {
 		return
 	}
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
-	d.addedTemplates = slices.DeleteFunc(slices.Concat(addedTemplates, d.nameTemplates), func(w template) bool {
+	d.addedTemplates = slices.DeleteFunc(slices.Concat(addedTemplates, d.dnsAndAddressTemplates), func(w faultTemplate) bool {
 		return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
-			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fill(w.params, d.replicas[0])})
+			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fillPlaceholders(w.params, d.replicas[0])})
 	})
 }
 
@@ -48,7 +48,7 @@ func (d *Generator) UseAddedFaults(r *Report) {
 func (d *Generator) addedCells() (out []Cell) {
 	for _, family := range familiesOf(d.addedTemplates) {
 		for _, role := range d.roles[:len(d.roles)-1] {
-			out = append(out, Cell{family, role, moments[0].name})
+			out = append(out, Cell{family, role, clusterStates[0].name})
 		}
 	}
 	return out
@@ -62,11 +62,11 @@ func (d *Generator) withAddedPlans(r sampler, plans []Plan, played Coverage) []P
 	for i, c := range cells {
 		weights[i] = cellWeight(played[c])
 	}
-	for range min(addedPlans, len(cells)) {
+	for range min(addedPlansPerRun, len(cells)) {
 		i := r.weightedIndex(weights)
 		weights[i] *= cellWeight(1)
-		f := d.drawFault(r, d.addedTemplates, cells[i].Family, cells[i].Role, 0)
-		faults := d.withLookups(r, f, cells[i].Role)
+		f := d.randomFault(r, d.addedTemplates, cells[i].Family, cells[i].Role, 0)
+		faults := d.withForcedLookups(r, f, cells[i].Role)
 		plans = slices.Insert(plans, max(len(plans)-2, 0), Plan{Cell: cells[i], Faults: faults})
 	}
 	return plans

@@ -7,15 +7,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestUseAddedFaultsDoesNotChangeOtherPlans(t *testing.T) {
+func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 	want := NewGenerator(7, Numbered(3), supportsAll).Draw(1, plansPerRun, Coverage{})
 	for _, tt := range []struct {
 		name   string
 		report Report
 		added  int
 	}{
-		{"new", Report{}, addedPlans},
-		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlans},
+		{"new", Report{}, addedPlansPerRun},
+		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlansPerRun},
 		{"stored without them", Report{Runs: 1}, 0},
 	} {
 		d := NewGenerator(7, Numbered(3), supportsAll)
@@ -30,7 +30,7 @@ func TestUseAddedFaultsDoesNotChangeOtherPlans(t *testing.T) {
 		}
 	}
 	for _, family := range familiesOf(addedTemplates) {
-		if slices.Contains(familiesOf(templates), family) {
+		if slices.Contains(familiesOf(baseTemplates), family) {
 			t.Errorf("both tables have the family %q", family)
 		}
 	}

@@ -45,7 +45,7 @@ func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout()
 
 // isResizable reports whether the override target.nodes can change the number of replicas, which holds for a target
 // without node groups.
-func (c Case) resizable() bool { return c.Nodes.Groups() == nil }
+func (c Case) isResizable() bool { return c.Nodes.Groups() == nil }
 
 // expectations returns the expectations of the case's run. A case that replaces the scenario's workload has none.
 func (c Case) expectations() []string {
@@ -95,15 +95,15 @@ type Session struct {
 }
 
 // NewSession schedules plans with a fault-free period after each. base supplies the other fields of the case.
-func NewSession(like Case, plans []Plan) Session {
-	s := Session{Case: like, Plans: plans}
+func NewSession(base Case, plans []Plan) Session {
+	s := Session{Case: base, Plans: plans}
 	s.Faults = nil
 	s.Before = warmupTime
-	s.After = like.quietPeriod()
+	s.After = base.quietPeriod()
 	at := time.Duration(0)
 	for _, p := range plans {
 		s.planStarts = append(s.planStarts, warmupTime+at)
-		earlier, _ := splitEntries(s.Faults)
+		earlier, _ := splitFaultsAndActions(s.Faults)
 		s.mainFaultIDs = append(s.mainFaultIDs, fmt.Sprint("f", len(earlier)+p.Main+1))
 		for _, f := range p.Faults {
 			f.At += at
@@ -153,7 +153,7 @@ func (c Case) Trials(starts []time.Duration) *plan.Trials {
 func (c Case) Length() time.Duration { return c.Before + Span(c.Faults) + c.After }
 
 // Set returns the case as PATH=VALUE scenario overrides, merged with the user's own overrides.
-func (c Case) Set(own []string) []string {
+func (c Case) Set(userOverrides []string) []string {
 	var out []string
 	for _, s := range c.Settings {
 		out = append(out, s...)
@@ -161,8 +161,8 @@ func (c Case) Set(own []string) []string {
 	if c.Workload != "" {
 		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")
 	}
-	out = append(out, own...)
-	if c.resizable() {
+	out = append(out, userOverrides...)
+	if c.isResizable() {
 		out = append(out, fmt.Sprintf("target.nodes=%d", len(c.Nodes.Replicas())))
 	}
 	if c.Rate > 0 {
@@ -179,7 +179,7 @@ func (c Case) Set(own []string) []string {
 func (c Case) startsWithWipe() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
 // wasWipedInTime reports whether all replicas had exited, to have their disks emptied, before the load began.
-func (c Case) wipedInTime(events []run.Event) bool {
+func (c Case) wasWipedInTime(events []run.Event) bool {
 	exited := map[string]bool{}
 	for _, e := range events {
 		if e.Type == run.NodeExited && e.T < int64(wipePause) {
@@ -204,7 +204,7 @@ func (c Case) timelineLists() iter.Seq2[string, []string] {
 		if c.startsWithWipe() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", wipePause)}) {
 			return
 		}
-		faults, actions := splitEntries(c.Faults)
+		faults, actions := splitFaultsAndActions(c.Faults)
 		for i, list := range [][]Fault{faults, actions} {
 			var entries []string
 			for n, f := range list {

@@ -32,7 +32,7 @@ const (
 	// noRecovery is the [Finding.Kind] of all failures in which the store did not recover.
 	noRecovery = "no recovery"
 	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
-	maxExamineDelay = 5 * time.Minute
+	maxReproductionDelay = 5 * time.Minute
 	// maxDismissals is the number of failures with one symptom that may fail to reproduce. For further failures with
 	// that symptom, the search tries only the shorter half of the cases, for one round.
 	maxDismissals = 3
@@ -48,7 +48,7 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 		return err
 	}
 	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.Point, Counted(f.Plans, "plan")), f.Why, f.Run)
-	if f.Kind == kindOf(run.ReplicasDiffer) {
+	if f.Kind == findingKindOf(run.ReplicasDiffer) {
 		// An ordinary run compares the replicas only at its end, and further load may overwrite the difference.
 		for i, c := range f.Cases {
 			if len(c.Faults) > 0 {
@@ -75,15 +75,15 @@ func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 		all.Unjudged = append(all.Unjudged, Unjudged{Run: f.Run, Why: f.Why})
 		return true, nil
 	}
-	return true, l.AddStuck(all, f.toStuck(), f.Cases[0], f.Seed)
+	return true, l.AddStuck(all, f.toFailedRecovery(), f.Cases[0], f.Seed)
 }
 
-func (f Failure) toStuck() Stuck {
+func (f Failure) toFailedRecovery() Stuck {
 	return Stuck{Run: f.Run, Why: f.Why, Point: f.Point, Survivable: true}
 }
 
 // symptomKey returns the key under which similar failures are counted in Lab.dismissalsBySymptom.
-func (f Failure) symptom() string {
+func (f Failure) symptomKey() string {
 	if f.Excused { // A busy host can cause a failure at any crash point, so all such failures share one key.
 		return "excused"
 	}
@@ -91,14 +91,14 @@ func (f Failure) symptom() string {
 }
 
 // mustPauseToReproduce reports whether the runs in progress should end so that a pending failure can be reproduced.
-func (l *Lab) mustExamine(all *Findings) bool {
+func (l *Lab) mustPauseToReproduce(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
-		return (!l.Collect && !f.Stuck) || time.Since(f.seenAt) > maxExamineDelay
+		return (!l.Collect && !f.Stuck) || time.Since(f.seenAt) > maxReproductionDelay
 	})
 }
 
 // reproducePending reproduces and shrinks the pending failures. That time does not count as search time.
-func (l *Lab) examinePending(ctx context.Context, all *Findings) error {
+func (l *Lab) reproducePending(ctx context.Context, all *Findings) error {
 	defer func() {
 		l.awaitEarlyReproduction()
 		l.earlyRepro = nil
@@ -106,7 +106,7 @@ func (l *Lab) examinePending(ctx context.Context, all *Findings) error {
 	for len(all.Pending) > 0 && ctx.Err() == nil {
 		l.pausedAt = time.Now()
 		l.awaitEarlyReproduction()
-		err := l.confirmNext(ctx, all)
+		err := l.confirmNextFailure(ctx, all)
 		l.startedAt = l.startedAt.Add(time.Since(l.pausedAt))
 		l.pausedAt = time.Time{}
 		if errors.Is(err, errSearchDone) {
@@ -123,8 +123,8 @@ func (l *Lab) examinePending(ctx context.Context, all *Findings) error {
 // resumes with [Options.Collect].
 var errSearchDone = errors.New("the search has its finding")
 
-// confirmNext turns the first pending failure into a finding if it reproduces.
-func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
+// confirmNextFailure turns the first pending failure into a finding if it reproduces.
+func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	defer l.search.Store()
 	f := all.Pending[0]
 	if len(f.Cases) == 0 {
@@ -142,10 +142,10 @@ func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 	if l.hasFinalFinding(all) {
 		return errSearchDone
 	}
-	r := l.reductionOf(&f.Finding)
+	r := l.newShrinkerWithEarlyResult(&f.Finding)
 	if r.rate.Hits == 0 {
 		cases, timeout := f.Cases, max(l.Shrink, minReproduceTime)
-		if l.dismissed[f.symptom()] >= maxDismissals {
+		if l.dismissalsBySymptom[f.symptomKey()] >= maxDismissals {
 			cases, timeout = cases[:(len(cases)+1)/2], 0
 		}
 		l.Logf("reproducing the failure of %s in ordinary runs", filepath.Base(f.Run))
@@ -156,11 +156,11 @@ func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 	resolve()
 	switch {
 	case r.rate.Hits == 0:
-		return l.dismiss(all, f, r.tries)
+		return l.dismissFailure(all, f, r.tries)
 	case f.Stuck:
-		st := f.toStuck()
+		st := f.toFailedRecovery()
 		st.Reproduced = true
-		return l.AddStuck(all, st, r.c, fileSeed)
+		return l.AddStuck(all, st, r.smallest, findingSeed)
 	}
 	name := fmt.Sprint("found-", len(all.Found)+1)
 	all.Found = append(all.Found, f.Finding)
@@ -169,14 +169,14 @@ func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 		return err
 	}
 	l.search.Store()
-	err := errors.Join(r.reduce(ctx), r.writeScenario(name))
-	l.Logf("%s: %s", r.finding.File, r.finding.rateText())
+	err := errors.Join(r.shrinkAndMeasure(ctx), r.writeScenario(name))
+	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
 }
 
 // dismissFailure records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
-func (l *Lab) dismiss(all *Findings, f Failure, tries int) (err error) {
-	l.dismissed[f.symptom()]++
+func (l *Lab) dismissFailure(all *Findings, f Failure, tries int) (err error) {
+	l.dismissalsBySymptom[f.symptomKey()]++
 	l.search.Dismiss(f.Point)
 	f.Tries = tries
 	f.Shrunk = "not reproduced in " + Counted(tries, "ordinary run")

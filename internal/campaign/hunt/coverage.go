@@ -49,7 +49,7 @@ func NewTally() *Tally {
 		Played: Coverage{}, Reached: Coverage{}, Doubted: Coverage{}, Verified: map[string]int{},
 		Unverified: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
 	}
-	for _, m := range moments {
+	for _, m := range clusterStates {
 		t.Moments = append(t.Moments, Met{Moment: m.name})
 	}
 	return t
@@ -70,7 +70,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	logs, err := readLogs(fsys, events)
+	logs, err := readStateLogLines(fsys, events)
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			t.Doubted[p.Cell]++
 			continue
 		}
-		at := slices.IndexFunc(moments, func(m moment) bool { return m.name == p.Cell.Moment })
-		m := moments[at]
+		at := slices.IndexFunc(clusterStates, func(m clusterState) bool { return m.name == p.Cell.Moment })
+		m := clusterStates[at]
 		met := &t.Moments[at]
 		met.Plans++
 		met.Known = met.Known || m.logText == "" || len(logs) > 0
@@ -160,7 +160,7 @@ func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 
 // readStateLogLines returns the lines of the nodes' logs that indicate a targeted cluster state, as events of type
 // [run.Note].
-func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
+func readStateLogLines(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 	at := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadStarted })
 	if at < 0 {
 		return nil, nil
@@ -185,8 +185,8 @@ func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
 			stamp, text, _ := strings.Cut(lines.Text(), " ")
-			if !slices.ContainsFunc(moments,
-				func(m moment) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
+			if !slices.ContainsFunc(clusterStates,
+				func(m clusterState) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
 				continue
 			}
 			if t, err := time.Parse(time.RFC3339, stamp); err == nil {

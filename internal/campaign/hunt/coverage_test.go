@@ -13,7 +13,7 @@ import (
 )
 
 // The run in this test ended during its third plan.
-func TestTally(t *testing.T) {
+func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
 		{Cell: Cell{"disk", roleLeader, "election"}, Faults: []Fault{{For: time.Second}}},

@@ -13,7 +13,7 @@ type earlyReproduction struct {
 }
 
 // earlyReproductionJobs returns the number of parallel runs that may reproduce a failure while the search continues.
-func (l *Lab) earlyJobs() int { return max(1, l.jobs()/max(1, len(l.Like.Nodes))) }
+func (l *Lab) earlyReproductionJobs() int { return max(1, l.parallelRuns()/max(1, len(l.Like.Nodes))) }
 
 // reproduceEarly starts an early reproduction of the first pending failure that is not a liveness failure. The
 // reproduction runs each case except the last one once. reproduceEarly does nothing if one has already started.
@@ -23,16 +23,16 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 		return
 	}
 	f := all.Pending[i]
-	e := &earlyReproduction{l.newReduction(&f.Finding), make(chan struct{})}
+	e := &earlyReproduction{l.newShrinker(&f.Finding), make(chan struct{})}
 	l.earlyRepro = e
 	go func() {
 		defer close(e.done)
-		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyJobs()) {
+		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyReproductionJobs()) {
 			e.tries += len(cases)
 			// Ignore the error. The regular reproduction after the search pauses will report it.
 			failed, _ := l.runCases(ctx, cases, e.finding, "")
 			if i := slices.Index(failed, true); i >= 0 {
-				e.c = cases[i]
+				e.smallest = cases[i]
 				e.rate.Add(true)
 				return
 			}
@@ -42,10 +42,10 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 
 // newShrinkerWithEarlyResult returns a shrinker for f that includes the result of f's early reproduction, if there was
 // one. No early reproduction may be running.
-func (l *Lab) reductionOf(f *Finding) *reduction {
-	r := l.newReduction(f)
+func (l *Lab) newShrinkerWithEarlyResult(f *Finding) *reduction {
+	r := l.newShrinker(f)
 	if e := l.earlyRepro; e != nil && e.finding.Run == f.Run {
-		r.c, r.rate, r.tries = e.c, e.rate, e.tries
+		r.smallest, r.rate, r.tries = e.smallest, e.rate, e.tries
 	}
 	return r
 }

@@ -16,7 +16,7 @@ import (
 // A faultTemplate describes a fault that the generator can produce with random values. In params, {who} stands for the
 // target nodes and {for} for the fault's length; {a|b} is a random choice, and {1ms..1s} is a log-uniform random value
 // in that range. minLength is the shortest length at which a probe can measure the fault.
-type template struct {
+type faultTemplate struct {
 	family, kind, params string
 	minLength            time.Duration
 }
@@ -24,7 +24,7 @@ type template struct {
 // baseTemplates lists the faults that a store must survive, whatever its settings. None removes or changes synced data.
 // None changes the wall clock, on which leases may depend. None makes a system call fail, after which a program may
 // legitimately exit.
-var templates = []template{
+var baseTemplates = []faultTemplate{
 	{"process", "process.pause", "on: {who}, length: {for}", minFaultLength},
 	{"process", "process.kill", "on: {who}, restart: {for}", minFaultLength},
 	{"process", "process.term", "on: {who}, restart: {for}", minFaultLength},
@@ -60,7 +60,7 @@ const (
 
 // A clusterState is the state of the cluster at the time of a plan's main fault, such as an election. A setup fault,
 // injected first, causes that state.
-type moment struct {
+type clusterState struct {
 	name                 string
 	kind, params         string        // kind and parameters of the setup fault; "" if there is none
 	minLength, maxLength time.Duration // range of the setup fault's length
@@ -77,7 +77,7 @@ const (
 	logTruncation   = "log truncation"
 )
 
-var moments = []moment{
+var clusterStates = []clusterState{
 	{name: "calm", event: run.FaultFired},
 	{
 		name: "election", kind: "net.partition", params: "from: leader, plane: peer", minLength: 800 * time.Millisecond,
@@ -109,13 +109,13 @@ var moments = []moment{
 
 // clusterStateNamed returns the cluster state with the given name, or a state without a setup fault if the name is
 // unknown.
-func momentNamed(name string) moment {
-	for _, m := range moments {
+func clusterStateNamed(name string) clusterState {
+	for _, m := range clusterStates {
 		if m.name == name {
 			return m
 		}
 	}
-	return moment{name: name}
+	return clusterState{name: name}
 }
 
 // A Fault is one entry of a scenario's timeline: a fault or an action.
@@ -164,7 +164,7 @@ func Span(entries []Fault) (end time.Duration) {
 func (f Fault) Wipes() bool { return strings.Contains(f.Params, "data: lost") }
 
 // restartsNode reports whether the fault makes a node restart from the data on its disk.
-func (f Fault) restarts() bool {
+func (f Fault) restartsNode() bool {
 	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
 		f.Kind == "node.restart"
 }
@@ -172,12 +172,12 @@ func (f Fault) restarts() bool {
 // A sampler generates the random values of a fault.
 type sampler struct{ *rand.Rand }
 
-var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
+var placeholderPattern = regexp.MustCompile(`\{[^{}]+\}`)
 
 // fillPlaceholders replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value.
 // It leaves {for} unchanged.
-func (d sampler) fill(params, nodes string) string {
-	return placeholder.ReplaceAllStringFunc(params, func(b string) string {
+func (d sampler) fillPlaceholders(params, nodes string) string {
+	return placeholderPattern.ReplaceAllStringFunc(params, func(b string) string {
 		if b == lengthPlaceholder {
 			return b
 		}
@@ -186,7 +186,7 @@ func (d sampler) fill(params, nodes string) string {
 			return nodes
 		}
 		if low, high, ok := strings.Cut(b, ".."); ok {
-			return d.drawRange(low, high)
+			return d.randomInRange(low, high)
 		}
 		choices := strings.Split(b, "|")
 		return choices[d.IntN(len(choices))]
@@ -198,7 +198,7 @@ func (d sampler) pickNode(nodes []string) string { return nodes[d.IntN(len(nodes
 
 // randomInRange returns a random integer or duration between low and high, which are the two ends of a range
 // placeholder.
-func (d sampler) drawRange(low, high string) string {
+func (d sampler) randomInRange(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
 	if errA == nil && errB == nil {
@@ -210,11 +210,11 @@ func (d sampler) drawRange(low, high string) string {
 		// This is unreachable, because a test generates faults from every template.
 		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high))
 	}
-	return quantity.Duration(d.duration(from, to))
+	return quantity.Duration(d.randomDuration(from, to))
 }
 
 // randomDuration returns a random duration between low and high, rounded to two significant digits for readability.
-func (d sampler) duration(low, high time.Duration) time.Duration {
+func (d sampler) randomDuration(low, high time.Duration) time.Duration {
 	t := time.Duration(d.logUniform(float64(low), float64(high)))
 	unit := time.Millisecond
 	for t/unit >= 100 {

@@ -26,7 +26,7 @@ type Cell struct {
 }
 
 // allNodesPowerLossCell is the coverage cell of the power losses on all nodes that end a run.
-var blackoutCell = Cell{"power", roleAll, moments[0].name}
+var allNodesPowerLossCell = Cell{"power", roleAll, clusterStates[0].name}
 
 // Coverage holds a number of plans for each combination of fault family, node role and cluster state.
 type Coverage map[Cell]int
@@ -54,16 +54,16 @@ type Generator struct {
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
 
-	replicas        []string // names of the nodes in the first replica set, to which roles refer
-	otherGroups     []otherGroup
-	templates       []template
-	addedTemplates  []template // templates that UseAddedFaults and UseProcess have enabled
-	nameTemplates   []template // DNS and address templates that UseNames has enabled
-	roles           []string   // the roles that can be targeted; the last one is roleAll
-	moments         []moment
-	actionSequences []actionSequence // sequences that UseActions has enabled
-	useTriggers     bool             // whether UseTriggers has enabled triggers
-	supports        func(Fault) bool
+	replicas               []string // names of the nodes in the first replica set, to which roles refer
+	otherGroups            []otherGroup
+	templates              []faultTemplate
+	addedTemplates         []faultTemplate // templates that UseAddedFaults and UseProcess have enabled
+	dnsAndAddressTemplates []faultTemplate // DNS and address templates that UseNames has enabled
+	roles                  []string        // the roles that can be targeted; the last one is roleAll
+	clusterStates          []clusterState
+	actionSequences        []actionSequence // sequences that UseActions has enabled
+	useTriggers            bool             // whether UseTriggers has enabled triggers
+	supports               func(Fault) bool
 }
 
 // NewGenerator returns a generator for the given nodes. It uses only those faults, roles and cluster states for which
@@ -73,9 +73,9 @@ func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generat
 	d := &Generator{Seed: seed, replicas: replicas, roles: []string{roleOneNode, roleAll}, supports: can}
 	r := sampler{rand.New(rand.NewPCG(seed, 0))}
 	supports := func(kind, params, target string) bool {
-		return can(Fault{For: maxFaultLength, Kind: kind, Params: r.fill(params, target)})
+		return can(Fault{For: maxFaultLength, Kind: kind, Params: r.fillPlaceholders(params, target)})
 	}
-	for _, w := range templates {
+	for _, w := range baseTemplates {
 		if (len(replicas) > 1 || w.family != "net") && supports(w.kind, w.params, replicas[0]) {
 			d.templates = append(d.templates, w)
 		}
@@ -83,12 +83,12 @@ func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generat
 	if len(d.templates) > 0 && supports(d.templates[0].kind, d.templates[0].params, "one follower") {
 		d.roles = []string{roleLeader, roleFollower, roleAll}
 	}
-	for _, m := range moments {
+	for _, m := range clusterStates {
 		if m.kind == "" || supports(m.kind, m.params, replicas[0]) {
-			d.moments = append(d.moments, m)
+			d.clusterStates = append(d.clusterStates, m)
 		}
 	}
-	d.otherGroups = otherGroups(nodes, supports)
+	d.otherGroups = findOtherGroups(nodes, supports)
 	return d
 }
 
@@ -100,7 +100,7 @@ func (d *Generator) Cells() []Cell {
 // Empty reports whether no fault is possible on the replicas.
 func (d *Generator) Empty() bool { return len(d.templates) == 0 }
 
-func familiesOf(templates []template) (families []string) {
+func familiesOf(templates []faultTemplate) (families []string) {
 	for _, w := range templates {
 		if !slices.Contains(families, w.family) {
 			families = append(families, w.family)
@@ -112,7 +112,7 @@ func familiesOf(templates []template) (families []string) {
 func (d *Generator) replicaCells() (out []Cell) {
 	for _, f := range familiesOf(d.templates) {
 		for _, role := range d.roles {
-			for _, m := range d.moments {
+			for _, m := range d.clusterStates {
 				out = append(out, Cell{f, role, m.name})
 			}
 		}
@@ -124,9 +124,9 @@ func (d *Generator) replicaCells() (out []Cell) {
 // rarely covered cells and skips the cluster states in unreachableStates. The last two plans cut the power of all
 // nodes: acknowledged writes must survive the first, and a faulty recovery often shows only in the second. Plans for
 // other node groups and for added templates are added to the requested number.
-func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
+func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
-	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
+	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(unreachableStates, c.Moment) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
 		weights[i] = cellWeight(played[c])
@@ -134,7 +134,7 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	out := make([]Plan, 0, plans)
 	for range plans {
 		i := r.weightedIndex(weights)
-		out = append(out, d.drawPlan(r, cells[i]))
+		out = append(out, d.randomPlan(r, cells[i]))
 		weights[i] *= cellWeight(played[cells[i]]+1) / cellWeight(played[cells[i]])
 		// Each run has its own settings and should test every cluster state with them, so make this state less likely
 		// to be chosen again.
@@ -149,20 +149,20 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	for i := range out {
 		out[i] = d.withTrigger(events, d.withAction(actions, out[i]))
 	}
-	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
+	if slices.ContainsFunc(d.templates, func(w faultTemplate) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
 			f := Fault{
-				For: r.duration(minFaultLength, time.Second), Kind: "power.loss",
-				Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder,
+				For: r.randomDuration(minFaultLength, time.Second), Kind: "power.loss",
+				Params: "on: all, " + strictModelParam + ", restart: " + lengthPlaceholder,
 			}
-			out[i] = Plan{Cell: blackoutCell, Faults: []Fault{f}}
+			out[i] = Plan{Cell: allNodesPowerLossCell, Faults: []Fault{f}}
 		}
 	}
 	out = d.withOtherGroups(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, played)
 	out = d.withAddedPlans(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, played)
 	if d.NoStrictNames {
 		for i := range out {
-			out[i].Faults = withDefaultNames(out[i].Faults)
+			out[i].Faults = withDefaultPowerLossModel(out[i].Faults)
 		}
 	}
 	return out
@@ -189,16 +189,16 @@ func (d sampler) weightedIndex(weights []float64) int {
 
 // Variant returns the settings that exercise a target's rarer code paths in one run, and the cluster states that cannot
 // occur with those settings.
-func Variant(kind string, run int) (out []Setting, outOfReach []string) {
+func Variant(kind string, run int) (out []Setting, unreachableStates []string) {
 	d, _ := target.Lookup(kind)
 	if d.Variants == nil {
 		return nil, nil
 	}
-	sets, outOfReach := d.Variants(run)
+	sets, unreachableStates := d.Variants(run)
 	for _, s := range sets {
 		out = append(out, s)
 	}
-	return out, outOfReach
+	return out, unreachableStates
 }
 
 const (
@@ -207,47 +207,47 @@ const (
 
 	// maxFaultAttempts is the maximum number of attempts to generate valid values for a fault. If all fail, the last
 	// values are used, and the run reports why they are invalid.
-	maxDraws = 20
+	maxFaultAttempts = 20
 )
 
 // randomPlan returns a random plan for a coverage cell. The plan has the setup fault of the cell's cluster state, if
 // there is one, and the main fault. If the plan may affect a majority of the nodes, it sometimes has a further fault.
-func (d *Generator) drawPlan(r sampler, c Cell) Plan {
+func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != roleAll && r.IntN(3) > 0 && len(d.replicas) > 2}
-	m := momentNamed(c.Moment)
+	m := clusterStateNamed(c.Moment)
 	target := c.Role
 	at := time.Duration(0)
 	if m.kind != "" {
 		victim := r.pickNode(d.replicas)
-		setup := Fault{For: r.duration(m.minLength, m.maxLength), Kind: m.kind, Params: r.fill(m.params, victim)}
+		setup := Fault{For: r.randomDuration(m.minLength, m.maxLength), Kind: m.kind, Params: r.fillPlaceholders(m.params, victim)}
 		p.Faults = append(p.Faults, setup)
 		if m.sameNode && (c.Role == roleFollower || c.Role == roleOneNode) {
 			target = victim
 		}
 		switch {
 		case m.afterSetup:
-			at = setup.For + r.duration(10*time.Millisecond, 800*time.Millisecond)
+			at = setup.For + r.randomDuration(10*time.Millisecond, 800*time.Millisecond)
 		case p.Survivable && len(d.replicas) < 5:
 			// The two faults must not overlap: they may target different nodes, and a minority is only one node.
 			at = setup.For
 		default:
-			at = r.duration(100*time.Millisecond, setup.For)
+			at = r.randomDuration(100*time.Millisecond, setup.For)
 		}
 	}
 	p.Main = len(p.Faults)
-	p.Faults = append(p.Faults, d.drawFault(r, d.templates, c.Family, target, at))
+	p.Faults = append(p.Faults, d.randomFault(r, d.templates, c.Family, target, at))
 	if !p.Survivable && r.IntN(2) == 0 {
 		other := d.templates[r.IntN(len(d.templates))]
 		target = d.roles[r.IntN(len(d.roles)-1)]
-		at = r.duration(100*time.Millisecond, 2*time.Second)
-		p.Faults = append(p.Faults, d.drawFault(r, d.templates, other.family, target, at))
+		at = r.randomDuration(100*time.Millisecond, 2*time.Second)
+		p.Faults = append(p.Faults, d.randomFault(r, d.templates, other.family, target, at))
 	}
 	return p
 }
 
 // randomFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
-func (d *Generator) drawFault(r sampler, from []template, family, target string, at time.Duration) Fault {
-	var candidates []template
+func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target string, at time.Duration) Fault {
+	var candidates []faultTemplate
 	for _, w := range from {
 		if w.family == family {
 			candidates = append(candidates, w)
@@ -264,10 +264,10 @@ func (d *Generator) drawFault(r sampler, from []template, family, target string,
 	}
 	// Some combinations of values are invalid: for example, a long delay cannot be measured in a short fault.
 	var f Fault
-	for range maxDraws {
+	for range maxFaultAttempts {
 		f = (Fault{
-			At: at, For: r.duration(w.minLength, maxFaultLength), Kind: w.kind,
-			Params: r.fill(w.params, target),
+			At: at, For: r.randomDuration(w.minLength, maxFaultLength), Kind: w.kind,
+			Params: r.fillPlaceholders(w.params, target),
 		})
 		if d.supports(f) {
 			break

@@ -14,7 +14,7 @@ import (
 func supportsAll(Fault) bool { return true }
 
 // This test also checks that a different seed, run number or coverage gives different plans.
-func TestDrawIsDeterministic(t *testing.T) {
+func TestPlanGenerationIsDeterministic(t *testing.T) {
 	d := NewGenerator(7, Numbered(3), supportsAll)
 	first := d.Draw(2, 10, Coverage{})
 	if diff := cmp.Diff(first, NewGenerator(7, Numbered(3), supportsAll).Draw(2, 10, Coverage{})); diff != "" {
@@ -38,7 +38,7 @@ func TestDrawIsDeterministic(t *testing.T) {
 }
 
 // This test generates plans until nearly all coverage cells are covered, and loads every fifth run as a scenario.
-func TestDrawnPlansAreValidScenarios(t *testing.T) {
+func TestRandomPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		d := NewGenerator(uint64(nodes), Numbered(nodes), supportsAll)
 		played, survivable := Coverage{}, 0
@@ -79,7 +79,7 @@ func TestDrawnPlansAreValidScenarios(t *testing.T) {
 }
 
 // An invalid fault must be generated again, because a scenario that rejects it would end the hunt.
-func TestDrawRetriesInvalidFaultValues(t *testing.T) {
+func TestGeneratorRetriesInvalidFaultValues(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
 	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
@@ -88,7 +88,7 @@ func TestDrawRetriesInvalidFaultValues(t *testing.T) {
 	}
 }
 
-func TestDrawEndsWithTwoPowerLosses(t *testing.T) {
+func TestLastTwoPlansOfARunArePowerLossesOnAllNodes(t *testing.T) {
 	for _, p := range NewGenerator(1, Numbered(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
@@ -96,7 +96,7 @@ func TestDrawEndsWithTwoPowerLosses(t *testing.T) {
 	}
 }
 
-func TestDrawnPlansAreValidForSingleNodeAndLeaderlessTargets(t *testing.T) {
+func TestRandomPlansAreValidForSingleNodeAndLeaderlessTargets(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes int
 		set   []string
@@ -138,7 +138,7 @@ func maxAffectedNodes(p Plan, nodes int) (peak int) {
 	return peak
 }
 
-func TestDrawOmitsUnsupportedFaults(t *testing.T) {
+func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 	d := NewGenerator(1, Numbered(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
@@ -147,11 +147,11 @@ func TestDrawOmitsUnsupportedFaults(t *testing.T) {
 	}
 }
 
-func TestSuspects(t *testing.T) {
+func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
 	plans := NewGenerator(1, Numbered(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: Numbered(3)}, plans)
 	// Count the faults that restart a node. The power loss of the last plan is one of them.
-	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() }))
+	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restartsNode() }))
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {
 			n += len(p.Faults)

@@ -32,25 +32,27 @@ type Hunter struct {
 const plansPerRun = 11
 
 // First returns the case of the first run.
-func (h *Hunter) First() Case { return h.drawSession(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case }
+func (h *Hunter) First() Case {
+	return h.generateSession(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case
+}
 
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
-func (h *Hunter) drawSession(number int, timeLeft time.Duration, played Coverage) Session {
-	settings, outOfReach := Variant(h.Vary, number)
+func (h *Hunter) generateSession(number int, timeLeft time.Duration, played Coverage) Session {
+	settings, unreachableStates := Variant(h.Vary, number)
 	like := h.Like
 	like.Settings = settings
 	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
 		like.Workload = h.Workloads[turn-1]
 	}
-	plans := h.Generator.Draw(number, plansPerRun, played, outOfReach...)
+	plans := h.Generator.Draw(number, plansPerRun, played, unreachableStates...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
-		if plans[last].Cell == blackoutCell && like.keepsBlackout() {
+		if plans[last].Cell == allNodesPowerLossCell && like.keepsFinalPowerLoss() {
 			// Prefer the default power-loss model. With the strict model, a missing directory fsync would hide whether
 			// the data survive.
-			plans[last].Faults = withDefaultNames(plans[last].Faults)
+			plans[last].Faults = withDefaultPowerLossModel(plans[last].Faults)
 			last--
 		}
 		plans = slices.Delete(plans, last, last+1)
@@ -67,14 +69,14 @@ func (s Session) minLength() time.Duration {
 // keepsFinalPowerLoss reports whether a run that is shortened to the time limit still ends with a power loss. Without
 // one, the run may not test durability at all. The result is false for built-in clients on nodes n1 to nN, so that a
 // seed's plans for those targets stay the same.
-func (c Case) keepsBlackout() bool {
+func (c Case) keepsFinalPowerLoss() bool {
 	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
 
 // Run injects plans until the time limit or a violation. The report is valid even after an error.
 func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Start(time.Duration(h.Report.Took))
-	h.tally = tallyOf(h.Report, h.Generator.Cells())
+	h.tally = newTallyFromReport(h.Report, h.Generator.Cells())
 	h.Report.Campaign = h.Campaign
 	h.Report.Seed = h.Generator.Seed
 	h.Report.Resume()
@@ -83,7 +85,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.runsStarted = h.Report.Runs
 	h.firstRun = h.runsStarted
 	h.updateReport()
-	err := h.Drive(ctx, h, &h.Report.Findings, h.jobs())
+	err := h.Drive(ctx, h, &h.Report.Findings, h.parallelRuns())
 	if err != nil {
 		h.Report.Stopped = err.Error()
 	}
@@ -97,8 +99,8 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 func (h *Hunter) Next(running int) *Job {
 	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.Played)
-		for i := range h.jobs() {
-			s := h.drawSession(h.Campaign.Shard.Item(h.runsStarted+i), h.Left(), planned)
+		for i := range h.parallelRuns() {
+			s := h.generateSession(h.Campaign.Shard.Item(h.runsStarted+i), h.Left(), planned)
 			for _, p := range s.Plans {
 				planned[p.Cell]++
 			}
@@ -126,7 +128,7 @@ func (h *Hunter) newJob(s Session) *Job {
 	begun := 0
 	r.Trials.Begin = func(i int) bool {
 		p := s.Plans[i]
-		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == blackoutCell && s.keepsBlackout())
+		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && s.keepsFinalPowerLoss())
 		if !required && (begun < i || !h.Continues(p.length()+time.Second)) {
 			return false
 		}

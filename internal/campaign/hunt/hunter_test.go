@@ -56,7 +56,7 @@ func (m fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 		os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644))
 }
 
-func TestHunter(t *testing.T) {
+func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	busy := run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy}
 	unrecovered := []run.Event{
@@ -176,7 +176,7 @@ func TestHunter(t *testing.T) {
 	}
 }
 
-func TestParallelPlansDoNotDependOnTiming(t *testing.T) {
+func TestPlansOfParallelRunsDoNotDependOnHostLoad(t *testing.T) {
 	plans := func(host HostUsage) (byRun [6]string, runs int) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
@@ -208,7 +208,7 @@ func newTestHunter(testbed Testbed, dir string) *Hunter {
 	}}
 }
 
-func TestCollectModeReproducesFailuresWithoutPausingTheSearch(t *testing.T) {
+func TestSearchThatContinuesAfterViolationsReproducesThemWithoutPausing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 			if r.Seed == 2 {

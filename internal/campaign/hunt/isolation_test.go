@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestCaseOfKeepsTheExpectedIsolationLevel(t *testing.T) {
+func TestSearchKeepsTheScenariosExpectedIsolationLevel(t *testing.T) {
 	p := &plan.Plan{Load: plan.Load{Kind: "txn"}, Expect: []plan.Expectation{
 		{Text: "aborts < 5%"}, {Text: "snapshot isolation"}, {Text: Durable},
 	}}

@@ -76,28 +76,28 @@ type Lab struct {
 	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused
 	priorSearchTime time.Duration // search time of earlier invocations
 
-	search     Search
-	earlyRepro *earlyReproduction // the reproduction that was started during the search since its last pause, or nil
-	dismissed  map[string]int     // number of failures that did not reproduce, by symptom
-	draining   *atomic.Bool       // when set, no run may begin another plan or crash point
+	search              Search
+	earlyRepro          *earlyReproduction // the reproduction that was started during the search since its last pause, or nil
+	dismissalsBySymptom map[string]int     // number of failures that did not reproduce, by symptom
+	draining            *atomic.Bool       // when set, no run may begin another plan or crash point
 }
 
 // MaxUnjudged is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
 // inconclusive too.
 const MaxUnjudged = 3
 
-var errUnjudged = fmt.Errorf("%d consecutive runs were inconclusive", MaxUnjudged)
+var errInconclusiveRuns = fmt.Errorf("%d consecutive runs were inconclusive", MaxUnjudged)
 
 // ErrUnjudged returns the error that ends a search after [MaxUnjudged] inconclusive runs.
 func ErrUnjudged(why string) error {
-	return fmt.Errorf("%w; the last: %s", errUnjudged, why)
+	return fmt.Errorf("%w; the last: %s", errInconclusiveRuns, why)
 }
 
 // Start starts the search's clock. priorSearchTime is the search time of earlier invocations.
-func (l *Lab) Start(took time.Duration) {
+func (l *Lab) Start(priorSearchTime time.Duration) {
 	l.startedAt = time.Now()
-	l.priorSearchTime = took
-	l.dismissed = map[string]int{}
+	l.priorSearchTime = priorSearchTime
+	l.dismissalsBySymptom = map[string]int{}
 	l.draining = new(atomic.Bool)
 }
 

@@ -29,7 +29,7 @@ func (c *countingTestbed) add(runs int) {
 	c.peak = max(c.peak, c.running)
 }
 
-func TestSearchRespectsMaxClusters(t *testing.T) {
+func TestSearchRunsAtMostMaxClustersAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		testbed := &countingTestbed{Testbed: fakeTestbed(func(Round) (run.Result, []run.Event, error) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil

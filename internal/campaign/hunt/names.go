@@ -10,11 +10,11 @@ import (
 // Templates for DNS faults and address changes. Like addedTemplates, they get separate plans, but they apply only to
 // nodes that find each other by name.
 var (
-	dnsTemplates = []template{
+	dnsTemplates = []faultTemplate{
 		{"dns", plan.DNSDelay, "on: all, add: {100ms..1500ms}", 2 * time.Second},
 		{"dns", plan.DNSError, "on: all, error: {servfail|nxdomain|timeout}", 2 * time.Second},
 	}
-	addressTemplates = []template{
+	addressTemplates = []faultTemplate{
 		{"address", "process.kill", "on: {who}, restart: {for}, address: new", minFaultLength},
 		{"address", "power.loss", "on: {who}, restart: {for}, address: new", minFaultLength},
 		{"address", plan.DNSStale, "on: {who}", 3 * time.Second},
@@ -24,18 +24,18 @@ var (
 // UseNames enables DNS faults and, if newAddresses is set, restarts that change a node's address. Call it before
 // [Generator.UseAddedFaults].
 func (d *Generator) UseNames(newAddresses bool) {
-	d.nameTemplates = dnsTemplates
+	d.dnsAndAddressTemplates = dnsTemplates
 	if newAddresses {
-		d.nameTemplates = slices.Concat(dnsTemplates, addressTemplates)
+		d.dnsAndAddressTemplates = slices.Concat(dnsTemplates, addressTemplates)
 	}
 }
 
 // withForcedLookups returns f and, if f is a DNS fault, a second fault that forces nodes to resolve a peer's name.
-func (d *Generator) withLookups(r sampler, f Fault, target string) []Fault {
-	var cause template
+func (d *Generator) withForcedLookups(r sampler, f Fault, target string) []Fault {
+	var cause faultTemplate
 	switch f.Kind {
 	case plan.DNSDelay, plan.DNSError:
-		cause = template{"dns", "net.reset", "from: {who}, every: 300ms", time.Second}
+		cause = faultTemplate{"dns", "net.reset", "from: {who}, every: 300ms", time.Second}
 	case plan.DNSStale:
 		// Restart a different node: a node that resolves its own name to a lost address may legitimately exit.
 		resolver := r.IntN(len(d.replicas))
@@ -45,7 +45,7 @@ func (d *Generator) withLookups(r sampler, f Fault, target string) []Fault {
 	default:
 		return []Fault{f}
 	}
-	second := d.drawFault(r, []template{cause}, cause.family, target, f.At+100*time.Millisecond)
+	second := d.randomFault(r, []faultTemplate{cause}, cause.family, target, f.At+100*time.Millisecond)
 	second.For = cause.minLength
 	if (f.Kind == plan.DNSStale && len(d.replicas) == 1) || !d.supports(second) {
 		return []Fault{f}

@@ -10,20 +10,20 @@ import (
 type otherGroup struct {
 	role      string // the value of [Cell.Role] for faults on this group
 	nodes     []string
-	templates []template
+	templates []faultTemplate
 }
 
 // replicaPlansPerGroupPlan is the number of plans for the replicas that precede each plan for another node group.
-const replicaPlans = 2
+const replicaPlansPerGroupPlan = 2
 
 // findOtherGroups returns the node groups outside the first replica set. Each gets the fault templates for which
 // supports returns true on the group's first node.
-func otherGroups(nodes plan.Layout, supports func(kind, params, target string) bool) (groups []otherGroup) {
+func findOtherGroups(nodes plan.Layout, supports func(kind, params, target string) bool) (groups []otherGroup) {
 	first := nodes.Sets()[0]
 	others := nodes.Where(func(n plan.Node) bool { return !n.Job && (!n.Serves || n.Set != first) })
 	for _, name := range others.Groups() {
 		g := otherGroup{role: "group " + name, nodes: others.InGroup(name).Names()}
-		for _, w := range templates {
+		for _, w := range baseTemplates {
 			if supports(w.kind, w.params, g.nodes[0]) {
 				g.templates = append(g.templates, w)
 			}
@@ -36,7 +36,7 @@ func otherGroups(nodes plan.Layout, supports func(kind, params, target string) b
 func (d *Generator) otherGroupCells() (out []Cell) {
 	for _, g := range d.otherGroups {
 		for _, family := range familiesOf(g.templates) {
-			out = append(out, Cell{family, g.role, moments[0].name})
+			out = append(out, Cell{family, g.role, clusterStates[0].name})
 		}
 	}
 	return out
@@ -52,11 +52,11 @@ func (d *Generator) withOtherGroups(r sampler, plans []Plan, played Coverage) (o
 		weights[i] = cellWeight(played[c])
 	}
 	for n, p := range plans {
-		if cells != nil && n > 0 && n%replicaPlans == 0 && n <= len(plans)-2 {
+		if cells != nil && n > 0 && n%replicaPlansPerGroupPlan == 0 && n <= len(plans)-2 {
 			i := r.weightedIndex(weights)
 			weights[i] *= cellWeight(1)
 			g := d.otherGroups[slices.IndexFunc(d.otherGroups, func(g otherGroup) bool { return g.role == cells[i].Role })]
-			f := d.drawFault(r, g.templates, cells[i].Family, r.pickNode(g.nodes), 0)
+			f := d.randomFault(r, g.templates, cells[i].Family, r.pickNode(g.nodes), 0)
 			out = append(out, Plan{Cell: cells[i], Faults: []Fault{f}})
 		}
 		out = append(out, p)

@@ -49,10 +49,10 @@ func (o Outcome) Unrecovered() bool { return o.Stuck || o.Broken == Liveness }
 
 // Finding returns the violation of the run in dir as a finding. searchTime and plans are the search time and the number
 // of plans so far.
-func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
+func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Finding {
 	return Finding{
 		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee,
-		After: int64(after), Plans: plans,
+		After: int64(searchTime), Plans: plans,
 	}
 }
 
@@ -63,10 +63,10 @@ const atEnd = math.MaxInt64
 // property or as not recovering. An inconclusive run counts as upholding all guarantees if its checks had enough
 // evidence, because the coverage already excludes faults that were not verified.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
-	if c.startsWithWipe() && !c.wipedInTime(events) {
+	if c.startsWithWipe() && !c.wasWipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
 	}
-	o := Outcome{Kind: kindOf(res.Reason), Why: res.Why, At: atEnd}
+	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: atEnd}
 	if res.Guarantee != nil {
 		o.Guarantee = *res.Guarantee
 	}
@@ -79,7 +79,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	case run.Fail:
 		c.describeFailure(&o, res, events)
 	default:
-		c.describeEvidence(&o, res, events)
+		c.classifyRunWithoutFailure(&o, res, events)
 	}
 	// The run injected no further plan after this event.
 	if late := firstEventTime(events, run.NodesNotBack); late < o.At {
@@ -145,13 +145,13 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 		o.Stuck = true
 		o.At = events[down].T
 		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.At(o.At))
-	case !slices.ContainsFunc(events, storeFailed): // The store served requests again, but too late.
+	case !slices.ContainsFunc(events, isStoreFailure): // The store served requests again, but too late.
 		o.Stuck = true
-		o.At = lastStart(events, res.Progress)
+		o.At = lastNodeStartTime(events, res.Progress)
 	case run.Rivals(res.FailedNodes) != nil:
 		o.Broken = Liveness
 		o.Kind = "several leaders"
-	case res.Load.HTTP && failedAt(events, run.AtWrites):
+	case res.Load.HTTP && hasFailedAtStage(events, run.AtWrites):
 		o.Broken = Liveness
 		o.Kind = "request keeps failing"
 	default:
@@ -162,9 +162,9 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 
 // classifyRunWithoutFailure decides whether a run that passed or was inconclusive counts as coverage, or is worth
 // repeating.
-func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
+func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run.Event) {
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
-	switch oomKill := killedByPressure(events); {
+	switch oomKill := findMemoryPressureKill(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
 	case oomKill >= 0: // The killed node is not restarted, so only the clients' history can be judged.
@@ -177,7 +177,7 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 			o.EndedEarly = o.Why
 		}
 	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
-	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, storeFailed)):
+	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, isStoreFailure)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
 		o.Excused = !disturbed && Begun(events) != nil
 		if excusedHang {
@@ -200,14 +200,14 @@ func firstEventTime(events []run.Event, t run.EventType) int64 {
 }
 
 // hasFailedAtStage reports whether the store failed at the given stage of the wait for recovery after the load.
-func failedAt(events []run.Event, stage run.Stage) bool {
+func hasFailedAtStage(events []run.Event, stage run.Stage) bool {
 	return slices.ContainsFunc(events, func(e run.Event) bool {
 		d, err := run.Unpack[run.FailureData](e)
-		return storeFailed(e) && err == nil && d.Stage == stage
+		return isStoreFailure(e) && err == nil && d.Stage == stage
 	})
 }
 
-func kindOf(r run.Reason) string { return strings.ReplaceAll(string(r), "_", " ") }
+func findingKindOf(r run.Reason) string { return strings.ReplaceAll(string(r), "_", " ") }
 
 // checksPassed reports whether a run has all the evidence that its load can provide, and every check was decided
 // without a violation.
@@ -234,9 +234,9 @@ func (c Case) checksPassed(res run.Result) bool {
 	return served && !slices.Contains(unfinished, res.Reason)
 }
 
-func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
+func isStoreFailure(e run.Event) bool { return e.Type == run.StoreFailed }
 
-func exitedUnexpectedly(e run.Event) bool {
+func isUnexpectedExit(e run.Event) bool {
 	if e.Type != run.NodeExited {
 		return false
 	}
@@ -246,8 +246,8 @@ func exitedUnexpectedly(e run.Event) bool {
 
 // findMemoryPressureKill returns the index of the first unexpected exit if it is an out-of-memory kill of a node under
 // memory.pressure, and -1 otherwise. Such a kill is caused by the fault, not by the store.
-func killedByPressure(events []run.Event) int {
-	i := slices.IndexFunc(events, exitedUnexpectedly)
+func findMemoryPressureKill(events []run.Event) int {
+	i := slices.IndexFunc(events, isUnexpectedExit)
 	if i < 0 {
 		return -1
 	}
@@ -273,7 +273,7 @@ func findPermanentExit(events []run.Event, quiet time.Duration) int {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
 		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > maxFaultLength+quiet }
 		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) &&
-			slices.ContainsFunc(events[i:], hadTime) && !leftCluster(events, e.Node) {
+			slices.ContainsFunc(events[i:], hadTime) && !hasLeftCluster(events, e.Node) {
 			return i
 		}
 	}
@@ -282,7 +282,7 @@ func findPermanentExit(events []run.Event, quiet time.Duration) int {
 
 // lastNodeStartTime returns when a node last started in the plan that a stall belongs to, or else when the stall began.
 // A stall begins just before the crash that causes it, so the stall's start time may fall in the previous plan.
-func lastStart(events []run.Event, stall run.Progress) int64 {
+func lastNodeStartTime(events []run.Event, stall run.Progress) int64 {
 	at := stall.Start
 	for _, e := range events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > MinRecover {

@@ -16,7 +16,7 @@ func exitEvent(at int64, expected bool) run.Event {
 	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{Expected: expected})}
 }
 
-func TestOutcome(t *testing.T) {
+func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 	ready, end := run.Event{T: 3 * second, Type: run.NodeReady, Node: "n2"}, run.Event{T: 60 * second, Type: run.RunEnded}
 	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
 	elsewhere, longAgo := pressure, pressure
@@ -121,7 +121,7 @@ func TestRunPassesOnlyIfEveryExpectedCheckWasDecided(t *testing.T) {
 	}
 }
 
-func TestCaseRecoveryTimeoutAppliesToTrialsAndLimits(t *testing.T) {
+func TestRecoveryTimeoutSetsPlanSpacingAndStallLimit(t *testing.T) {
 	c := Case{Load: builtinLoad, Expect: keyValueExpect, Recover: 15 * time.Second}
 	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+maxFaultLength {
 		t.Errorf("limits = %+v, want a recovery timeout of %v, and a stall that outlasts a plan", limits, c.Recover)

@@ -10,8 +10,8 @@ import (
 // The two models of a power loss. The strict model keeps a file name only if its directory was synced, which is all
 // that POSIX guarantees. The default model keeps the names that common file systems keep.
 const (
-	strictNames  = "names: synced"
-	defaultNames = "names: ordered"
+	strictModelParam  = "names: synced"
+	defaultModelParam = "names: ordered"
 )
 
 // A ModelCheck is the result of repeating a finding with the default power-loss model, which keeps the file names that
@@ -32,7 +32,7 @@ type Count struct {
 
 func (m *ModelCheck) String() string {
 	counts := fmt.Sprintf("failed in %d of %d runs with %s, in %d of %d with %s",
-		m.Synced.Failed, m.Synced.Tries, strictNames, m.Ordered.Failed, m.Ordered.Tries, defaultNames)
+		m.Synced.Failed, m.Synced.Tries, strictModelParam, m.Ordered.Failed, m.Ordered.Tries, defaultModelParam)
 	switch m.Needs {
 	case "synced":
 		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts +
@@ -44,13 +44,13 @@ func (m *ModelCheck) String() string {
 }
 
 // Strict reports whether the fault is a power loss with the strict model, which keeps only synced file names.
-func (f Fault) Strict() bool { return strings.Contains(f.Params, strictNames) }
+func (f Fault) Strict() bool { return strings.Contains(f.Params, strictModelParam) }
 
 // withDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
-func withDefaultNames(faults []Fault) []Fault {
+func withDefaultPowerLossModel(faults []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i := range faults {
-		faults[i].Params = strings.ReplaceAll(faults[i].Params, strictNames, defaultNames)
+		faults[i].Params = strings.ReplaceAll(faults[i].Params, strictModelParam, defaultModelParam)
 	}
 	return faults
 }
@@ -58,7 +58,7 @@ func withDefaultNames(faults []Fault) []Fault {
 // retryWithDefaultModel repeats a case with the default power-loss model. strict is the case's failure rate with the
 // strict model. It stops at the first failure, or after enough passing runs to rule out that rate with 95 % confidence.
 // It returns nil for a case without the strict model. After an error, it returns the counts so far.
-func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
+func retryWithDefaultModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
 		return nil, nil
 	}
@@ -69,7 +69,7 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}
-	c.Faults = withDefaultNames(c.Faults)
+	c.Faults = withDefaultPowerLossModel(c.Faults)
 	for m.Ordered.Tries < min(need, maxTriesPerStep) {
 		hit, err := fails(c)
 		if err != nil {

@@ -56,8 +56,8 @@ func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 	}
 }
 
-func TestCheckModelUsesMoreRunsForRarerFailures(t *testing.T) {
-	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictNames}}}
+func TestRetryWithDefaultPowerLossModelUsesMoreRunsForRarerFailures(t *testing.T) {
+	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictModelParam}}}
 	for _, tt := range []struct {
 		strict Rate
 		needs  string
@@ -68,7 +68,7 @@ func TestCheckModelUsesMoreRunsForRarerFailures(t *testing.T) {
 		{Rate{Hits: 1, N: 20}, "unknown", maxTriesPerStep},
 		{Rate{N: 3}, "unknown", triesPerCase},
 	} {
-		m, err := checkModel(c, tt.strict, func(Case) (bool, error) { return false, nil })
+		m, err := retryWithDefaultModel(c, tt.strict, func(Case) (bool, error) { return false, nil })
 		if err != nil || m.Needs != tt.needs || m.Ordered.Tries != tt.tries {
 			t.Errorf("after %v: %+v, %v; want %s after %d runs", tt.strict, m, err, tt.needs, tt.tries)
 		}

@@ -14,8 +14,8 @@ func (d *Generator) UseProcess(name string) {
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
 	d.addedTemplates = append(d.addedTemplates,
-		template{family, "process.pause", on + ", length: {for}", minFaultLength},
-		template{family, "process.kill", on + ", restart: {for}", minFaultLength},
-		template{family, "process.term", on + ", restart: {for}", minFaultLength},
+		faultTemplate{family, "process.pause", on + ", length: {for}", minFaultLength},
+		faultTemplate{family, "process.kill", on + ", restart: {for}", minFaultLength},
+		faultTemplate{family, "process.term", on + ", restart: {for}", minFaultLength},
 	)
 }

@@ -22,9 +22,9 @@ const (
 	minReproduceTime = time.Minute
 	// findingSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
 	// operations.
-	fileSeed = 1
+	findingSeed = 1
 	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.Brief] is set.
-	maxBriefEntries = 3
+	maxUnshrunkEntries = 3
 )
 
 // errShrinkTimeout means that the time allowed by [Options.Shrink] has run out.
@@ -36,21 +36,21 @@ type reduction struct {
 	finding   *Finding
 	startedAt time.Time
 	tries     int  // number of runs so far
-	c         Case // the smallest case that is known to fail
+	smallest  Case // the smallest case that is known to fail
 	rate      Rate // failure rate of that case
 }
 
-func (l *Lab) newReduction(f *Finding) *reduction {
+func (l *Lab) newShrinker(f *Finding) *reduction {
 	return &reduction{Lab: l, finding: f, startedAt: time.Now()}
 }
 
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
 // rounds until timeout has passed.
 func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
-	fails := r.newFails(ctx, r.finding, min(r.jobs(), triesPerCase), &r.tries)
+	fails := r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), triesPerCase), &r.tries)
 	calls := 0
 	unjudged := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
-	r.c, r.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
+	r.smallest, r.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
 		if calls >= len(cases)*triesPerCase && calls%triesPerCase == 0 && time.Since(r.startedAt) >= timeout {
 			return false, errShrinkTimeout
 		}
@@ -64,7 +64,7 @@ func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Du
 			return false, nil
 		}
 		hit, err := fails(c)
-		if errors.Is(err, errUnjudged) {
+		if errors.Is(err, errInconclusiveRuns) {
 			unjudged = current
 			return false, nil
 		}
@@ -78,15 +78,15 @@ func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Du
 
 // shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
 // fault, and stores the results in the finding. After an error, r.smallest is the smallest failing case so far.
-func (r *reduction) reduce(ctx context.Context) (err error) {
+func (r *reduction) shrinkAndMeasure(ctx context.Context) (err error) {
 	if r.Shrink > 0 {
 		err = r.shrink(ctx)
 	}
 	if err == nil {
-		r.finding.Model, err = checkModel(r.c, r.rate, r.newFails(ctx, r.finding, r.jobs(), &r.tries))
+		r.finding.Model, err = retryWithDefaultModel(r.smallest, r.rate, r.newFailFunc(ctx, r.finding, r.parallelRuns(), &r.tries))
 	}
-	if err == nil && r.Shrink > 0 && len(r.c.Faults) > 0 && !r.Brief {
-		r.finding.Curve, err = Curve(r.c, r.rate, r.Tries, r.newFails(ctx, r.finding, min(r.jobs(), r.Tries), &r.tries))
+	if err == nil && r.Shrink > 0 && len(r.smallest.Faults) > 0 && !r.Brief {
+		r.finding.Curve, err = Curve(r.smallest, r.rate, r.Tries, r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
 	}
 	return err
 }
@@ -95,26 +95,26 @@ func (r *reduction) shrink(ctx context.Context) (err error) {
 	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.Shrink), errShrinkTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
-	failsAlone := r.newFails(ctx, r.finding, 1, &r.tries)
+	failsAlone := r.newFailFunc(ctx, r.finding, 1, &r.tries)
 	cutShort := false
 	// A case that begins by emptying the disks is not shrunk, since a store cannot survive if only some nodes' disks
 	// are emptied.
-	if !r.Brief || (len(r.c.Faults) > maxBriefEntries && !r.c.startsWithWipe()) {
+	if !r.Brief || (len(r.smallest.Faults) > maxUnshrunkEntries && !r.smallest.startsWithWipe()) {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
-		all, err = Shrink(r.c, Still(r.rate, r.newFails(shrinkCtx, r.finding, r.jobs(), &r.tries)))
+		all, err = Shrink(r.smallest, Still(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
 		cutShort = errors.Is(err, errShrinkTimeout)
-		r.c = all[len(all)-1]
+		r.smallest = all[len(all)-1]
 		r.rate = Rate{}
 		if err == nil || cutShort {
-			r.c, r.rate, err = Confirm(all, r.Tries, failsAlone)
+			r.smallest, r.rate, err = Confirm(all, r.Tries, failsAlone)
 		}
 	} else if r.rate.N < r.Tries {
 		var more Rate
-		more, err = Measure(r.c, r.Tries-r.rate.N, failsAlone)
+		more, err = Measure(r.smallest, r.Tries-r.rate.N, failsAlone)
 		r.rate = Rate{Hits: r.rate.Hits + more.Hits, N: r.rate.N + more.N}
 	}
-	faults, actions := splitEntries(r.c.Faults)
+	faults, actions := splitFaultsAndActions(r.smallest.Faults)
 	left := "no faults"
 	if len(faults) > 0 {
 		left = Counted(len(faults), "fault")
@@ -132,7 +132,7 @@ func (r *reduction) shrink(ctx context.Context) (err error) {
 // newFailFunc returns a [Fails] that reports whether a case fails in the same way as f, and that adds its runs to
 // tries. A case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one
 // buffered result per call. It returns an error once ctx has ended.
-func (l *Lab) newFails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
+func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (failed bool, err error) {
@@ -162,14 +162,14 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 	var group errgroup.Group
 	group.SetLimit(l.capClusters(len(cases)))
 	for i, c := range cases {
-		r := Round{Case: c, Seed: fileSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
+		r := Round{Case: c, Seed: findingSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
 		if i == 0 {
 			r.Label = label
 		}
 		group.Go(func() error {
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.Play(ctx, r)
-				failed[i] = f.reproducedBy(o.Outcome)
+				failed[i] = f.isReproducedBy(o.Outcome)
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.Known() || ctx.Err() != nil {
 					return err
 				}
@@ -180,7 +180,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 		})
 	}
 	err := group.Wait()
-	if errors.Is(err, errUnjudged) && slices.Contains(failed, true) {
+	if errors.Is(err, errInconclusiveRuns) && slices.Contains(failed, true) {
 		err = nil
 	}
 	if err := errors.Join(err, context.Cause(ctx)); err != nil {
@@ -190,7 +190,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 }
 
 // isReproducedBy reports whether a run with outcome o failed in the same way as the finding.
-func (f *Finding) reproducedBy(o Outcome) bool {
+func (f *Finding) isReproducedBy(o Outcome) bool {
 	if f.Kind == noRecovery {
 		return o.Unrecovered()
 	}
@@ -203,15 +203,15 @@ func (r *reduction) writeScenario(name string) (err error) {
 	f := r.finding
 	f.Failed = r.rate.Hits
 	f.Tries = r.rate.N
-	comment := Comment(r.Command, f.Kind, f.rate(), f.Curve)
+	comment := Comment(r.Command, f.Kind, f.failureRate(), f.Curve)
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."
 	}
-	if f.File, err = r.Write(r.c, name, fileSeed, comment); err != nil {
+	if f.File, err = r.Write(r.smallest, name, findingSeed, comment); err != nil {
 		return err
 	}
 	if len(f.Curve) == 0 {
 		return nil
 	}
-	return run.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(curveChart(f).SVG()))
+	return run.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(newFailureRateChart(f).SVG()))
 }

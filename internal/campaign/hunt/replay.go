@@ -27,7 +27,7 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 }
 
 // nodeParamPattern matches a fault parameter that may name a node.
-var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
+var nodeParamPattern = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
 // lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
 // original cluster. lastPlans therefore swaps the name of that node with the name of the leader at the start of these
@@ -49,8 +49,8 @@ func (s Session) lastPlans(n int) Case {
 		return key + ": " + cmp.Or(swap[name], name)
 	}
 	for i, f := range c.Faults {
-		c.Faults[i].Params = nodeParam.ReplaceAllStringFunc(f.Params, swapped)
-		c.Faults[i].When = nodeParam.ReplaceAllStringFunc(f.When, swapped)
+		c.Faults[i].Params = nodeParamPattern.ReplaceAllStringFunc(f.Params, swapped)
+		c.Faults[i].When = nodeParamPattern.ReplaceAllStringFunc(f.When, swapped)
 	}
 	return c
 }
@@ -77,7 +77,7 @@ func (s Session) Suspects() (out []Case) {
 	restarts := all
 	restarts.Faults = nil
 	for i, f := range all.Faults {
-		if f.restarts() || i >= len(all.Faults)-len(trigger.Faults) {
+		if f.restartsNode() || i >= len(all.Faults)-len(trigger.Faults) {
 			restarts.Faults = append(restarts.Faults, f)
 		}
 	}

@@ -100,7 +100,7 @@ func (f *Findings) hasKind(found Finding, c Case) bool {
 	// A finding that occurs only with the strict power-loss model does not cover a failure of the same kind with the
 	// default model.
 	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
-	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }
+	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrictModel()) }
 	return slices.ContainsFunc(f.Found, same)
 }
 
@@ -125,15 +125,15 @@ type Finding struct {
 	Model *ModelCheck `json:"names,omitempty"`
 }
 
-func (f *Finding) needsStrict() bool { return f.Model != nil && f.Model.Needs == "synced" }
+func (f *Finding) needsStrictModel() bool { return f.Model != nil && f.Model.Needs == "synced" }
 
-func (f *Finding) rate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
+func (f *Finding) failureRate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
 
-func (f *Finding) rateText() string {
+func (f *Finding) failureRateText() string {
 	if f.Tries == 0 {
 		return "failure rate not measured"
 	}
-	return fmt.Sprint("fails in ", f.rate())
+	return fmt.Sprint("fails in ", f.failureRate())
 }
 
 // Stuck is a run in which the store or a node did not recover after a plan.
@@ -176,7 +176,7 @@ func (r Report) coverageSummary() string {
 	var missed []string
 	for _, m := range r.Moments {
 		if m.Met == 0 {
-			missed = append(missed, stateName(m.Moment))
+			missed = append(missed, displayStateName(m.Moment))
 		}
 	}
 	if missed != nil {
@@ -186,7 +186,9 @@ func (r Report) coverageSummary() string {
 }
 
 // displayStateName returns the printed name of a cluster state.
-func stateName(moment string) string { return strings.Replace(moment, "calm", "steady state", 1) }
+func displayStateName(moment string) string {
+	return strings.Replace(moment, "calm", "steady state", 1)
+}
 
 // maxListedCells is the maximum number of uncovered cells that the text report lists.
 const maxListedCells = 5
@@ -227,11 +229,11 @@ func (r Report) WriteText(w io.Writer) {
 	for _, m := range r.Moments {
 		switch {
 		case m.Plans == 0:
-			line("", "%-17s not run", stateName(m.Moment))
+			line("", "%-17s not run", displayStateName(m.Moment))
 		case !m.Known:
-			line("", "%-17s %s; unknown whether it was reached", stateName(m.Moment), Counted(m.Plans, "plan"))
+			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.Moment), Counted(m.Plans, "plan"))
 		default:
-			line("", "%-17s reached by %d of %s", stateName(m.Moment), m.Met, Counted(m.Plans, "plan"))
+			line("", "%-17s reached by %d of %s", displayStateName(m.Moment), m.Met, Counted(m.Plans, "plan"))
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
@@ -245,7 +247,7 @@ func (r Report) WriteText(w io.Writer) {
 	}
 	if len(r.Never) <= maxListedCells {
 		for i, c := range r.Never {
-			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
+			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, displayStateName(c.Moment))
 		}
 	} else if r.Runs > 0 {
 		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
@@ -306,13 +308,13 @@ func (f Findings) Print(line Printer, unit string) {
 			line(First(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
 		}
 		if f.File != "" {
-			line("Reproduce", "brownout run %s   (%s)", f.File, f.rateText())
+			line("Reproduce", "brownout run %s   (%s)", f.File, f.failureRateText())
 		}
 	}
 }
 
 // newFailureRateChart plots the failure rate of each prefix of a finding's faults.
-func curveChart(f *Finding) plot.Chart {
+func newFailureRateChart(f *Finding) plot.Chart {
 	c := plot.Chart{
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",
 		Lines: make([]plot.Line, 1),

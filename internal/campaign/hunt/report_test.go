@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-func TestCurveChartLabelsEachFault(t *testing.T) {
+func TestFailureRateChartLabelsEachFault(t *testing.T) {
 	f := &Finding{Kind: "stale read", Curve: []Step{{Tries: 10}, {Last: "net.partition", Failed: 3, Tries: 10}, {Last: "process.kill", Failed: 10, Tries: 10}}}
-	svg := curveChart(f).SVG()
+	svg := newFailureRateChart(f).SVG()
 	for _, want := range []string{"stale read", ">none<", ">net.partition<", ">process.kill<", ">100<"} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the drawing lacks %s:\n%s", want, svg)

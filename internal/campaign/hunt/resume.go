@@ -54,18 +54,18 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 }
 
 // runDirPattern matches the directories of a search's runs and reproductions.
-var runDir = regexp.MustCompile(`^(run|try)-\d+$`)
+var runDirPattern = regexp.MustCompile(`^(run|try)-\d+$`)
 
-// judgeUnfinished judges the runs that a killed search left behind. A run with a violation becomes a pending failure,
+// judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending failure,
 // and the other runs are removed.
-func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
+func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	entries, _ := os.ReadDir(l.Dir) // Ignore the error. If the directory is unusable, the first run reports that.
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
 		listed := slices.ContainsFunc(all.Unjudged, func(u Unjudged) bool { return filepath.Base(u.Run) == e.Name() })
 		i := slices.IndexFunc(all.Started, func(s Started) bool { return s.Run == e.Name() })
-		if !runDir.MatchString(e.Name()) || listed || (i < 0 && !errors.Is(err, fs.ErrNotExist)) {
+		if !runDirPattern.MatchString(e.Name()) || listed || (i < 0 && !errors.Is(err, fs.ErrNotExist)) {
 			continue
 		}
 		res, err := l.Testbed.Judge(ctx, dir)
@@ -120,7 +120,7 @@ func exists(path string) bool {
 
 // newTallyFromReport returns the coverage of a stored report. Older versions stored only the cells that were never
 // reached.
-func tallyOf(r Report, cells []Cell) *Tally {
+func newTallyFromReport(r Report, cells []Cell) *Tally {
 	t := NewTally()
 	if r.Covered == nil && r.Plans > 0 {
 		for _, c := range cells {

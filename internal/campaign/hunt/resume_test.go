@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestResume(t *testing.T) {
+func TestResumedHuntAddsPlansWithoutReusingSeeds(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var seeds []uint64
@@ -47,7 +47,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
+func TestResumeChecksTheRunsOfAKilledSearchForViolations(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	for _, tt := range []struct {
 		name     string
@@ -93,7 +93,7 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 	}
 }
 
-func TestResumableRefusesAnotherCampaign(t *testing.T) {
+func TestResumeRejectsReportOfAnotherScenario(t *testing.T) {
 	dir := t.TempDir()
 	newTestHunter(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
 	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
@@ -105,7 +105,7 @@ func TestResumableRefusesAnotherCampaign(t *testing.T) {
 	}
 }
 
-func TestMerge(t *testing.T) {
+func TestMergeCombinesFindingsOfShardsAndReportsMissingShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dirs []string
 		plans := 0

@@ -11,7 +11,7 @@ type HostUsage struct {
 const (
 	// smoothingWeight is the weight of a new reading in the moving averages. It averages over about two seconds,
 	// because a cluster is idle during an election and busy after it.
-	smoothing = 0.06
+	smoothingWeight = 0.06
 	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
 	minIdleShare = 0.05
 	// maxCPUsPerRun caps the estimate of the CPUs that one run uses, since that estimate includes the host's other
@@ -35,7 +35,7 @@ type capacityEstimator struct {
 
 func (r *capacityEstimator) addReading(u HostUsage, running int) {
 	r.readings++
-	weight := max(smoothing, 1/float64(r.readings))
+	weight := max(smoothingWeight, 1/float64(r.readings))
 	r.Idle += weight * (u.Idle - r.Idle)
 	r.Busy += weight * (u.Busy - r.Busy)
 	r.runs += weight * (float64(running) - r.runs)
@@ -50,7 +50,7 @@ func (r *capacityEstimator) addReading(u HostUsage, running int) {
 
 // shouldShedRun reports whether the host has been saturated for so long that the runs slow each other down. It resets
 // the count of saturated readings when it returns true.
-func (r *capacityEstimator) overloaded(runs int) bool {
+func (r *capacityEstimator) shouldShedRun(runs int) bool {
 	if r.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(r.Busy))+1 {
 		return false
 	}
@@ -60,7 +60,7 @@ func (r *capacityEstimator) overloaded(runs int) bool {
 
 // hasCapacityFor reports whether some CPU time would stay idle with the given number of runs. Runs that have just
 // started count with their full estimated usage.
-func (r *capacityEstimator) fits(runs int) bool {
+func (r *capacityEstimator) hasCapacityFor(runs int) bool {
 	cpusPerRun := min(r.busySum/max(r.runsSum, 1), maxCPUsPerRun)
 	busy := max(r.Busy+cpusPerRun*(float64(runs)-r.runs), cpusPerRun*float64(runs))
 	return !r.MemoryShort && busy < (1-minIdleShare)*(r.Idle+r.Busy)

@@ -2,7 +2,7 @@ package hunt
 
 import "testing"
 
-func TestCapacityEstimatorAdmitsRunsWhileCPUsAreIdle(t *testing.T) {
+func TestCapacityEstimatorAllowsMoreRunsWhileCPUsAreIdle(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		others, each float64 // number of CPUs, out of 2, that other work uses and that each run uses
@@ -20,7 +20,7 @@ func TestCapacityEstimatorAdmitsRunsWhileCPUsAreIdle(t *testing.T) {
 		for range 200 {
 			busy := min(2, tt.others+tt.each*float64(running))
 			r.addReading(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
-			if r.fits(running + 1) {
+			if r.hasCapacityFor(running + 1) {
 				running++
 			}
 		}
@@ -36,7 +36,7 @@ func TestCapacityEstimatorShedsRunsOnSaturatedHost(t *testing.T) {
 		running := 8
 		for range 200 {
 			r.addReading(HostUsage{Idle: idle, Busy: 2 - idle}, running)
-			if r.overloaded(running) {
+			if r.shouldShedRun(running) {
 				running--
 			}
 		}

@@ -21,7 +21,7 @@ func (c Case) File(source []byte, comment string) []byte {
 	flow := "timeline: " + c.timeline()
 	head, tail, found := strings.Cut(string(source), flow)
 	if !found {
-		head = blockTimeline.ReplaceAllString(head, "")
+		head = blockTimelinePattern.ReplaceAllString(head, "")
 	}
 	for line := range strings.Lines(head) { // Drop the original scenario's comments, which do not describe this case.
 		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
@@ -37,11 +37,11 @@ func (c Case) File(source []byte, comment string) []byte {
 }
 
 // blockTimelinePattern matches the block-style timeline section of a flattened scenario.
-var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
+var blockTimelinePattern = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
 // pathCandidatePattern matches a word that may be a path, or the part of a word after =. The first group is the text
 // that precedes the path.
-var pathCandidate = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
+var pathCandidatePattern = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
 // rebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to
 // the same files. A word counts as a path if it begins with ./ or ../ or is listed in files, and the file exists.
@@ -51,8 +51,8 @@ func rebasePaths(source []byte, from, to string, files ...string) []byte {
 	if errFrom != nil || errTo != nil {
 		return source
 	}
-	return pathCandidate.ReplaceAllFunc(source, func(match []byte) []byte {
-		parts := pathCandidate.FindStringSubmatch(string(match))
+	return pathCandidatePattern.ReplaceAllFunc(source, func(match []byte) []byte {
+		parts := pathCandidatePattern.FindStringSubmatch(string(match))
 		lead := parts[1]
 		name := parts[2]
 		dotted := strings.HasPrefix(name, "../") || (strings.HasPrefix(name, "./") && lead != "=")

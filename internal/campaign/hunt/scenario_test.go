@@ -24,7 +24,7 @@ var (
 	}}
 )
 
-func TestOtherGroupsGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
+func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 	numbers := strings.NewReplacer("db-", "n")
 	var replicas []Plan
 	others := 0
@@ -47,14 +47,14 @@ func TestOtherGroupsGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 func TestShortHuntOfMultiServiceTargetEndsWithPowerLoss(t *testing.T) {
 	h := Hunter{Generator: NewGenerator(1, serviceTarget.Layout(), supportsAll)}
 	h.Like = CaseOf(&plan.Plan{Target: serviceTarget}, 0)
-	s := h.drawSession(0, 40*time.Second, Coverage{})
+	s := h.generateSession(0, 40*time.Second, Coverage{})
 	last := s.Plans[len(s.Plans)-1]
-	if len(s.Plans) < 2 || last.Cell != blackoutCell || last.Faults[0].Strict() || s.minLength() > 40*time.Second {
+	if len(s.Plans) < 2 || last.Cell != allNodesPowerLossCell || last.Faults[0].Strict() || s.minLength() > 40*time.Second {
 		t.Errorf("%v: %v", s.Length(), s.Faults)
 	}
 }
 
-func TestCaseSetOmitsOverridesThatDoNotApply(t *testing.T) {
+func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 	for want, p := range map[string]plan.Plan{
 		"target.nodes=3 workload.load.rate=50/s expect=[linearizable, no acknowledged write is lost]": {
 			Target: plan.Target{Nodes: 3}, Load: plan.Load{Rate: 50},
@@ -70,7 +70,7 @@ func TestCaseSetOmitsOverridesThatDoNotApply(t *testing.T) {
 	}
 }
 
-func TestOutcomeWithExternalLoadTool(t *testing.T) {
+func TestRunWithExternalLoadToolIsClassifiedByRequestsAndChecks(t *testing.T) {
 	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
 	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }
 	for name, tt := range map[string]struct {
@@ -97,7 +97,7 @@ func TestOutcomeWithExternalLoadTool(t *testing.T) {
 	}
 }
 
-func TestStalledHTTPLoadIsNeitherPassNorStuck(t *testing.T) {
+func TestStalledHTTPLoadIsNeitherAPassNorAFailedRecovery(t *testing.T) {
 	res := run.Result{
 		Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}, Load: run.Load{HTTP: true},
 		Progress: run.Progress{Verdict: "stalled", End: 60 * second},

@@ -37,15 +37,15 @@ const (
 	// defaultJobs is the number of parallel runs of a hunt and of a reproduction if [Options.Jobs] is 0.
 	defaultJobs = 3
 	// capacityCheckInterval is how often the search checks whether the host has capacity for another run.
-	admitInterval = 100 * time.Millisecond
+	capacityCheckInterval = 100 * time.Millisecond
 	// minTrialsBeforeShedding is the number of plans or crash points that a run completes before it can be ended to
 	// reduce the host's load, so that every run tests something.
-	minTrials = 3
+	minTrialsBeforeShedding = 3
 	// logInterval is the minimum time between two progress messages.
 	logInterval = 10 * time.Second
 )
 
-func (l *Lab) jobs() int { return cmp.Or(l.Jobs, defaultJobs) }
+func (l *Lab) parallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
 
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
@@ -57,10 +57,10 @@ func (l *Lab) Continues(length time.Duration) bool {
 }
 
 // A searchDriver starts the runs of one search and collects their results.
-type driver struct {
+type searchDriver struct {
 	*Lab
 	findings     *Findings
-	ended        chan endedJob
+	endedJobs    chan endedJob
 	running      int
 	untestedRuns int   // number of consecutive runs that tested nothing
 	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
@@ -80,48 +80,48 @@ type endedJob struct {
 // adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
 func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
-	if err := l.judgeUnfinished(ctx, all); err != nil {
+	if err := l.judgeUnfinishedRuns(ctx, all); err != nil {
 		return err
 	}
 	if fit := l.capClusters(l.Jobs); fit < l.Jobs {
 		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", Counted(fit, "cluster"))
 	}
 	limit = l.capClusters(limit)
-	d := &driver{Lab: l, findings: all, ended: make(chan endedJob), lastLogged: time.Now()}
+	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob), lastLogged: time.Now()}
 	ctx, abort := context.WithCancel(ctx)
 	defer func() {
 		abort()
 		l.awaitEarlyReproduction()
 		for ; d.running > 0; d.running-- {
-			e := <-d.ended
+			e := <-d.endedJobs
 			d.removeStarted(e.Job)
 			_ = os.RemoveAll(e.Dir) // Ignore the error, because the search has already failed.
 		}
 		l.setStatus("")
 	}()
-	tick := time.NewTicker(admitInterval)
+	tick := time.NewTicker(capacityCheckInterval)
 	defer tick.Stop()
 	var host capacityEstimator
 	for waited := false; ; {
 		if d.running == 0 {
 			l.setStatus("")
-			if err := l.examinePending(ctx, all); err != nil {
+			if err := l.reproducePending(ctx, all); err != nil {
 				return err
 			}
 		}
-		l.draining.Store(d.stopErr != nil || l.mustExamine(all))
-		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.fits(d.running+1))) && d.launch(ctx) {
+		l.draining.Store(d.stopErr != nil || l.mustPauseToReproduce(all))
+		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.running+1))) && d.startNextJob(ctx) {
 			waited = false
 			continue
 		}
 		if d.running == 0 {
 			return d.stopErr
 		}
-		if withEarly := limit + l.earlyJobs(); l.capClusters(withEarly) == withEarly {
+		if withEarly := limit + l.earlyReproductionJobs(); l.capClusters(withEarly) == withEarly {
 			l.reproduceEarly(ctx, all)
 		}
 		select {
-		case e := <-d.ended:
+		case e := <-d.endedJobs:
 			d.running--
 			if err := d.finishJob(e); err != nil {
 				return err
@@ -131,7 +131,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 			if l.Usage != nil {
 				host.addReading(l.Usage(), d.running)
 			}
-			if l.Jobs == 0 && host.overloaded(d.running) {
+			if l.Jobs == 0 && host.shouldShedRun(d.running) {
 				d.shedRun.Store(true)
 			}
 			d.showProgress()
@@ -140,7 +140,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 }
 
 // startNextJob starts the search's next job, and reports whether there was one.
-func (d *driver) launch(ctx context.Context) bool {
+func (d *searchDriver) startNextJob(ctx context.Context) bool {
 	if ctx.Err() != nil || d.draining.Load() || d.hasFinalFinding(d.findings) {
 		return false
 	}
@@ -151,7 +151,7 @@ func (d *driver) launch(ctx context.Context) bool {
 	begin := job.Trials.Begin
 	retired := false
 	job.Trials.Begin = func(trial int) bool {
-		retired = retired || (job.Trials.Hurry && trial >= minTrials && d.shedRun.Swap(false))
+		retired = retired || (job.Trials.Hurry && trial >= minTrialsBeforeShedding && d.shedRun.Swap(false))
 		return !retired && begin(trial)
 	}
 	d.running++
@@ -165,7 +165,7 @@ func (d *driver) launch(ctx context.Context) bool {
 			defer time.AfterFunc(d.Left(), cancel).Stop()
 		}
 		played, err := d.Play(ctx, job.Round)
-		d.ended <- endedJob{job, played, err, ctx.Err() != nil}
+		d.endedJobs <- endedJob{job, played, err, ctx.Err() != nil}
 	}()
 	return true
 }
@@ -174,13 +174,13 @@ func (d *driver) launch(ctx context.Context) bool {
 func (l *Lab) hasFinalFinding(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
 
 // removeStarted removes a job from the report's list of runs in progress.
-func (d *driver) removeStarted(job *Job) {
+func (d *searchDriver) removeStarted(job *Job) {
 	d.findings.Started = slices.DeleteFunc(d.findings.Started,
 		func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
 }
 
 // finishJob passes an ended job to the search, and gives up after too many consecutive runs that tested nothing.
-func (d *driver) finishJob(e endedJob) error {
+func (d *searchDriver) finishJob(e endedJob) error {
 	d.removeStarted(e.Job)
 	if e.err != nil {
 		return e.err
@@ -202,7 +202,7 @@ func (d *driver) finishJob(e endedJob) error {
 }
 
 // showProgress redraws the status line, and logs it periodically.
-func (d *driver) showProgress() {
+func (d *searchDriver) showProgress() {
 	line, done := d.search.Progress()
 	line += "; " + Counted(d.running, "cluster")
 	switch {

@@ -85,14 +85,14 @@ func Still(rate Rate, fails Fails) Fails {
 
 // Shrink reduces a failing case step by step, and accepts each step for which stillFails returns true. It returns the
 // original case and every accepted step, smallest last, even after an error.
-func Shrink(c Case, still Fails) ([]Case, error) {
+func Shrink(c Case, stillFails Fails) ([]Case, error) {
 	steps := []Case{c}
 	var failed error
 	try := func(smaller Case) bool {
 		if failed != nil {
 			return false
 		}
-		ok, err := still(smaller)
+		ok, err := stillFails(smaller)
 		failed = err
 		if ok && err == nil {
 			c = smaller
@@ -126,7 +126,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	// State that carries over from one plan to a later one is mostly on disk, so try the last fault with only one
 	// earlier restart. These attempts are quick.
 	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
-		if pair := c; c.Faults[i].restarts() {
+		if pair := c; c.Faults[i].restartsNode() {
 			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
 			try(pair.withMaxGap(2 * electionGap))
 		}
@@ -143,7 +143,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	}
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
-		for _, simpler := range simplifications {
+		for _, simpler := range faultSimplifications {
 			smaller := c
 			smaller.Faults = slices.Clone(c.Faults)
 			smaller.Faults[i] = simpler(c.Faults[i])
@@ -157,7 +157,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		smaller.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
 		try(smaller)
 	}
-	for smaller := c; c.resizable() && len(c.Nodes.Replicas()) > 3; {
+	for smaller := c; c.isResizable() && len(c.Nodes.Replicas()) > 3; {
 		smaller.Nodes = Numbered(len(c.Nodes.Replicas()) - 2)
 		if !try(smaller) {
 			break

@@ -79,7 +79,7 @@ func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
 }
 
 // If shrinking went too far, [Confirm] must return an earlier case that does fail.
-func TestConfirmFallsBackToEarlierCase(t *testing.T) {
+func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
 	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
 	for _, tt := range []struct {
 		name    string
@@ -99,7 +99,7 @@ func TestConfirmFallsBackToEarlierCase(t *testing.T) {
 	}
 }
 
-func TestReproduce(t *testing.T) {
+func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
 	cases := []Case{{Nodes: Numbered(1)}, {Nodes: Numbered(2)}, {Nodes: Numbered(3)}}
 	for _, tt := range []struct {
 		name string
@@ -120,7 +120,7 @@ func TestReproduce(t *testing.T) {
 }
 
 // The formatted scenario file must describe the same scenario as the one that was run.
-func TestCaseFileParsesToTheSameScenario(t *testing.T) {
+func TestWrittenFindingFileParsesToTheScenarioThatWasRun(t *testing.T) {
 	settings, _ := Variant("kvserver", 0)
 	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings},
 		NewGenerator(3, Numbered(3), supportsAll).Draw(0, 2, Coverage{}))
@@ -151,7 +151,7 @@ func TestCaseFileParsesToTheSameScenario(t *testing.T) {
 	}
 }
 
-func TestWithMaxGapAndWithoutFaultsCloseGaps(t *testing.T) {
+func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
 	const s = time.Second
 	c := Case{Faults: []Fault{{At: 0, For: 3 * s}, {At: s, For: s}, {At: 9 * s, For: s}, {At: 16 * s, For: s}}}
 	for _, tt := range []struct {

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSplitTime(t *testing.T) {
+func TestRunTimeIsSplitIntoStartLoadFaultAndRecovery(t *testing.T) {
 	const zero = 5000
 	node := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Node: "n1"} }
 	fault := func(at int64, what run.EventType, id string) run.Event {

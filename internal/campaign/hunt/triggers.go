@@ -46,14 +46,14 @@ func (d *Generator) UseTriggers() {
 }
 
 var (
-	opParam = regexp.MustCompile(`op: \w+`)
-	onParam = regexp.MustCompile(`^on: [^,]+`)
+	opParamPattern = regexp.MustCompile(`op: \w+`)
+	onParamPattern = regexp.MustCompile(`^on: [^,]+`)
 	// callFilterPattern matches the parameters with which [Generator.withTrigger] limits a disk fault to certain calls.
-	narrowingParams = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
+	callFilterPattern = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
 )
 
 // canFilterCalls reports whether a kind of fault can be limited to one file or to a share of the calls.
-func canNarrow(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
+func canFilterCalls(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
 
 // withTrigger returns the plan p, after randomly limiting its main fault to certain calls or giving that fault a
 // trigger.
@@ -71,16 +71,18 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 			*main = f
 		}
 	}
-	if canNarrow(main.Kind) && r.IntN(2) == 0 {
-		change(func(f *Fault) { f.Params = opParam.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params()) })
+	if canFilterCalls(main.Kind) && r.IntN(2) == 0 {
+		change(func(f *Fault) {
+			f.Params = opParamPattern.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params())
+		})
 	}
-	if canNarrow(main.Kind) && r.IntN(3) == 0 {
-		change(func(f *Fault) { f.Params += r.fill(", percent: {5..50}%", "") })
+	if canFilterCalls(main.Kind) && r.IntN(3) == 0 {
+		change(func(f *Fault) { f.Params += r.fillPlaceholders(", percent: {5..50}%", "") })
 	}
 	if r.IntN(3) == 0 {
 		change(func(f *Fault) {
-			f.When = fmt.Sprint(cmp.Or(onParam.FindString(f.Params), "on: all"), ", ", ops[r.IntN(len(ops))].params(),
-				r.fill(", hold: {before|after}", ""))
+			f.When = fmt.Sprint(cmp.Or(onParamPattern.FindString(f.Params), "on: all"), ", ", ops[r.IntN(len(ops))].params(),
+				r.fillPlaceholders(", hold: {before|after}", ""))
 			f.Wait = triggerWait
 		})
 	}
@@ -102,7 +104,7 @@ func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
 
 // faultSimplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to
 // all files and calls. Either may leave the fault unchanged.
-var simplifications = []func(Fault) Fault{
+var faultSimplifications = []func(Fault) Fault{
 	func(f Fault) Fault {
 		f.When = ""
 		f.Wait = 0
@@ -110,8 +112,8 @@ var simplifications = []func(Fault) Fault{
 		return f
 	},
 	func(f Fault) Fault {
-		if canNarrow(f.Kind) {
-			f.Params = narrowingParams.ReplaceAllString(f.Params, "")
+		if canFilterCalls(f.Kind) {
+			f.Params = callFilterPattern.ReplaceAllString(f.Params, "")
 		}
 		return f
 	},

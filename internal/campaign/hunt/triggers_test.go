@@ -24,10 +24,10 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 		for i, p := range plain.Draw(n, plansPerRun, Coverage{}) {
 			main := plans[i].Faults[p.Main]
 			drawn = append(drawn, main)
-			for _, simpler := range simplifications {
+			for _, simpler := range faultSimplifications {
 				main = simpler(main)
 			}
-			main.Params = opParam.ReplaceAllString(main.Params, opParam.FindString(p.Faults[p.Main].Params))
+			main.Params = opParamPattern.ReplaceAllString(main.Params, opParamPattern.FindString(p.Faults[p.Main].Params))
 			if plans[i].Faults[p.Main] = main; !slices.Equal(plans[i].Faults, p.Faults) {
 				t.Errorf("%v, want %v", plans[i].Faults, p.Faults)
 			}
@@ -35,7 +35,7 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	}
 	for _, want := range []string{`file: "*.snap", hold: after`, `op: rename, file: "*.snap", add`, "%}}"} {
 		i := slices.IndexFunc(drawn, func(f Fault) bool {
-			return strings.Contains(f.String(), want) && (f.When != "" || canNarrow(f.Kind))
+			return strings.Contains(f.String(), want) && (f.When != "" || canFilterCalls(f.Kind))
 		})
 		if i < 0 {
 			t.Fatalf("no fault has %s", want)
@@ -50,7 +50,7 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	}
 }
 
-func TestOutcomeWithOverriddenWorkload(t *testing.T) {
+func TestRunWithOverriddenWorkloadIsClassifiedByItsChecks(t *testing.T) {
 	for verdict, want := range map[run.Verdict]Outcome{
 		run.Pass:         {Kept: true, At: atEnd},
 		run.Inconclusive: {At: atEnd},
