@@ -8,7 +8,7 @@ import (
 // An earlyReproduction tries to reproduce a failure while the search continues. Wrong data and crashes are real
 // failures even on a busy host.
 type earlyReproduction struct {
-	*reduction
+	*shrinker
 	done chan struct{}
 }
 
@@ -42,7 +42,7 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 
 // newShrinkerWithEarlyResult returns a shrinker for f that includes the result of f's early reproduction, if there was
 // one. No early reproduction may be running.
-func (l *Lab) newShrinkerWithEarlyResult(f *Finding) *reduction {
+func (l *Lab) newShrinkerWithEarlyResult(f *Finding) *shrinker {
 	r := l.newShrinker(f)
 	if e := l.earlyRepro; e != nil && e.finding.Run == f.Run {
 		r.smallest, r.rate, r.tries = e.smallest, e.rate, e.tries

@@ -31,7 +31,7 @@ const (
 var errShrinkTimeout = errors.New("shrinking timed out")
 
 // A shrinker reproduces a failure in ordinary scenario runs, and then shrinks the failing case.
-type reduction struct {
+type shrinker struct {
 	*Lab
 	finding   *Finding
 	startedAt time.Time
@@ -40,13 +40,13 @@ type reduction struct {
 	rate      Rate // failure rate of that case
 }
 
-func (l *Lab) newShrinker(f *Finding) *reduction {
-	return &reduction{Lab: l, finding: f, startedAt: time.Now()}
+func (l *Lab) newShrinker(f *Finding) *shrinker {
+	return &shrinker{Lab: l, finding: f, startedAt: time.Now()}
 }
 
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
 // rounds until timeout has passed.
-func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
+func (r *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
 	fails := r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), triesPerCase), &r.tries)
 	calls := 0
 	unjudged := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
@@ -78,7 +78,7 @@ func (r *reduction) reproduce(ctx context.Context, cases []Case, timeout time.Du
 
 // shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
 // fault, and stores the results in the finding. After an error, r.smallest is the smallest failing case so far.
-func (r *reduction) shrinkAndMeasure(ctx context.Context) (err error) {
+func (r *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	if r.Shrink > 0 {
 		err = r.shrink(ctx)
 	}
@@ -91,7 +91,7 @@ func (r *reduction) shrinkAndMeasure(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *reduction) shrink(ctx context.Context) (err error) {
+func (r *shrinker) shrink(ctx context.Context) (err error) {
 	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.Shrink), errShrinkTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
@@ -199,7 +199,7 @@ func (f *Finding) isReproducedBy(o Outcome) bool {
 }
 
 // writeScenario saves the case as the finding's scenario.
-func (r *reduction) writeScenario(name string) (err error) {
+func (r *shrinker) writeScenario(name string) (err error) {
 	f := r.finding
 	f.Failed = r.rate.Hits
 	f.Tries = r.rate.N
