@@ -16,7 +16,7 @@ func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 	}{
 		{"new", Report{}, addedPlansPerRun},
 		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlansPerRun},
-		{"stored without them", Report{Runs: 1}, 0},
+		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
 	} {
 		d := NewGenerator(7, Numbered(3), supportsAll)
 		d.UseAddedFaults(&tt.report)

@@ -163,9 +163,9 @@ func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
 		at   int64
 		want []int // number of faults in each candidate
 	}{
-		{"before any plan", 0, []int{0}},
-		{"during the first", int64(warmupTime), []int{0, count(plans[:1])}},
-		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), 2 * count(plans[3:]), restarts, count(plans), count(plans)}},
+		{"failure before any plan", 0, []int{0}},
+		{"failure during the first plan", int64(warmupTime), []int{0, count(plans[:1])}},
+		{"failure after the last plan", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), 2 * count(plans[3:]), restarts, count(plans), count(plans)}},
 	} {
 		var got []int
 		for _, c := range NewSession(s.Case, s.Until(tt.at)).Suspects() {

@@ -78,7 +78,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 		text  string
 	}{
 		{
-			"a sound store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
+			"a correct store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
 			run.Pass, 6, "hunt.json", "no violation",
 		},
 		{
@@ -86,7 +86,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 			"shrunk to 1 fault",
 		},
 		{
-			"a failure that does not come again", func(r Round) (run.Result, []run.Event, error) {
+			"a failure that does not reproduce", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again || r.Seed > 1 {
 					return cleanResult, nil, nil
 				}
@@ -95,7 +95,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 			run.Inconclusive, 6, "hunt.json run-1 run-1.yaml", "not reproduced in ",
 		},
 		{
-			"a difference that further load overwrites", func(r Round) (run.Result, []run.Event, error) {
+			"a replica difference that further load overwrites", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again && (r.After > time.Second || len(r.Faults) == 0) {
 					return cleanResult, nil, nil
 				}
@@ -113,7 +113,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 			run.Pass, 6, "hunt.json run-1", "No verdict",
 		},
 		{
-			"a store that does not recover on a quiet host either", func(r Round) (run.Result, []run.Event, error) {
+			"a failed recovery on a busy host that also reproduces", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again {
 					return run.Result{Verdict: run.Fail, Reason: run.NotRecovered}, nil, nil
 				}
@@ -122,7 +122,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 			run.Fail, 6, "hunt.json run-1", "stuck-1.yaml",
 		},
 		{
-			"tries that cannot be judged", func(r Round) (run.Result, []run.Event, error) {
+			"inconclusive runs during shrinking", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again && r.After < r.quietPeriod() {
 					return run.Result{Why: "no record"}, nil, nil
 				}
@@ -131,19 +131,19 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 			run.Violation, 1, "found-1.yaml hunt.json run-1", "failure rate not measured",
 		},
 		{
-			"a store that never comes back", func(Round) (run.Result, []run.Event, error) {
+			"a store that never recovers", func(Round) (run.Result, []run.Event, error) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
 				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
 			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
 		},
 		{
-			"runs that cannot be judged",
+			"only inconclusive search runs",
 			func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
 			run.Inconclusive, MaxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
-			"a disk that fills while a plan is made smaller", func(r Round) (run.Result, []run.Event, error) {
+			"a disk that fills during shrinking", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again && r.After < r.quietPeriod() {
 					return run.Result{}, nil, errors.New("full")
 				}

@@ -38,13 +38,13 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		events []run.Event
 		want   Outcome
 	}{
-		{"a fault that was not seen", cleanResult, nil, Outcome{Kept: true, At: atEnd}},
-		{"a history that was not decided", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
-		{"a history that was lost", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: atEnd}},
+		{"a clean history with an unverified fault", cleanResult, nil, Outcome{Kept: true, At: atEnd}},
+		{"an undecided consistency check", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
+		{"a history that a broken testbed left incomplete", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: atEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9, End: 6 * second}}, nil, Outcome{Broken: Liveness, At: 9}},
-		{"a hang that the judge excused", excusedHang, []run.Event{trial}, Outcome{Excused: true, At: 9}},
+		{"a hang that the host may have caused", excusedHang, []run.Event{trial}, Outcome{Excused: true, At: 9}},
 		{"a long stall", longStall, nil, Outcome{Stuck: true, At: 9}},
 		{
 			"a long stall that begins before the restart of its plan", longStall,
@@ -62,9 +62,9 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 			nil,
 			Outcome{Broken: Uptime, At: 5},
 		},
-		{"a node that came back", cleanResult, []run.Event{exitEvent(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
-		{"a node that did not", behind, []run.Event{exitEvent(second, true), exitEvent(58*second, true), unsettled, end}, Outcome{Stuck: true, At: second}},
-		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exitEvent(58*second, true), end}, Outcome{At: atEnd}},
+		{"a node that restarted and became ready", cleanResult, []run.Event{exitEvent(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
+		{"a node that never became ready again", behind, []run.Event{exitEvent(second, true), exitEvent(58*second, true), unsettled, end}, Outcome{Stuck: true, At: second}},
+		{"a node that exited too late to become ready again", run.Result{Verdict: run.Inconclusive}, []run.Event{exitEvent(58*second, true), end}, Outcome{At: atEnd}},
 		{
 			"a node that memory.pressure killed", cleanResult,
 			[]run.Event{exitEvent(second, true), pressure, killed, unsettled, end},
@@ -73,13 +73,13 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 				EndedEarly: "n2 ran out of memory under memory.pressure and was killed at 3s",
 			},
 		},
-		{"the same, and its writes not read", run.Result{}, []run.Event{pressure, killed, end}, Outcome{At: 3 * second}},
-		{"the same, and a write lost", run.Result{Verdict: run.Violation}, []run.Event{pressure, killed, end}, Outcome{Broken: Safety, At: atEnd}},
+		{"a memory.pressure kill without a durability check", run.Result{}, []run.Event{pressure, killed, end}, Outcome{At: 3 * second}},
+		{"a memory.pressure kill with a lost write", run.Result{Verdict: run.Violation}, []run.Event{pressure, killed, end}, Outcome{Broken: Safety, At: atEnd}},
 		{"a node that something else killed", killedFromOutside, []run.Event{killed, end}, Outcome{At: atEnd}},
-		{"the same, with pressure on another node", killedFromOutside, []run.Event{elsewhere, killed, end}, Outcome{At: atEnd}},
-		{"the same, with pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: atEnd}},
+		{"an external kill with memory.pressure on another node", killedFromOutside, []run.Event{elsewhere, killed, end}, Outcome{At: atEnd}},
+		{"an external kill with memory.pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: atEnd}},
 		{
-			"nodes that came back late", cleanResult,
+			"nodes that recovered late", cleanResult,
 			[]run.Event{{T: 4, Type: run.NodesNotBack}, end},
 			Outcome{
 				Kept: true, At: 4,
@@ -87,7 +87,7 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 			},
 		},
 		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotBack}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
-		{"the same, excused by the judge", cleanResult, []run.Event{unsettled, end}, Outcome{At: atEnd}},
+		{"a node that never caught up in an inconclusive run", cleanResult, []run.Event{unsettled, end}, Outcome{At: atEnd}},
 		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
 	} {
 		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, tt.events)
@@ -108,7 +108,7 @@ func TestRunPassesOnlyIfEveryExpectedCheckWasDecided(t *testing.T) {
 	}{
 		{"both checks pass", both, func(*run.Result) {}, true},
 		{"linearizability was not checked", both, func(r *run.Result) { r.Consistency.Verdict = run.NotChecked }, false},
-		{"nor expected", onlyDurable, func(r *run.Result) { r.Consistency.Verdict = run.NotChecked }, true},
+		{"linearizability was neither checked nor expected", onlyDurable, func(r *run.Result) { r.Consistency.Verdict = run.NotChecked }, true},
 		{"linearizability is undecided", onlyDurable, func(r *run.Result) { r.Consistency.Verdict = "unknown" }, false},
 		{"durability is undecided", both, func(r *run.Result) { r.Durability.Verdict = "unknown" }, false},
 		{"another check is undecided", both, func(r *run.Result) { r.Checks = []run.Check{{Verdict: run.Inconclusive}} }, false},

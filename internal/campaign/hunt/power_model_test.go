@@ -22,7 +22,7 @@ func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 	}{
 		{"a directory that is never synced", Fault.Strict, false, "synced", "a POSIX compliance gap"},
 		{"a log that is never synced", lossOnAllNodes, false, "ordered", "also reproduces"},
-		{"the strict model left out", Fault.Strict, true, "", "no violation"},
+		{"the strict model is disabled", Fault.Strict, true, "", "no violation"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {

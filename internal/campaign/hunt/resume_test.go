@@ -56,8 +56,8 @@ func TestResumeChecksTheRunsOfAKilledSearchForViolations(t *testing.T) {
 		want     run.Verdict
 	}{
 		{"a violation is reproduced", lost, true, run.Violation},
-		{"a violation without its plan stays suspected", lost, false, run.Inconclusive},
-		{"a run without one is removed", run.Result{Verdict: run.Inconclusive}, true, run.Pass},
+		{"a violation without its plan stays unconfirmed", lost, false, run.Inconclusive},
+		{"a run without a violation is removed", run.Result{Verdict: run.Inconclusive}, true, run.Pass},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()

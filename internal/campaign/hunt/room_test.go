@@ -9,11 +9,11 @@ func TestCapacityEstimatorAllowsMoreRunsWhileCPUsAreIdle(t *testing.T) {
 		memoryShort  bool
 		want         int
 	}{
-		{"a light store", 0, 0.2, false, 9},
-		{"a heavier store", 0, 0.4, false, 4},
-		{"half of the host", 1, 0.2, false, 3},
+		{"each run uses little CPU", 0, 0.2, false, 9},
+		{"each run uses more CPU", 0, 0.4, false, 4},
+		{"other work uses half of the CPUs", 1, 0.2, false, 3},
 		{"a busy host", 2, 0.2, false, 1},
-		{"no memory", 0, 0.2, true, 1},
+		{"the host is short of memory", 0, 0.2, true, 1},
 	} {
 		var r capacityEstimator
 		running := 1

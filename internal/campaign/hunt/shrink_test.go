@@ -87,10 +87,10 @@ func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
 		want    int
 		hits    int
 	}{
-		{"the smallest fails", 25, 25, 3},
-		{"two steps were wrong", 100, 100, 3},
-		{"only the first fails", 300, 400, 3},
-		{"it does not fail again", 500, 400, 0},
+		{"the smallest case fails", 25, 25, 3},
+		{"the two smallest cases do not fail", 100, 100, 3},
+		{"only the original case fails", 300, 400, 3},
+		{"no case fails again", 500, 400, 0},
 	} {
 		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.minRate, nil })
 		if err != nil || c.Rate != tt.want || r != (Rate{Hits: tt.hits, N: 3}) {
@@ -107,7 +107,7 @@ func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
 		want int
 		rate Rate
 	}{
-		{"the first that fails", 2, 2, Rate{Hits: 2, N: 4}},
+		{"the second case is the first to fail", 2, 2, Rate{Hits: 2, N: 4}},
 		{"none fails", 9, 3, Rate{N: 4 * maxReproduceRounds}},
 	} {
 		n := 0
@@ -159,9 +159,9 @@ func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
 		got  Case
 		want []time.Duration
 	}{
-		{"closer", c.withMaxGap(s), []time.Duration{0, s, 4 * s, 6 * s}},
-		{"without the first two", c.withoutFaults(0, 2), []time.Duration{0, 7 * s}},
-		{"without one in the middle", c.withoutFaults(2, 1), []time.Duration{0, s, 9 * s}},
+		{"gaps limited to one second", c.withMaxGap(s), []time.Duration{0, s, 4 * s, 6 * s}},
+		{"first two faults removed", c.withoutFaults(0, 2), []time.Duration{0, 7 * s}},
+		{"a middle fault removed", c.withoutFaults(2, 1), []time.Duration{0, s, 9 * s}},
 	} {
 		if !slices.EqualFunc(tt.got.Faults, tt.want, func(f Fault, at time.Duration) bool { return f.At == at }) {
 			t.Errorf("%s: %v, want them at %v", tt.name, tt.got.Faults, tt.want)

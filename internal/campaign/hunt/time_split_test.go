@@ -30,7 +30,7 @@ func TestRunTimeIsSplitIntoStartLoadFaultAndRecovery(t *testing.T) {
 		want   TimeSplit
 	}{
 		{"no fault", nil, TimeSplit{Load: 100}},
-		{"a planned time after the end", []run.Event{{T: 900, Type: run.PhaseStarted}}, TimeSplit{Load: 100}},
+		{"an event with a planned time after the run ended", []run.Event{{T: 900, Type: run.PhaseStarted}}, TimeSplit{Load: 100}},
 		{"a crash that is recorded late, and an election", []run.Event{
 			leader(12, "", 0), node(15, run.NodeStarted), crash, node(30, run.NodeReady),
 			fault(31, run.FaultHealed, "f1"), leader(40, "n1", 0),
@@ -39,7 +39,7 @@ func TestRunTimeIsSplitIntoStartLoadFaultAndRecovery(t *testing.T) {
 			crash, fault(12, run.FaultFired, "f2"), node(15, run.NodeStarted),
 			fault(50, run.FaultHealed, "f2"), node(60, run.NodeReady),
 		}, TimeSplit{Load: 50, Fault: 40, Recovery: 10}},
-		{"each shard needs its leader", []run.Event{
+		{"recovery lasts until each shard has a leader", []run.Event{
 			leader(10, "", 0), leader(10, "", 1), leader(20, "n1", 1), leader(30, "n1", 0),
 		}, TimeSplit{Load: 80, Recovery: 20}},
 	} {
