@@ -7,8 +7,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// rechecksAccess reports whether a refused login after the start of the load indicates a mistake in the scenario. That
-// does not hold for an HTTP load, where a fault in the application's user store can cause a 401.
+// shouldRecheckAccess reports whether a refused login after the start of the load indicates a mistake in the scenario.
+// That does not hold for an HTTP load, where a fault in the application's user store can cause a 401.
 func (s *session) rechecksAccess() bool {
 	return (s.Plan.Target.Auth != nil || s.Plan.Target.TLS != nil) && s.Plan.Load.HTTP == nil
 }

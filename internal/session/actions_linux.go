@@ -14,18 +14,19 @@ import (
 	systems "brownout/internal/target"
 )
 
-// holdAhead is how long before its planned end a phase is put on hold for an action. The load generator must be
-// notified before the phase ends.
+// phaseHoldLeadTime is how long before its planned end a phase is extended to wait for an operator action. The load
+// generator must be notified before the phase ends.
 const holdAhead = 100 * time.Millisecond
 
-// prepareActions adds the spare nodes and the programs that actions and fixes need to the cluster's configuration.
+// prepareActions adds to the cluster's configuration the spare nodes and the programs that the plan's operator actions
+// and mitigations (fixes) need.
 func (s *session) prepareActions() error {
 	systems.AddSpares(s.config.Groups, s.Plan)
 	all := s.Plan.Operations()
 	slices.SortStableFunc(all, func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 	var errs []error
 	for _, f := range all {
-		if f.ID != plan.EntryID(f.ID) { // a repetition of an entry needs no preparation of its own
+		if f.ID != plan.EntryID(f.ID) { // only the first occurrence of a repeated action needs preparation
 			continue
 		}
 		if err := systems.PrepareAction(s.config.Groups, s.Plan, f); err != nil {
@@ -35,8 +36,8 @@ func (s *session) prepareActions() error {
 	return errors.Join(errs...)
 }
 
-// playActions runs the plan's actions. It extends the phase in which the last action is planned to end until all
-// actions and triggered faults have ended.
+// runActions runs the plan's operator actions. It extends the phase in which the last action is planned to end, until
+// all actions and all event-triggered faults have ended.
 func (s *session) playActions(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -74,8 +75,9 @@ func (s *session) playActions(ctx context.Context) error {
 	return err
 }
 
-// extensiblePhase returns the phase that can be extended for late actions. That is the phase before the recovery, or
-// the recovery itself if extending the earlier phase would also extend a fault or a load entry.
+// extensiblePhase returns the phase that can be extended to wait for late actions. That is the phase before the
+// recovery, or the recovery itself if extending the earlier phase would also extend a fault or a scheduled change of
+// the load.
 func extensiblePhase(p *plan.Plan) (plan.Phase, bool) {
 	for _, phase := range p.Phases {
 		later := func(t time.Duration) bool { return t >= phase.End }

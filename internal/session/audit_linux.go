@@ -11,7 +11,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// auditSpec returns the settings for the load generator's audit of a plan's store. hasLeader is true if the nodes
+// newAuditSpec returns the settings for the load generator's audit. The audit reads each key before its first write
+// after a crash or a failover, because that write would otherwise hide a lost value. hasLeader is true if the nodes
 // report a leader.
 func auditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
 	var linearizable, durable, timed bool
@@ -42,14 +43,16 @@ func (s *session) hasLeader() bool {
 	return slices.ContainsFunc(s.cluster.Leaders(), func(name string) bool { return name != "" })
 }
 
-// A lossDetector converts a run's events into notices that mark, for the load's audit, when writes may have been lost.
+// A lossDetector watches a run's events for moments at which the store may have lost writes, such as crashes and
+// failovers. It turns them into notices for the load generator, which then reads each key before overwriting it.
 type lossDetector struct {
 	replicated, hasLeader bool
-	active                map[string]bool // active faults, and nodes that exited and are not ready yet
-	failedOver            bool            // the leader has changed since active was last empty
+	active                map[string]bool // the active faults, and the nodes that have exited and are not ready yet
+	failedOver            bool            // whether the leader has changed since activeDisruptions was last empty
 }
 
-// notice returns the audit notice for an event. It returns false if the event is irrelevant to the audit.
+// noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
+// notice.
 func (w *lossDetector) notice(e run.Event) (workload.Notice, bool) {
 	var loss bool
 	silentFailover := w.replicated && !w.hasLeader // without leader events, assume that any fault causes a failover
@@ -78,7 +81,8 @@ func (w *lossDetector) notice(e run.Event) (workload.Notice, bool) {
 	return workload.Notice{Loss: loss, Faulty: len(w.active) > 0}, true
 }
 
-// forwardEvents passes all further events to the load's audit and to the heal tracker.
+// forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to
+// the load generator.
 func (s *session) forwardEvents() {
 	s.heals = newHealTracker(s.Plan)
 	w := &lossDetector{replicated: s.audit.Replicated, hasLeader: s.hasLeader(), active: map[string]bool{}}
@@ -91,7 +95,7 @@ func (s *session) forwardEvents() {
 	}))
 }
 
-// onEvent is the event log's watch function. It is never called concurrently.
+// onEvent is called by the event log for each event. It is never called concurrently.
 func (s *session) onEvent(e run.Event) {
 	s.noteDisturbance(e)
 	if f := s.eventHook.Load(); f != nil {

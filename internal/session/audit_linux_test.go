@@ -36,6 +36,7 @@ func TestLossDetectorFlagsEventsThatMayLoseWrites(t *testing.T) {
 	}
 }
 
+// An endRecordingLoad is a fake [loadSource] that records the end time that it was last given.
 type endRecordingLoad struct {
 	loadSource
 	end time.Duration

@@ -11,18 +11,21 @@ import (
 )
 
 const (
-	digestTimeout      = time.Second           // time for replicas under load to report their digests at the same index
+	// time for replicas under load to report hashes of their state at the same log index
+	digestTimeout      = time.Second
 	nodePollInterval   = 20 * time.Millisecond // time between two polls of the nodes
-	healthPollInterval = 10 * time.Millisecond // time between two polls of the load's health
-	recoveryGrace      = 8 * time.Second       // additional time under load after the recovery timeout
+	healthPollInterval = 10 * time.Millisecond // time between two checks of whether the load's requests succeed
+	// additional time that the store gets to recover under load, beyond the recovery timeout
+	recoveryGrace = 8 * time.Second
 )
 
-// errNotRecovered ends a run whose nodes had not recovered at a checkpoint.
+// errNotRecovered ends a run whose nodes had not recovered from one group of faults before the next was due.
 var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
 
-// checkpoint returns as soon as the store has recovered from a trial: it serves the clients, and all replicas apply new
-// writes and are equal. Otherwise checkpoint returns an error that ends the trials, since the faults of a further trial
-// might repair the store or be blamed for its failure.
+// checkRecovery waits until the store has recovered from a trial, which is one group of faults in a search. The store
+// has recovered if it serves the clients, and all replicas apply new writes and are equal. Otherwise checkRecovery
+// returns an error that ends the trials, since the faults of a further trial might repair the store or be blamed for
+// its failure.
 func (s *session) checkpoint(ctx context.Context) error {
 	began := s.clock.Now()
 	if s.cluster.Reconcile(ctx) != nil { // the membership is unknown, so a node may be down on purpose
@@ -53,18 +56,20 @@ func (s *session) checkpoint(ctx context.Context) error {
 	return nil
 }
 
-// awaitServing waits until the store serves the load steadily.
+// awaitServing waits until the store serves an unbroken series of the load's requests.
 func (s *session) awaitServing(ctx context.Context) { s.awaitSteady(ctx, s.clock.Now()) }
 
-// awaitSteady waits until the load has been steady since the given time. It gives up silently after the recovery
-// timeout, because some loads always have errors, and the judge detects a hang.
+// awaitServingSince waits until the store has served an unbroken series of requests that were sent after the given
+// time. It gives up silently after the recovery timeout, because some loads always have errors, and a hang is detected
+// when the run is checked.
 func (s *session) awaitSteady(ctx context.Context, since time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+digestTimeout)
 	defer cancel()
 	s.poll(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
 }
 
-// poll calls cond at each interval, and reports whether it returned true before ctx ended or a member stopped running.
+// pollUntil calls cond at each interval. It reports whether cond returned true before ctx ended or a cluster member
+// stopped running.
 func (s *session) poll(ctx context.Context, interval time.Duration, cond func() bool) bool {
 	gone := func(n *cluster.Node) bool { return !n.Running() && n.Membership() == cluster.Member }
 	tick := time.NewTicker(interval)

@@ -19,16 +19,16 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// rolesInterval is how often the nodes' roles are checked for changes to send to the load generator.
+// rolesPollInterval is how often the nodes' roles are checked for changes to send to the load generator.
 const rolesInterval = 25 * time.Millisecond
 
-// A generatedLoad is the [loadSource] of brownout's own clients.
+// A generatedLoad is the [loadSource] that uses brownout's own load generator.
 type generatedLoad struct {
 	*workload.Generator
 	s            *session
 	workload     catalog.Workload
-	userPrograms bool // the clients are the user's own programs
-	hadFailures  bool // some operations of the load did not succeed; set when Run returns
+	userPrograms bool // whether the clients are the user's own programs
+	hadFailures  bool // whether some operations of the load did not succeed; set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -55,6 +55,7 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	return g, nil
 }
 
+// Prepare connects the clients, verifies that the store accepts a write, preloads the keys and determines the rate.
 func (g *generatedLoad) Prepare(ctx context.Context) error {
 	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
 		return fmt.Errorf("create clients: %w", err)
@@ -74,6 +75,7 @@ func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 	return report, err
 }
 
+// CPUTime returns the CPU time of the load generator and of the user's client programs.
 func (g *generatedLoad) CPUTime() time.Duration {
 	sum := telemetry.CPUTime(g.PID())
 	if g.userPrograms {
@@ -82,11 +84,12 @@ func (g *generatedLoad) CPUTime() time.Duration {
 	return sum
 }
 
-// errNoFirstWrite ends a run before its timeline. The store or the scenario may be at fault.
+// errNoFirstWrite ends a run before its load starts, because the store did not accept a test write. The store or the
+// scenario may be at fault.
 var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
-// firstWrite verifies that the store serves the load. For a load that uses a proxy, it also decides whether durability
-// is checked through the proxy or at the replicas.
+// verifyFirstWrite verifies that the store acknowledges a write and returns it in a read. For a load that uses a proxy,
+// it also decides whether durability is checked through the proxy or at the replicas.
 func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	s := g.s
 	timeout := cmp.Or(s.Plan.Target.StartTimeout, minRecoveryTimeout)
@@ -141,8 +144,8 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// calibrate sets the load's rate. If the load is a share of the maximum rate, calibrate first measures that maximum
-// unless it is known.
+// calibrateRate sets the load's rate. If the load is specified as a share of the store's maximum rate, calibrateRate
+// first measures that maximum unless it is known.
 func (g *generatedLoad) calibrate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load

@@ -17,11 +17,11 @@ import (
 	"brownout/internal/testbed"
 )
 
-// A storeFailure describes a store that did not start or did not recover. The judge decides whether the store is at
-// fault.
+// A storeFailure describes a store that did not start or did not recover. Package judge decides later whether the store
+// is at fault.
 type storeFailure struct{ run.FailureData }
 
-// add records the state of a node, unless a state is already recorded for it.
+// addNode records the state of a node, unless a state is already recorded for that node.
 func (f *storeFailure) add(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
 		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: run.FirstLine(state)})
@@ -38,8 +38,8 @@ func errorLine(err error) string {
 	return summary
 }
 
-// isStoreError reports whether an error means only that nodes of the store are not ready. Auxiliary nodes count as part
-// of the testbed, not of the store.
+// isStoreError reports whether an error means only that nodes of the store are not ready. Auxiliary nodes, such as a
+// cache that brownout provides, count as part of the testbed and not of the store.
 func isStoreError(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	return ok && !e.Auxiliary && cluster.OnlyNotReady(err)
@@ -78,7 +78,7 @@ func (s *session) firstNode() string {
 	return s.Plan.Target.Layout().Replicas()[0].Name
 }
 
-// markLogs records the end offsets of the nodes' logs just before each fault, until ctx ends.
+// markLogsBeforeFaults records the end offsets of the nodes' logs just before each fault, until ctx ends.
 func (s *session) markLogs(ctx context.Context) {
 	const early = 50 * time.Millisecond
 	byStart := func(a, b plan.Fault) int { return cmp.Compare(a.Start, b.Start) }
@@ -90,6 +90,7 @@ func (s *session) markLogs(ctx context.Context) {
 	}
 }
 
+// markLogsNow records the current end offset of each node's log.
 func (s *session) markLogsNow() {
 	if s.logMarks == nil {
 		s.logMarks = map[string][]nodelog.Mark{}
@@ -119,8 +120,8 @@ func (s *session) recordFailure(f *storeFailure) {
 	s.events.Emit(run.Event{Type: run.StoreFailed, Node: first.Node, Text: text, Data: run.Pack(f.FailureData)})
 }
 
-// notReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns nil
-// if there are none.
+// newNotReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns
+// nil if there are no such nodes.
 func notReadyFailure(st []cluster.Status) *storeFailure {
 	f := &storeFailure{run.FailureData{Stage: run.AtReady}}
 	for _, s := range st {
@@ -144,8 +145,8 @@ func notReadyFailure(st []cluster.Status) *storeFailure {
 	return f
 }
 
-// addDisagreement adds the nodes that all claim to be the group's leader. If there are no such rivals, it adds every
-// node of the group, which has no common leader.
+// addLeaderDisagreement adds the nodes of g that claim to be its leader at the same time. If there are no competing
+// leaders, it adds every node of the group, because the nodes agree on no leader.
 func (f *storeFailure) addDisagreement(g cluster.ReplicaGroup) {
 	rivals := g.Rivals()
 	for _, s := range g.Statuses {
@@ -165,6 +166,8 @@ type replicaID struct {
 	shard int
 }
 
+// An appliedIndexChange holds a replica's applied log index, and the time at which the replica last advanced or was
+// level with its leader.
 type lastChange struct {
 	applied uint64
 	at      time.Time

@@ -18,7 +18,8 @@ type fileVersion struct {
 }
 
 var (
-	hashesMu sync.Mutex // held while a file is read, so that parallel runs read it once
+	// hashCacheMu guards hashCache. It is held while a file is read, so that parallel runs read the file only once.
+	hashesMu sync.Mutex
 	hashes   = map[fileVersion]string{}
 )
 

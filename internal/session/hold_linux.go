@@ -13,8 +13,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// handleHoldRequests serves [Options.HoldPhase] until ctx ends. A request extends the current phase, and the faults
-// that end with it, until the next request.
+// handleHoldRequests serves the user's requests on [Options.HoldPhase] until ctx ends. A request extends the current
+// phase, and the faults that end with that phase, until the next request.
 func (s *session) handleHoldRequests(ctx context.Context) error {
 	for {
 		select {
@@ -68,6 +68,7 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 	return phase.Name, end, nil
 }
 
+// releasePhase ends the extension of a phase that holdPhase began, and records how much longer the phase lasted.
 func (s *session) releasePhase(ctx context.Context, name string, end time.Duration) error {
 	longer, err := s.release(ctx, end)
 	e := run.Event{Type: run.PhaseReleased, Phase: name, Text: "the phase ends as planned"}
@@ -78,7 +79,7 @@ func (s *session) releasePhase(ctx context.Context, name string, end time.Durati
 	return err
 }
 
-// hold pauses the plan at the planned time from, and keeps the load running.
+// pauseTimeline stops the plan's timeline at the planned time from, and keeps the load running.
 func (s *session) hold(ctx context.Context, from time.Duration) error {
 	err := s.load.EndAt(ctx, clock.Never)
 	if err == nil {
@@ -87,8 +88,8 @@ func (s *session) hold(ctx context.Context, from time.Duration) error {
 	return err
 }
 
-// release resumes a plan that was held at the clock time end, and returns the delay. It rewrites the plan file, so that
-// the file has the actual time of each phase and fault.
+// resumeTimeline continues a timeline that was paused at the clock time end, and returns the delay. It rewrites the
+// plan file, so that the file has the actual time of each phase and fault.
 func (s *session) release(ctx context.Context, end time.Duration) (time.Duration, error) {
 	longer := s.timeline.Release()
 	s.actualPlan = s.actualPlan.PutOff(end, longer)

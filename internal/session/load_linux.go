@@ -10,36 +10,38 @@ import (
 // A loadSource sends the load of a run. The session calls Prepare, Run and Finish in that order. It calls Finish and
 // CPUTime even if Prepare has failed or has not run. Progress, EndAt and CPUTime may be called concurrently with Run.
 type loadSource interface {
-	// Prepare does the work that precedes the timeline, such as the preload and the calibration.
+	// Prepare does the work that precedes the timeline, such as writing the initial keys and measuring the store's
+	// maximum rate.
 	Prepare(ctx context.Context) error
 	// Run sends the load until the end of the timeline.
 	Run(ctx context.Context) (workload.Report, error)
 	Progress() workload.Progress
-	// Health returns the evidence that the store serves the load; see [workload.Generator.Health].
+	// Health reports whether the store served the requests that were sent after since; see [workload.Generator.Health].
 	Health(ctx context.Context, since, now time.Duration) workload.Health
-	// EndAt moves the end of the timeline.
+	// EndAt changes the time at which the load ends.
 	EndAt(ctx context.Context, end time.Duration) error
 	// CPUTime returns the CPU time of the source's processes.
 	CPUTime() time.Duration
-	// Finish writes the history.
+	// Finish writes the history of the load's operations.
 	Finish(ctx context.Context) error
 }
 
-// An auditor is a [loadSource] that checks the store's data during the load.
+// An onlineChecker is a [loadSource] that checks the store's data while the load runs.
 type auditor interface {
 	Notify(workload.Notice)
 	Violated() <-chan workload.Violation
 }
 
-// A verifier is a [loadSource] that sends requests after the load, to verify that the store has recovered.
+// A recoveryVerifier is a [loadSource] that sends requests after the load has ended, to verify that the store has
+// recovered.
 type verifier interface {
-	// closeClients closes the connections of the scheduled operations.
+	// closeClients closes the connections of the clients that sent the load's scheduled operations.
 	closeClients(ctx context.Context) error
-	// releaseActors closes the connections of watchers, lease holders and consumers, and reports whether there were
-	// any.
+	// closeStatefulClients closes the connections of watchers, lease holders and consumers, and reports whether there
+	// were any.
 	releaseActors(ctx context.Context) bool
-	// verify does the final reads. If the store has settled but serves no request, verify passes that failure to
-	// record.
+	// verify sends the final requests, such as a read of every written key. settled is true if the nodes are ready and
+	// have caught up. If they have, but the store serves no request, verify passes that failure to record.
 	verify(ctx context.Context, within time.Duration, settled bool, record func(*storeFailure)) error
 }
 

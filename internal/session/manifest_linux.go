@@ -21,7 +21,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// newManifest returns the part of a run's manifest that is known before the run starts.
+// newManifest returns the part of a run's manifest that is known before the run starts. The manifest describes the
+// host, the binaries and the settings of the run.
 func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	m := run.Manifest{
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
@@ -41,7 +42,8 @@ func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest 
 	return m
 }
 
-// networkOf describes the fault-free links of a cluster: the requested settings, and the kernel's actual settings.
+// describeNetwork describes the fault-free links of a cluster: the requested settings, and the kernel's actual
+// settings.
 func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	out := c.Network()
 	out.Profile = n.Profile
@@ -66,6 +68,8 @@ func (s *session) recordClusterInfo() {
 	}
 }
 
+// describeHost returns the host's kernel, CPUs, memory and cgroup setup, and the type of the file system that holds
+// dir.
 func hostInfo(dir string) run.Host {
 	h := run.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), FileLimit: proc.FileLimit()}
 	var u unix.Utsname
@@ -129,7 +133,8 @@ func readTrimmed(path string) string {
 	return strings.TrimSpace(string(b))
 }
 
-// procField returns the value of the first "name : value" line.
+// readProcField returns the value of the first "name : value" line of a file such as /proc/cpuinfo, or "" if there is
+// no such line.
 func procField(path, name string) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -144,7 +149,7 @@ func procField(path, name string) string {
 	return ""
 }
 
-// targetOf describes a target for the manifest, with its effective settings.
+// describeTarget describes the store under test for the manifest, with its effective settings.
 func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	out.Guarantees = systems.GuaranteesFor(t, l)

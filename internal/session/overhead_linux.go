@@ -10,12 +10,12 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// overheadMeters counts the runs of this process that are under load. The process's CPU time is divided equally among
-// them.
+// numRunsUnderLoad counts the runs of this process that are currently under load. The process's CPU time is divided
+// equally among them.
 var overheadMeters atomic.Int64
 
-// An overheadMeter attributes CPU time to the nodes and to the parts of the testbed. It is not safe for concurrent use:
-// until end is called, only its telemetry source may read it.
+// An overheadTracker attributes CPU time to the nodes and to the components of brownout itself. It is not safe for
+// concurrent use: until finish is called, only its telemetry source may read it.
 type overheadMeter struct {
 	s       *session
 	began   time.Time
@@ -32,24 +32,26 @@ func (s *session) measureOverhead() *overheadMeter {
 	return m
 }
 
-// source returns a telemetry source that samples the overhead since the start, once a second.
+// telemetrySource returns a telemetry source that samples, once a second, the CPU time used since the tracker was
+// created.
 func (m *overheadMeter) source() telemetry.Source {
 	read := func(context.Context) (map[string]float64, error) { return m.read().Sub(m.first).Values(), nil }
 	return telemetry.Source{Node: "host", Name: run.OverheadSource, Skip: 9, Read: read}
 }
 
-// end records the overhead since the start.
+// finish records the CPU time used since the tracker was created.
 func (m *overheadMeter) end() {
 	m.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(m.read().Sub(m.first))})
 	overheadMeters.Add(-1)
 }
 
-// read returns cumulative CPU times.
+// readCPUTimes returns the cumulative CPU times of the nodes and of brownout's components.
 func (m *overheadMeter) read() run.Overhead {
 	c := m.s.cluster
 	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisorShare()}
 	for _, n := range c.Boxes() {
-		used, _ := n.Group().CPUUsage() // 0 without CPU accounting, in which case the result has no overhead ratio
+		// the usage is 0 without CPU accounting, in which case the result has no overhead ratio
+		used, _ := n.Group().CPUUsage()
 		o.Nodes += int64(used)
 		o.Parts.Probes += int64(n.ProbeCPU())
 		if init := int64(telemetry.CPUTime(n.InitPid())); n.Slowable() {
@@ -78,7 +80,7 @@ func (m *overheadMeter) read() run.Overhead {
 	return o
 }
 
-// supervisorShare returns this run's share of this process's CPU time.
+// shareOfProcessCPU returns this run's share of the CPU time of brownout's main process.
 func (m *overheadMeter) supervisorShare() run.OverheadParts {
 	now := run.OverheadParts{
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),

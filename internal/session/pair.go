@@ -1,5 +1,5 @@
-// Package session runs one plan: it starts the cluster, applies the load, injects the faults and records
-// everything in the run directory. It does not judge the run.
+// Package session runs one plan: it starts the cluster, applies the load, injects the faults and records everything in
+// the run directory. It does not decide whether the run passed.
 package session
 
 import (
@@ -19,14 +19,14 @@ const startDelay = 100 * time.Millisecond
 // A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
 // slices. Each is otherwise a complete run.
 //
-// Each run writes zero and rate under mu before it closes its ready channel. Once both channels are closed, the two
-// fields are final and are read without the lock.
+// Each run writes startTimeNS and rate under mu before it closes its ready channel. Once both channels are closed, the
+// two fields are final and are read without the lock.
 type Pair struct {
 	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
 	mu      sync.Mutex
 	arrived [2]bool // whether each run is ready or has given up
-	aborted bool    // one of the runs gave up before it was ready
+	aborted bool    // whether one of the runs gave up before it was ready
 	zero    int64
 	rate    float64
 	cpu     [2]func() time.Duration
@@ -35,7 +35,8 @@ type Pair struct {
 // errPartnerNotReady ends a run whose partner in a comparison did not become ready.
 var errPartnerNotReady = errors.New("the other cluster of the comparison did not become ready")
 
-// NewPair changes two plans for [Options.Pair], so that their loads alternate in slices of the given length.
+// NewPair returns the value of [Options.Pair] for two runs. It changes both plans, so that their loads alternate in
+// time slices of the given length.
 func NewPair(first, second *plan.Plan, slice time.Duration) *Pair {
 	for i, p := range []*plan.Plan{first, second} {
 		p.Load.Turns = &plan.Turns{Slice: slice, Second: i == 1}
@@ -52,8 +53,8 @@ func pairIndex(p *plan.Plan) int {
 	return 0
 }
 
-// awaitSetup blocks until a run may be set up. If the load needs calibration, the second run waits for the first,
-// because a target's maximum rate can be measured only while the other target is idle.
+// awaitSetupTurn blocks until a run may be set up. If the load's rate depends on the store's maximum rate, the second
+// run waits for the first, because that maximum can be measured only while the other store is idle.
 func (p *Pair) awaitSetup(ctx context.Context, runPlan *plan.Plan) error {
 	if pairIndex(runPlan) == 0 || !runPlan.Load.NeedsMax() {
 		return nil
@@ -85,7 +86,7 @@ func (p *Pair) rendezvous(
 	p.mu.Lock()
 	p.cpu[i] = cpu
 	p.arrived[i] = true
-	p.zero = clock.Raw() + int64(startDelay) // the later run overwrites the earlier run's value
+	p.zero = clock.Raw() + int64(startDelay) // the run that arrives second overwrites the value of the first
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
 	}
@@ -100,7 +101,7 @@ func (p *Pair) rendezvous(
 	return clock.At(p.zero), rate, nil
 }
 
-// leave marks a run as ended. If the run never became ready, the other run ends too.
+// markEnded marks a run as ended. If the run never became ready, the other run ends too.
 func (p *Pair) leave(runPlan *plan.Plan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

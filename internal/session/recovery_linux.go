@@ -13,7 +13,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// healTolerance is how long after the planned start of the recovery a fault may heal without postponing the recovery.
+// healTolerance is how long after the planned start of the recovery phase a fault may be healed without postponing that
+// phase.
 const healTolerance = 200 * time.Millisecond
 
 // A healTracker tracks which of a plan's faults and actions have ended.
@@ -64,17 +65,17 @@ func (h *healTracker) latestEnd() time.Duration {
 	return h.lastEnd
 }
 
-// waitsForHeals reports whether a phase is the recovery, and all faults and actions are planned to end before it
-// starts.
+// shouldWaitForHeals reports whether a phase is the recovery phase, and all faults and actions are planned to end
+// before it starts.
 func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
 	return phase.Name == "recovery" &&
 		!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return max(f.Start, f.End) > phase.Start }) &&
 		!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.Start })
 }
 
-// awaitPhase waits for the start of a phase, and returns its time on the clock. The recovery starts when the last fault
-// has healed, and keeps its planned length. plan.json is not rewritten for that delay; the phase's event has the actual
-// time.
+// awaitPhase waits for the start of a phase, and returns the start time on the run's clock. The recovery phase starts
+// when the last fault has been healed, and keeps its planned length. plan.json is not rewritten for that delay; the
+// phase's event has the actual time.
 func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Duration, error) {
 	if s.trials != nil {
 		return s.trials.awaitPhase(ctx), nil
@@ -83,7 +84,8 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 		return 0, nil
 	}
 	planned := s.timeline.At(phase.Start)
-	if s.Pair != nil || !waitsForHeals(s.Plan, phase) { // the runs of a comparison share one timeline
+	// the two runs of a comparison share one timeline, so neither may postpone a phase
+	if s.Pair != nil || !waitsForHeals(s.Plan, phase) {
 		return planned, nil
 	}
 	select {
@@ -93,7 +95,7 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	}
 	s.holdMu.Lock()
 	defer s.holdMu.Unlock()
-	// Hold from just after the phase's start, so that faults that end exactly at the start are still healed.
+	// Pause the timeline just after the phase's start, so that faults that end exactly at the start are still healed.
 	if err := s.hold(ctx, phase.Start+1); err != nil {
 		if ctx.Err() == nil {
 			s.note("recovery   the load ended before the last fault had healed: %v", err)
@@ -113,7 +115,7 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	if late > 0 {
 		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
 	}
-	// Ignore the error if a violation has already stopped the load.
+	// Ignore the error if a consistency violation has already stopped the load.
 	err := s.load.EndAt(ctx, s.timeline.At(phase.End))
 	if ctx.Err() != nil || errors.Is(err, workload.ErrNotRunning) {
 		err = nil

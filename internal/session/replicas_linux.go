@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// replicas returns the serving nodes whose target can report a digest of its state.
+// replicas returns the serving nodes that can report a digest, which is a hash of their state.
 func (s *session) replicas() []*cluster.Node {
 	return slices.DeleteFunc(slices.Clone(s.cluster.Nodes()), func(n *cluster.Node) bool {
 		_, ok := n.Target().(cluster.Replicated)
@@ -18,12 +18,13 @@ func (s *session) replicas() []*cluster.Node {
 	})
 }
 
+// fetchDigests returns the hash of a replica's state and its applied log index, for each shard.
 func digests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, error) {
 	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
 }
 
-// compareUnderLoad reports whether two replicas differ. If so, it records their states with the same events as at the
-// end of a run.
+// replicasDifferUnderLoad reports whether two replicas have different states at the same log index. If so, it records
+// their states with the same events as at the end of a run.
 func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	nodes := s.replicas()
 	if len(nodes) == 0 {
@@ -47,8 +48,8 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	return false
 }
 
-// matchReplicas polls all nodes concurrently for their digests, until they are known to be equal or different, or
-// digestTimeout expires.
+// matchReplicas polls all nodes concurrently for the hashes of their state, until the states are known to be equal or
+// different, or digestTimeout expires.
 func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
@@ -76,21 +77,24 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 	}
 }
 
-// A replicaMatcher compares replicas while they keep changing. They are rarely all at the same index at the same time,
-// so it compares any two that have reported the same index.
+// A replicaMatcher compares replicas while they keep changing. The replicas are rarely all at the same log index at the
+// same time, so it compares any two that have reported the same index.
 type replicaMatcher struct {
-	nodes    int
-	seen     []observation
-	groups   [][]int       // group number by shard and node; nodes in the same group were found equal
-	mismatch []observation // the first two observations that differed at the same index
+	nodes int
+	seen  []observation
+	// groups[shard][node] is a group number; nodes in the same group were found equal in that shard
+	groups   [][]int
+	mismatch []observation // the first two digests that differed at the same log index, or nil
 }
 
-// An observation is the digest that a node reported for a shard.
+// A shardDigest is the hash of its state that a node reported for a shard.
 type observation struct {
 	node, shard int
 	cluster.Digest
 }
 
+// add records the digest that a node reported for each shard, and compares it with those of other nodes at the same log
+// index.
 func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 	for shard, d := range shards {
 		if shard == len(m.groups) {
@@ -140,8 +144,8 @@ func stateEvent(node string, digest cluster.Digest, shard, shards int) run.Event
 	return run.Event{Type: run.ReplicaState, Node: node, Data: run.Pack(d)}
 }
 
-// compareReplicas records the digest of every node's state, at the same log index if the nodes reach one in time. If
-// the nodes did not settle, they are polled only once.
+// recordReplicaDigests records the hash of every node's state, at the same log index if the nodes reach one in time. If
+// settled is false, because the nodes did not become ready or catch up, they are polled only once.
 func (s *session) compareReplicas(ctx context.Context, settled bool) {
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()

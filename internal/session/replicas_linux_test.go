@@ -10,7 +10,7 @@ func TestReplicaMatcherComparesDigestsAtTheSameIndex(t *testing.T) {
 	type answer struct {
 		node    int
 		applied uint64
-		sums    string // the digests, one letter per shard
+		sums    string // the hashes of the node's state, with one letter for each shard
 	}
 	for _, tt := range []struct {
 		name          string

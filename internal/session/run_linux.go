@@ -35,60 +35,70 @@ import (
 // Options holds the settings of one run.
 type Options struct {
 	Plan   *plan.Plan
-	Source []byte // scenario text after --set; stored with the run
+	Source []byte // scenario text with the --set overrides applied; it is stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id
 	Short  string // short ID for the names of host resources, [a-z0-9]+; unique among live runs
 	Exe    string // path of this binary
 	Argv   []string
 
-	Pair  *Pair                       // shared with the other run of a comparison; may be nil
-	Watch bool                        // stop at the first violation that the online checker finds
-	Keep  func(livecluster.Info) bool // called at the end; reports whether to keep the nodes running; may be nil
-	Event func(run.Event)             // receives each event; may be nil
-	// receives telemetry samples one at a time, and misses some if it is slow; may be nil
+	Pair *Pair // state shared with the other run of a comparison; may be nil
+	// whether to stop the run at the first consistency violation that is found during the load
+	Watch bool
+	// Keep is called at the end of the run, and reports whether to leave the nodes running. It may be nil.
+	Keep  func(livecluster.Info) bool
+	Event func(run.Event) // receives each event; may be nil
+	// Sample receives telemetry samples one at a time, and misses some if it is slow. It may be nil.
 	Sample func(run.Sample)
 	Status func(workload.Progress) // receives the load's progress twice a second; may be nil
-	// each value received heals the active faults early, and the run records that; may be nil
+	// Each value received from Heal makes the run heal its active faults early, and record that it did. Heal may be
+	// nil.
 	Heal <-chan struct{}
 
-	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
+	// Locate adds the position in Source to an error about the target, a fault or a mitigation. It may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
-	// Reserve is grown to hold disk space for the caller's results once the directory exists; may be nil.
+	// Reserve holds disk space for the results that the caller writes after the run. The run enlarges it once Dir
+	// exists. It may be nil.
 	Reserve *testbed.Reserve
 
-	// DisksFrom is a directory that [SaveDisks] has filled; "" starts the nodes on empty disks.
+	// DisksFrom is a directory in which [SaveDisks] has saved the nodes' initial disks. If it is "", the nodes start on
+	// empty disks.
 	DisksFrom string
 
-	// Calibrated is the maximum rate that an earlier run measured for this load; 0 if there was none.
+	// Calibrated is the store's maximum rate for this load in operations per second, as an earlier run measured it. It
+	// is 0 if there was no such run.
 	Calibrated float64
 
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
-	// Lean is for a run that measures no latency and needs no diagnosis. It implies NoStacks, and limits telemetry to
-	// the host. Faults are still probed, and the run still records whether the host starved the store.
+	// Lean reduces the measurements, for a run that measures no latency and needs no diagnosis. It implies NoStacks,
+	// and limits telemetry to the host. Faults are still verified, and the run still records whether the host starved
+	// the store.
 	Lean bool
 
-	// FileOps records the kinds of file operation in [run.FileOpsFile], as a run with a trigger on a file does.
+	// FileOps makes the run record the kinds of file operation that the nodes perform in [run.FileOpsFile]. A run does
+	// the same if a file operation triggers one of its faults.
 	FileOps bool
 
-	// Each value received from HoldPhase extends the current phase until the next value, and the run records that; may
-	// be nil.
+	// Each value received from HoldPhase extends the current phase until the next value arrives, and the run records
+	// that extension. HoldPhase may be nil.
 	HoldPhase <-chan struct{}
 
-	// Trials starts each part of the timeline once the store has recovered from the previous part; may be nil.
+	// Trials divides the timeline into parts, each of which starts once the store has recovered from the previous part.
+	// It may be nil.
 	Trials *plan.Trials
 }
 
-// Durations and timeouts of the steps of a run.
+// These are the durations and timeouts of the steps of a run.
 const (
-	calibrationTime      = 3 * time.Second  // length of the closed loop that measures the maximum rate
-	finalReadTimeout     = 20 * time.Second // time limit of the final reads
-	unsettledReadTimeout = 5 * time.Second  // time limit of the final reads if the nodes had not settled
-	allDownReadTimeout   = time.Second / 5  // time limit of the final reads if no node is running
-	sandboxReplyTimeout  = 5 * time.Second  // time for brownout's own processes to reply after all faults have healed
+	calibrationTime  = 3 * time.Second  // duration of the closed-loop load that measures the store's maximum rate
+	finalReadTimeout = 20 * time.Second // time limit of the final reads
+	// time limit of the final reads if the nodes did not become ready or catch up
+	unsettledReadTimeout = 5 * time.Second
+	allDownReadTimeout   = time.Second / 5 // time limit of the final reads if no node is running
+	sandboxReplyTimeout  = 5 * time.Second // time for brownout's own processes to reply after all faults have healed
 )
 
 // Run runs a plan. It starts the cluster, applies the load, injects and heals the faults, does the final reads and
@@ -120,7 +130,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	noted := make(chan struct{})
-	caller := ctx // ctx is replaced below
+	caller := ctx // keep the caller's context, because ctx is replaced below
 	stop := context.AfterFunc(ctx, func() {
 		defer close(noted)
 		if s.ended.Load() {
@@ -149,7 +159,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else if err != nil {
 		return err
 	}
-	// Continue after a violation, so that the final reads still check whether the written data survived.
+	// Continue after a consistency violation, so that the final reads still check whether the written data survived.
 	if err := s.runTimeline(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotRecovered) {
 		s.earlyEndErr = err
 	} else if err != nil {
@@ -167,12 +177,13 @@ func Run(ctx context.Context, o Options) (err error) {
 // A session is one run in progress.
 type session struct {
 	Options
-	manifest        run.Manifest
-	events          *testbed.EventLog
-	journal         *undo.Journal
-	space           *testbed.SpaceGuard
-	config          cluster.Config
-	target          cluster.Target // target of the first serving group, whose protocol the clients speak
+	manifest run.Manifest
+	events   *testbed.EventLog
+	journal  *undo.Journal
+	space    *testbed.SpaceGuard
+	config   cluster.Config
+	// the store of the first node group that serves clients; the clients speak its protocol
+	target          cluster.Target
 	cluster         *cluster.Cluster
 	nemesis         *faults.Nemesis
 	load            loadSource
@@ -184,22 +195,24 @@ type session struct {
 	tracer          *requests.Tracer // nil if requests are not traced
 	rate            float64          // operations per second offered; 0 for a closed loop
 	maxRate         float64          // calibrated maximum rate in operations per second; 0 without calibration
-	earlyEndErr     error            // the failure of the target or the load that ended the run early, or nil
-	holdMu          sync.Mutex       // locked while a phase is held
-	lastDisturbance atomic.Int64     // raw clock time of the last disturbance; see [session.noteDisturbance]
+	earlyEndErr     error            // the failure of the store or the load that ended the run early, or nil
+	holdMu          sync.Mutex       // locked while the timeline is paused to extend a phase
+	lastDisturbance atomic.Int64     // raw clock time of the latest event that may have delayed a node's start
 	ended           atomic.Bool      // set once the final event is written and the event log is sealed
 
-	readsReplicas bool // durability is checked directly at the replicas, bypassing the load's proxy
+	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
 
-	audit     workload.AuditSpec
-	heals     *healTracker
-	trials    *trialPlayer                    // nil without [Options.Trials]
+	audit workload.AuditSpec
+	heals *healTracker
+	// runs the parts of the timeline that [Options.Trials] defines; nil without that option
+	trials    *trialPlayer
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
 	stopEnterServer func()                    // stops the server that [session.startEnterServer] started; may be nil
 	logMarks        map[string][]nodelog.Mark // for each node, the end of its log just before each fault
-	commands        *testbed.Commands         // the load tool and the checks
-	// one of the scenario's commands failed during the start, which is not a testbed failure
+	commands        *testbed.Commands         // runs the scenario's external load tool and its check commands
+	// stepFailed is set if one of the scenario's commands failed during the start, which is not a failure of brownout
+	// itself.
 	stepFailed bool
 }
 
@@ -251,12 +264,13 @@ func (s *session) createRunDir() error {
 
 func (s *session) note(format string, a ...any) { s.noteAs("", format, a...) }
 
-// noteAs emits a note of the given kind, such as [run.DetailNote].
+// emitNoteOfKind emits an informational event of the given kind, such as [run.DetailNote].
 func (s *session) noteAs(kind, format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
-// setup starts the cluster and the load source, chooses a provider for each fault and determines the load's rate.
+// setup starts the cluster and the load source, chooses an injection mechanism for each fault and determines the load's
+// rate.
 func (s *session) setup(ctx context.Context) error {
 	var err error
 	if s.manifest.Target, err = targetOf(s.Plan.Target, s.Plan.Load, s.target); err != nil {
@@ -324,8 +338,8 @@ func (s *session) setup(ctx context.Context) error {
 	return s.load.Prepare(ctx)
 }
 
-// startEnterServer lets users run commands in the nodes until the run's record is closed. The run continues if the
-// server cannot start.
+// startEnterServer starts the server for "brownout enter", which lets users run commands in the nodes until the run's
+// event log is sealed. The run continues if the server cannot start.
 func (s *session) startEnterServer(ctx context.Context) {
 	var err error
 	s.stopEnterServer, err = s.server().Admit(ctx, func(node string) {
@@ -343,9 +357,9 @@ func (s *session) server() *livecluster.Server {
 	}
 }
 
-// diskConfig returns the disk setup for the nodes. slowfs adds latency, so by default it is skipped if the target
-// reports its own fsync latency and no disk fault is possible. On a cluster that may be kept running, a user can still
-// inject a disk fault by hand.
+// diskConfig returns the disk setup for the nodes. slowfs, the FUSE file system that injects disk faults, adds latency.
+// By default it is therefore skipped if the store reports its own fsync latency and no disk fault is possible. On a
+// cluster that may be kept running, a user can still inject a disk fault by hand.
 func (s *session) diskConfig() cluster.Disk {
 	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
 		_, ok := g.Target.(cluster.Syncing)
@@ -362,8 +376,8 @@ func (s *session) diskConfig() cluster.Disk {
 	return needs
 }
 
-// prepareFaults applies the links' fault-free settings, chooses a provider for every fault, and records both in the
-// manifest.
+// prepareFaults applies the network links' fault-free settings, chooses an injection mechanism for every fault, and
+// records both in the manifest.
 func (s *session) prepareFaults(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
@@ -495,7 +509,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	return err
 }
 
-// playFaults injects the plan's faults at their times.
+// injectFaults injects the plan's faults at their planned times.
 func (s *session) playFaults(ctx context.Context) error {
 	err := s.nemesis.Play(ctx, s.Plan.Faults)
 	for _, f := range s.Plan.Faults { // a cancelled fault emits no event, so mark all faults as ended
@@ -519,7 +533,7 @@ func (s *session) handleHealRequests(ctx context.Context) {
 	}
 }
 
-// errViolated ends a run early, at its first violation.
+// errStoppedAtViolation ends a run early, at its first consistency violation.
 var errViolated = errors.New("stopped at the first violation")
 
 // runLoad applies the load until the end of the plan, and records the load's report.
@@ -545,8 +559,8 @@ func (s *session) runLoad(ctx context.Context) error {
 	return err
 }
 
-// awaitViolation returns errViolated as soon as the load generator reports a violation. It does not wait for operations
-// in flight, because the faults should be healed well before the load ends.
+// awaitViolation returns errStoppedAtViolation as soon as the load generator reports a consistency violation. It does
+// not wait for operations in flight, because the faults should be healed well before the load ends.
 func (s *session) awaitViolation(ctx context.Context) error {
 	a, ok := s.load.(auditor)
 	if !ok {

@@ -10,8 +10,10 @@ import (
 	"brownout/internal/plan"
 )
 
+// A plainTarget is a fake store that does not report its fsync latency.
 type plainTarget struct{ cluster.Target }
 
+// A syncingTarget is a fake store that reports its own fsync latency.
 type syncingTarget struct {
 	cluster.Target
 	cluster.Syncing

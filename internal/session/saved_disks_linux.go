@@ -29,7 +29,7 @@ func DisksKey(o Options) string {
 	return string(key)
 }
 
-// layersOnDisk reports whether the nodes' disks may hold the root file systems of containers.
+// needsImageLayersOnDisk reports whether the nodes' disks may have to hold the root file systems of containers.
 func layersOnDisk(o Options) bool {
 	p := o.Plan
 	contained := slices.ContainsFunc(p.Target.NodeGroups(), func(g plan.Group) bool {
@@ -40,7 +40,8 @@ func layersOnDisk(o Options) bool {
 }
 
 // SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [DisksKey]
-// can pass that directory as [Options.DisksFrom]. See [cluster.SaveDisks].
+// can pass that directory as [Options.DisksFrom]. SaveDisks returns how long the first start took, and how long a start
+// from a copy of the disks took. See [cluster.SaveDisks].
 func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err error) {
 	s := &session{Options: o}
 	if s.config, err = testbed.Config(o.Plan); err != nil {
@@ -55,7 +56,8 @@ func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 	cfg.Dir = o.Dir
 	cfg.Exe = o.Exe
 	cfg.Place = false
-	cfg.Disk = cluster.DiskPlain // several times as fast as slowfs for many small files
+	// a plain directory is several times as fast as the FUSE file system slowfs for many small files
+	cfg.Disk = cluster.DiskPlain
 	cfg.LayersOnDisk = layersOnDisk(o)
 	if cfg.LayersOnDisk {
 		cfg.Disk = s.diskConfig().Disk

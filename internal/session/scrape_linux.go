@@ -22,10 +22,10 @@ import (
 	"brownout/internal/telemetry/scrape"
 )
 
-// scrapeTimeout bounds one scrape. JVM exporters can take seconds.
+// scrapeTimeout limits one request to a Prometheus endpoint. JVM exporters can take seconds to respond.
 const scrapeTimeout = 5 * time.Second
 
-// A scraper records one node's Prometheus endpoint and reports its problems.
+// A scraper records the metrics of one node's Prometheus endpoint, and reports problems with that endpoint.
 type scraper struct {
 	s        *session
 	node     *cluster.Node
@@ -35,12 +35,12 @@ type scraper struct {
 
 	succeeded bool
 	firstErr  error // error of the first failed scrape
-	dropped   int   // the largest number of series that one scrape dropped because of the limit
+	dropped   int   // the largest number of series that one scrape dropped because of the limit scrape.MaxSeries
 }
 
-// scrapers returns a scraper for each node that has an endpoint.
+// newScrapers returns a scraper for each node that has a Prometheus endpoint.
 func (s *session) scrapers() (all []*scraper) {
-	var required []string // any word of an expectation may name a metric
+	var required []string // names of the metrics that must be recorded; any word of an expectation may name one
 	word := regexp.MustCompile(`[a-zA-Z_:][a-zA-Z0-9_:]*`)
 	for _, e := range s.Plan.Expect {
 		required = append(required, word.FindAllString(e.Text, -1)...)
@@ -112,7 +112,7 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	return map[string]float64{run.ScrapeUp: 0}, nil
 }
 
-// problem describes why the node's series are missing or incomplete, or returns "".
+// describeProblem describes why the node's metrics are missing or incomplete, or returns "" if they are complete.
 func (c *scraper) problem() string {
 	switch {
 	case !c.succeeded && access.Refused(c.firstErr):

@@ -17,18 +17,21 @@ import (
 	"brownout/internal/testbed"
 )
 
-// Limits of the wait for a store to recover.
+// These constants limit the wait for a store to recover.
 const (
 	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
 	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
-	catchUpFactor      = 4                // multiple of the timeout that replicas get while they still advance
-	// in a search, a start that has lasted this long under load counts toward the timeout
+	// multiple of the recovery timeout that replicas get to catch up while they still advance
+	catchUpFactor = 4
+	// minCountedStartTime applies to runs with [Options.Lean]. If a node has been starting for at least this long under
+	// load, that time counts toward the recovery timeout.
 	minCountedStart = 12 * time.Second
-	minFinalWait    = 3 * time.Second // minimum wait without load for such a start, during which the host is measured
+	// minimum wait without load for such a node, during which the host's own load is measured
+	minFinalWait = 3 * time.Second
 )
 
-// settle runs after the last fault has healed. It waits until the nodes agree, reads every key once more, and runs the
-// checks. It records a failure if the store does not recover.
+// verifyFinalState runs after the last fault has been healed. It waits until the nodes agree, reads every key once
+// more, and runs the scenario's check commands. It records a failure if the store does not recover.
 func (s *session) settle(ctx context.Context) error {
 	v, verifies := s.load.(verifier)
 	if verifies {
@@ -65,7 +68,7 @@ func (s *session) settle(ctx context.Context) error {
 		failed = s.quiesce(ctx)
 	}
 	record(failed)
-	// Check the sandboxes even after a failure: a node is not at fault if its slowfs server hangs.
+	// Check the sandboxes even after a failure, because a node is not at fault if the FUSE server of its disk hangs.
 	sandboxErr := s.checkSandboxes(ctx)
 	if sandboxErr != nil && ctx.Err() == nil {
 		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: sandboxErr.Error()})
@@ -85,8 +88,8 @@ func (s *session) settle(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may have used up the
-// store's connection limit. It reports whether the nodes then become ready.
+// isReadyWithoutStatefulClients closes the connections of watchers, lease holders and consumers, which may have used up
+// the store's connection limit. It reports whether the nodes then become ready.
 func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 	if !v.releaseActors(ctx) {
 		return false
@@ -140,8 +143,8 @@ func (s *session) noteDisturbance(e run.Event) {
 	}
 }
 
-// waitedUnderLoad returns how long a node in a search's run has been starting since the last disturbance. It returns 0
-// if no node is starting.
+// startTimeUnderLoad returns how long a node has been starting since the last event that may have delayed it. It
+// returns 0 if no node is starting, or if [Options.Lean] is not set.
 func (s *session) waitedUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
@@ -149,13 +152,13 @@ func (s *session) waitedUnderLoad() time.Duration {
 	return time.Duration(clock.Raw() - s.lastDisturbance.Load())
 }
 
-// remainingWait returns how much of limit remains for a node that has been starting for the time undisturbed. ok is
-// false if that time is too short to count, since the load may have slowed the node.
+// remainingWait returns how much of limit remains for a node that has already been starting for startingFor. ok is
+// false if startingFor is too short to count, since the load may have slowed the node.
 func remainingWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
 	return max(limit-undisturbed, minFinalWait), undisturbed >= minCountedStart
 }
 
-// waitRestarted waits for the members that have not been ready since their restart.
+// waitRestarted waits until the nodes that are still starting after a restart have become ready.
 func (s *session) waitRestarted(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timeout after %v", limit))
 	defer cancel()
@@ -192,7 +195,8 @@ func (s *session) servingTimeout() time.Duration {
 	return recoveryTimeout(s.Plan)
 }
 
-// contestedSince returns the run time since which several nodes have claimed to be the leader, or 0 if that is unknown.
+// leadershipContestedSince returns the time on the run's clock, in nanoseconds, since which several nodes have claimed
+// to be the leader. It returns 0 if that time is unknown.
 func (s *session) contestedSince(st []cluster.Status) int64 {
 	g, found := cluster.Disagreement(st)
 	since := s.cluster.ContestedSince(g.Set, g.Shard)
@@ -202,8 +206,8 @@ func (s *session) contestedSince(st []cluster.Status) int64 {
 	return int64(since.Sub(s.clock.Time(0)))
 }
 
-// quiesce waits until every node is ready and has applied as much as the others, so that the final reads see the
-// store's final state.
+// awaitReplicasCaughtUp waits until every node is ready and has applied as much of the log as the others, so that the
+// final reads see the store's final state. It returns a failure if the nodes do not get there in time.
 func (s *session) quiesce(ctx context.Context) *storeFailure {
 	wait := s.servingTimeout()
 	began := time.Now()

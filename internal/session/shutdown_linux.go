@@ -51,7 +51,8 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	}
 	s.finishRecord(ctx, cause)
 	if s.cluster != nil {
-		// not a failure of the run; the caller and the cleanup journal report the error
+		// A failure to stop the cluster is not a failure of the run. The caller and the cleanup journal report the
+		// error.
 		_ = step("stop cluster", s.cluster.Down)
 	}
 	s.space.Release()
@@ -59,7 +60,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	return errors.Join(errs...)
 }
 
-// finishRecord writes the run's final events and seals the event log. Only the first call has an effect. cause is the
+// finishEventLog writes the run's final events and seals the event log. Only the first call has an effect. cause is the
 // reason why the run ended early, or nil.
 func (s *session) finishRecord(ctx context.Context, cause error) {
 	if s.ended.Swap(true) {
@@ -83,7 +84,7 @@ func (s *session) finishRecord(ctx context.Context, cause error) {
 	s.events.Seal()
 }
 
-// writeFileOps stores the kinds of file operation of the nodes that were watched.
+// writeFileOps stores the kinds of file operation that the nodes performed, for the nodes whose files were watched.
 func (s *session) writeFileOps(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
@@ -91,7 +92,8 @@ func (s *session) writeFileOps(ctx context.Context) {
 	for _, n := range s.cluster.Boxes() {
 		all, _ := n.FileOps(ctx) // an unresponsive sandbox has already been reported
 		for _, t := range all {
-			// on saved disks, these operations would be mistaken for those of a first start
+			// If the nodes started from saved disks, skip the operations from before the load. They would be mistaken
+			// for the operations of a first start.
 			if s.DisksFrom != "" && t.First < s.clock.Zero() {
 				continue
 			}
@@ -113,7 +115,7 @@ func (s *session) writeFileOps(ctx context.Context) {
 	}
 }
 
-// reportCache records the statistics of the writes to the downstream cache, if the target has one.
+// reportCacheStats records the statistics of the store's writes to its downstream cache, if it has one.
 func (s *session) reportCache(ctx context.Context) {
 	if s.Plan.Target.Downstream == nil {
 		return
@@ -144,8 +146,8 @@ func (s *session) reportCache(ctx context.Context) {
 	s.events.Emit(run.Event{Type: run.CacheReport, Data: run.Pack(d)})
 }
 
-// reportWire records the link emulator's statistics: how late it released delayed packets, how many it lost because it
-// could not keep up, and the counters of each link.
+// reportLinkEmulatorStats records how late the link emulator released delayed packets, how many packets it lost because
+// it could not keep up, and the counters of each link.
 func (s *session) reportWire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
@@ -182,9 +184,9 @@ func (s *session) reportWire(ctx context.Context) {
 	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
 }
 
-// keepCluster closes the run's record while the nodes still run, so that the run can be judged. If [Options.Keep]
-// returns true, it then keeps the nodes running for users to inspect. Anything that happens during that time is not
-// part of the run. keepCluster returns when ctx ends or a user stops the cluster.
+// keepClusterRunning finishes the run's files while the nodes still run, so that the run can be checked. If
+// [Options.Keep] returns true, it then keeps the nodes running for users to inspect. Anything that happens during that
+// time is not part of the run. keepClusterRunning returns when ctx ends or a user stops the cluster.
 func (s *session) keepCluster(ctx context.Context) error {
 	if err := s.writeHistory(ctx); err != nil {
 		return err

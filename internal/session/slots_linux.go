@@ -11,8 +11,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// recordSlots stores the slot ranges of a Redis Cluster in the run's plan, if they differ from those that the scenario
-// assumed. It fails if selectors or expectations were resolved with the wrong ranges.
+// recordRedisSlots stores the slot ranges of a Redis Cluster in the run's plan, if they differ from those that the
+// scenario assumed. It fails if the scenario's node selectors or expectations were resolved with the wrong ranges.
 func (s *session) recordSlots() error {
 	t, ok := s.target.(interface{ Slots() plan.Slots })
 	p := *s.Plan

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// needsSlowFSMetrics reports whether a run needs the metrics of slowfs, although its target times its own fsyncs.
+// needsSlowFSMetrics reports whether a run needs the disk metrics of the FUSE file system slowfs, although its store
+// times its own fsyncs.
 //
 // kvserver's fsync times cover only its WAL, and include any stall of the process, so a CPU limit would look like a
 // slow disk. Either run of a comparison may need slowfs for that reason, so both use it.
@@ -22,12 +23,13 @@ func (s *session) needsSlowFSMetrics() bool {
 		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStall) || expectsSlowFSMetric(p)
 }
 
-// mayStall reports whether a fault can prevent a running node from getting CPU time.
+// mayStallProcess reports whether a fault can prevent a running node from getting CPU time.
 func mayStall(f plan.Fault) bool {
 	family, _, _ := strings.Cut(f.Kind, ".")
 	return family != "net" && family != "dns" && f.Kind != "process.kill"
 }
 
+// expectsSlowFSMetric reports whether one of the plan's expectations refers to a disk metric that slowfs measures.
 func expectsSlowFSMetric(p *plan.Plan) bool {
 	for _, e := range p.Expect {
 		if parsed, err := expect.Parse(e.Text); err == nil && parsed.Series.Source == run.DiskSource {

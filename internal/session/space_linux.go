@@ -10,14 +10,16 @@ import (
 	"brownout/internal/testbed"
 )
 
-// guardSpace returns a context that ends when the run directory's file system is full.
+// guardDiskSpace reserves disk space for the run's results, and returns a context that ends when the run directory's
+// file system is full.
 func (s *session) guardSpace(ctx context.Context) context.Context {
 	s.Reserve.Grow(s.Dir, testbed.ResultSpace(s.Plan))
 	ctx, s.space = testbed.GuardSpace(ctx, s.Dir, s.Plan.Target.Segment(), s.events.Emit)
 	return ctx
 }
 
-// minSpoolRate is the slowest accepted rate of converting the spool to history.jsonl, in spool bytes per second.
+// minSpoolBytesPerSecond is the slowest accepted rate at which the spool, the load's temporary log of operations, is
+// converted to history.jsonl.
 const minSpoolRate = 200 << 10
 
 // writeHistory makes the load source write history.jsonl into the space that was reserved for it.

@@ -11,9 +11,9 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// measureStarvation measures the host while brownout waits for the store, so that a store that the host starved is not
-// blamed. The returned function ends the measurement and, unless its argument is nil, fills in the result. It may be
-// called more than once.
+// measureStarvation measures the host's load while brownout waits for the store, so that the store is not blamed if the
+// host starved it of CPU or disk time. The returned function ends the measurement and, unless its argument is nil,
+// fills in the result. That function may be called more than once.
 func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureData), err error) {
 	var nodes []*cluster.Node
 	own := func() time.Duration { return telemetry.CPUTime(0) }
@@ -31,7 +31,8 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 	var watchers sync.WaitGroup
 	var disk telemetry.Stalls
 	probe := telemetry.StartProbe(ctx, s.Dir)
-	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // a broken disk probe was already reported during the phases
+	// ignore the error: a failure of the disk probe has already been reported during the load
+	watchers.Go(func() { disk, _ = probe.Stalls(ctx) })
 	stalled := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
@@ -64,7 +65,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 	}, nil
 }
 
-// cpuWaits returns how long the threads of each running node have waited for a CPU so far.
+// readCPUWaits returns how long the threads of each running node have waited for a CPU so far.
 func cpuWaits(nodes []*cluster.Node) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, n := range nodes {

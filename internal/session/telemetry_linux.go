@@ -17,12 +17,12 @@ import (
 	"brownout/internal/testbed"
 )
 
-// noiseWindow is how long the host's background load is measured before a run. It spans enough of the 10 ms ticks in
-// which the kernel counts CPU time.
+// noiseSampleDuration is how long the host's background load is measured before a run. It spans enough of the 10 ms
+// ticks in which the kernel counts CPU time.
 const noiseWindow = 500 * time.Millisecond
 
-// ownCPU returns the CPU time that the testbed and its nodes have used so far. Any other CPU time on the host is
-// external load.
+// ownCPU returns the CPU time that brownout and its nodes have used so far. Any other CPU time on the host is external
+// load.
 func (s *session) ownCPU() time.Duration {
 	sum := telemetry.CPUTime(0) + s.childCPU()
 	if s.Pair != nil {
@@ -34,7 +34,8 @@ func (s *session) ownCPU() time.Duration {
 // childCPU returns the part of ownCPU that this run used outside this process.
 func (s *session) childCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
 
-// testbedCPU returns the CPU time that brownout itself has used, without the nodes and the noisy neighbours.
+// testbedCPU returns the CPU time that brownout itself has used, without the nodes and without the processes that
+// faults start to compete with them.
 func (s *session) testbedCPU() time.Duration {
 	return telemetry.CPUTime(0) + testbed.HelpersCPU(s.cluster) + s.loadCPU()
 }
@@ -47,7 +48,7 @@ func (s *session) loadCPU() time.Duration {
 	return s.load.CPUTime()
 }
 
-// measureNoise records the host's external load and the fsync latency of its disk.
+// measureHostNoise records the load that other programs put on the host, and the fsync latency of the host's disk.
 func (s *session) measureNoise(ctx context.Context) error {
 	n, err := telemetry.Noise(ctx, s.Dir, noiseWindow, s.ownCPU)
 	if err != nil {
@@ -59,7 +60,7 @@ func (s *session) measureNoise(ctx context.Context) error {
 	return nil
 }
 
-// hostData returns the host measurements that every HostNoise event includes.
+// newHostData returns the host measurements that every [run.HostNoise] event includes.
 func hostData(n run.Noise) run.HostData {
 	return run.HostData{CPUPressure: &n.CPUPressure, ForeignCPU: &n.ForeignCPU, StolenCPU: &n.StolenCPU}
 }
@@ -101,12 +102,13 @@ func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 	return observe.Sample(ctx, sampler, testbed.Subjects(s.cluster), host, emit, extra...)
 }
 
-// warn emits a note about a problem that the run's result should show too.
+// emitWarning emits a note about a problem that the run's result should show too.
 func (s *session) warn(format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(format, a...)})
 }
 
-// createLog creates a file of samples. If the disk fills up, the file ends early and the run continues.
+// createSampleLog creates a file for telemetry samples. If the disk fills up, the file ends early and the run
+// continues.
 func (s *session) createLog(name string) (*telemetry.Log, error) {
 	log, err := telemetry.Create(s.path(name))
 	if err == nil {
@@ -115,8 +117,9 @@ func (s *session) createLog(name string) (*telemetry.Log, error) {
 	return log, err
 }
 
-// trackPhases emits an event when each phase begins, and the host's external load during the phase when it ends. Noise
-// is reported per phase, because noise in only one phase would be hidden in a total for the run.
+// trackPhases emits an event when each phase begins. When the phase ends, it emits the load that other programs put on
+// the host during the phase. That load is reported per phase, because a total for the run would hide a disturbance of
+// only one phase.
 func (s *session) trackPhases(ctx context.Context) error {
 	var watch errgroup.Group // runs watchHost for the previous phase
 	end := func() {}
@@ -132,7 +135,8 @@ func (s *session) trackPhases(ctx context.Context) error {
 			return err
 		}
 		host.Testbed = s.testbedCPU
-		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil if the nodes are not pinned to CPUs
+		// the list is nil if the nodes are not pinned to CPUs
+		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed)
 		during, cancel := context.WithCancel(ctx)
 		end = cancel
 		watch.Go(func() error { return s.watchHost(during, host, p) })
@@ -195,14 +199,15 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	return errors.Join(err, log.Close())
 }
 
-// watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. The judge later finds
-// the stalls that no planned fault explains.
+// watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. Package judge later
+// finds the stalls that no planned fault explains.
 func (s *session) watchStalls(ctx context.Context) error {
 	return telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
 		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})
 	})
 }
 
+// stallWatchTargets returns the name, cgroup and init process of each node that is watched for stalls.
 func (s *session) stallSubjects() (nodes []telemetry.Stander) {
 	for _, n := range s.cluster.Boxes() {
 		nodes = append(nodes, telemetry.Stander{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})

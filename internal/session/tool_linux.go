@@ -19,16 +19,16 @@ import (
 	"brownout/internal/workload/tool"
 )
 
-// A toolLoad is the [loadSource] of a load tool.
+// A toolLoad is the [loadSource] that runs an external load tool, which the scenario names.
 type toolLoad struct {
 	*tool.Load // nil until Prepare has started the tool
 	s          *session
 
-	since    time.Duration // the argument since of the latest call of Health
-	okBefore int64         // number of successful operations that may have been sent before that time
+	since    time.Duration // the value of since in the latest call of Health
+	okBefore int64         // number of successful operations that may have been sent before healthSince
 }
 
-// Prepare starts the load tool and waits until it works.
+// Prepare starts the load tool and waits until the tool works.
 func (t *toolLoad) Prepare(ctx context.Context) error {
 	s := t.s
 	o, err := s.commands.ToolOptions()
@@ -47,11 +47,11 @@ func (t *toolLoad) Run(ctx context.Context) (workload.Report, error) {
 	return t.Load.Run(ctx, t.s.clock)
 }
 
-// toolReportDelay is how long a tool usually takes to include an operation in its progress.
+// toolReportDelay is how long an external load tool usually takes to include an operation in its progress reports.
 const toolReportDelay = time.Second
 
-// Health infers the store's health from the tool's totals. They do not show when an operation was sent, so successes
-// count only from toolReportDelay after since.
+// Health infers the store's health from the tool's total number of successful operations. That total does not show when
+// an operation was sent, so successes count only from toolReportDelay after the time since.
 func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.Health {
 	ok := t.Progress().OK
 	if since != t.since || now < since+toolReportDelay {
@@ -80,7 +80,7 @@ func toolFailed(err error) bool {
 	return ok
 }
 
-// runChecks runs the check commands in order and records each outcome.
+// runChecks runs the scenario's check commands in order and records each outcome.
 func (s *session) runChecks(ctx context.Context) {
 	for i, c := range s.Plan.Checks {
 		record := func(node string, exec func(context.Context) (int, string, error)) {
@@ -113,7 +113,7 @@ func (s *session) runChecks(ctx context.Context) {
 	}
 }
 
-// checkOn runs a check on a node, with the node's user and environment.
+// runCheckOnNode runs a check command on a node, with the node's user and environment.
 func (s *session) checkOn(ctx context.Context, name string, c plan.Check) (code int, tail string, err error) {
 	n, ok := s.cluster.Node(name)
 	if !ok {

@@ -14,22 +14,24 @@ import (
 )
 
 const (
-	// probeLeadTime is the time before a trial in which its probes measure their baselines. It is skipped with
-	// Trials.Hurry.
+	// probeLeadTime is the time before each group of faults (a trial) in which the faults' probes measure their
+	// baselines. It is skipped if [plan.Trials.Hurry] is set.
 	probeLeadTime = 800 * time.Millisecond
-	// verifyTimeout is how long the next trial waits for the previous trial's probes.
+	// verifyTimeout is how long the next group of faults waits for the probes to verify the previous group.
 	verifyTimeout = time.Second
-	// minRecoveryPhase is the minimum length of the recovery phase.
+	// minRecoveryPhaseLength is the minimum length of the recovery phase.
 	minRecoveryPhase = 20 * time.Millisecond
 )
 
-// A trialPlayer runs [Options.Trials] in place of the plan's timeline.
+// A trialRunner runs [Options.Trials] in place of the plan's timeline. A trial is a group of faults and actions that
+// starts as soon as the store has recovered from the previous group.
 type trialPlayer struct {
 	s        *session
 	leadTime time.Duration
-	played   plan.Plan          // the plan with the entries and phases run so far, at their actual times
-	phases   chan time.Duration // receives the start of each phase, and then the end of the last
-	steps    []*faults.Step
+	// the plan with the faults, actions and phases that have run so far, at their actual times
+	played plan.Plan
+	phases chan time.Duration // receives the start time of each phase, and then the end time of the last phase
+	steps  []*faults.Step
 }
 
 func newTrialPlayer(s *session) *trialPlayer {
@@ -43,7 +45,7 @@ func newTrialPlayer(s *session) *trialPlayer {
 	return p
 }
 
-// play runs the trials, ends the load, and stores the plan with its actual times.
+// run runs the trials, ends the load, and stores the plan with its actual times.
 func (p *trialPlayer) play(ctx context.Context) error {
 	s := p.s
 	injecting, stop := context.WithCancel(ctx)
@@ -93,6 +95,8 @@ func (p *trialPlayer) sleepUntil(ctx context.Context, t time.Duration) bool {
 	return p.s.timeline.Wait(ctx, func() time.Duration { return t })
 }
 
+// runTrials starts each trial once the store has recovered from the previous one. It returns an error if the store does
+// not recover or its replicas differ.
 func (p *trialPlayer) playTrials(ctx context.Context) error {
 	s := p.s
 	p.nextPhase(0)
@@ -131,7 +135,8 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	return nil
 }
 
-// startTrial starts the steps of a trial in order, and returns once the last one has started.
+// startTrial starts the steps of a trial in order, and returns once the last step has started. A step is a set of
+// faults and actions that keep their timing relative to each other.
 func (p *trialPlayer) startTrial(ctx context.Context, trial int) (started []*faults.Step) {
 	s := p.s
 	s.markLogsNow()

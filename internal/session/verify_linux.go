@@ -42,12 +42,13 @@ func (g *generatedLoad) verify(
 	return nil
 }
 
-// disrupted reports whether operations failed in a run with faults or actions.
+// wasDisrupted reports whether operations failed in a run with faults or actions.
 func (g *generatedLoad) disrupted() bool {
 	return g.hadFailures && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
 }
 
-// readBack reads every written key. It records a failure if the store has settled but serves no request.
+// readBackAllKeys reads every written key. It records a failure if the nodes are ready and have caught up (settled),
+// but the store serves no request.
 func (g *generatedLoad) readBack(
 	ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure),
 ) error {
@@ -76,7 +77,8 @@ func (g *generatedLoad) readBack(
 	case len(back.Missing) > 0:
 		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtReads, g.workload.Final(back.Missing[0]))
 		record(failed)
-		if failed == nil && err == nil { // the store serves a single client, so read the remaining keys with one
+		// the store serves a single client, so use a single client to read the remaining keys
+		if failed == nil && err == nil {
 			rest, err := g.ReadBack(ctx, s.loadSpec(), back.Missing, timeout)
 			if err != nil {
 				return fmt.Errorf("final reads: %w", err)
@@ -84,7 +86,7 @@ func (g *generatedLoad) readBack(
 			back.Missing = rest.Missing
 		}
 	case g.disrupted() && back.Keys > 0 && len(writes) > 0:
-		// No recorded read follows, so this write may use a key of the load.
+		// No recorded read follows, so this test write may use one of the load's keys without affecting the checks.
 		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites,
 			g.workload.Probe(0, writes[0], catalog.FirstKey))
 		record(failed)
@@ -92,8 +94,8 @@ func (g *generatedLoad) readBack(
 	return err
 }
 
-// confirmRequests probes each request of an HTTP load that has stopped working. Each is probed separately, because one
-// request may need a backend that the others do not.
+// retryFailingRequests retries each kind of request of an HTTP load that has stopped working. Each kind is retried
+// separately, because one request may need a backend that the others do not.
 func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*storeFailure)) error {
 	keys, err := stoppedWorking(g.s.path(run.SpoolFile))
 	if err != nil {
@@ -115,8 +117,8 @@ func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*storeF
 	return nil
 }
 
-// stoppedWorking returns the operations that succeeded earlier in a run and whose last attempt did not, each with the
-// key of its last success.
+// findStoppedOperations reads the log of operations in the file spool. It returns the kinds of operation that succeeded
+// earlier in the run and whose last attempt did not, each with the key of its last success.
 func stoppedWorking(spool string) (map[history.Kind]string, error) {
 	f, err := os.Open(spool)
 	if err != nil {
@@ -131,7 +133,8 @@ func stoppedWorking(spool string) (map[history.Kind]string, error) {
 	stopped := map[history.Kind]string{}
 	for op, err := range history.ReadSpool(f, info.Size()) {
 		switch {
-		case errors.Is(err, history.ErrTorn): // the spool is flushed, but not closed yet
+		case errors.Is(err, history.ErrTorn):
+			// the last record may be incomplete, because the file has been flushed but not closed yet
 		case err != nil:
 			return nil, err
 		case op.Outcome == history.OK:
