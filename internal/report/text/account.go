@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// printRequestTime prints the latency breakdown of accounts[0]. If there is a second account, it is the reference
-// period, and its times are printed for comparison.
+// printLatencyBreakdown prints how the mean latency of the requests in accounts[0] divides into parts, such as disk and
+// network time. If there is a second element, it covers a reference period, and its times are printed for comparison.
 func printRequestTime(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {
@@ -37,7 +37,7 @@ func printRequestTime(b *printer, accounts []run.Account) {
 	}
 }
 
-// printAccountParts prints a row for each part of a latency breakdown, with the part's time in the reference period if
+// printBreakdownRows prints a row for each part of a latency breakdown, with the part's time in the reference period if
 // there is one. Parts below 0.5 % of the latency are omitted.
 func printAccountParts(b *printer, parts []run.Part, reference []run.Account) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p run.Part) bool { return p.Share < 0.005 })

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// printActions prints each action with its verification and its client impact.
+// printActions prints each operator action, whether it was verified, and its impact on the clients.
 func printActions(b *printer, r run.Result) {
 	if len(r.Actions) == 0 {
 		return
@@ -24,7 +24,7 @@ func printActions(b *printer, r run.Result) {
 	}
 }
 
-// Acted describes an action in one line: its kind, nodes, time and parameters.
+// Acted describes an operator action in one line: its kind, nodes, time and parameters.
 func Acted(a run.Action) string {
 	when := "at " + quantity.At(a.Start)
 	if a.Done > 0 {
@@ -82,7 +82,7 @@ func actionVerdict(a run.Action) run.Verdict {
 	return run.Inconclusive
 }
 
-// plannedOperations returns a line for each action or fix of a plan.
+// describePlannedOperations returns a line for each of the given operator actions or mitigations of a plan.
 func plannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
 		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),

@@ -56,7 +56,8 @@ var adviceByReason = map[run.Reason]string{
 	run.NotUnderstood: "check it with the version of brownout that recorded it",
 }
 
-// Next returns the remedy for a verdict that is not a pass, chosen by the verdict's reason.
+// Next returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns "" for a
+// pass.
 func Next(r run.Result) string {
 	reproduce := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// faultAdvice returns a remedy for the fault that made a run inconclusive. It chooses the remedy from the cause that
+// adviseOnFault returns a remedy for the fault that made a run inconclusive. It chooses the remedy from the cause that
 // the fault's probe recorded, or else from the probe's measurement. It returns "" if neither suggests a remedy.
 func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
@@ -76,6 +76,7 @@ func faultAdvice(r run.Result) string {
 	return ""
 }
 
+// wasNeverTriggered reports whether a fault waited for a triggering event that never occurred.
 func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
 
 // hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
@@ -135,7 +136,7 @@ func adviseExercisingFault(f run.Fault, t run.Target) string {
 
 // adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
 func adviseReachingLimit(f run.Fault) string {
-	if f.Kind == "memory.limit" { // the range between no effect and an OOM kill is narrow without page cache
+	if f.Kind == "memory.limit" { // without page cache, few limits lie between having no effect and causing an OOM kill
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 			"or use memory.pressure, which needs no limit"
 	}
@@ -202,7 +203,7 @@ func compareIntensity(f run.Fault) int {
 	}
 	for _, pair := range []struct {
 		requested, measured string
-		limit               bool // the value is a limit, so a lower value is a stronger fault
+		limit               bool // whether the value is a limit, so that a lower value is a stronger fault
 	}{
 		{"asked_percent", "percent", f.Kind == "cpu.quota"},
 		{"percent", "percent", false},
@@ -219,7 +220,8 @@ func compareIntensity(f run.Fault) int {
 	} {
 		want := requested.Float(pair.requested)
 		got := measured.Float(pair.measured)
-		// the probe computed this requested value and stored it with its measurements
+		// For the keys that start with "asked_", the probe computed the requested value and stored it with its
+		// measurements.
 		if strings.HasPrefix(pair.requested, "asked_") {
 			want = measured.Float(pair.requested)
 		}

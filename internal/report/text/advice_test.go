@@ -15,7 +15,8 @@ func TestNextReturnsAdviceForEachReason(t *testing.T) {
 	}
 }
 
-// Older results have no Reason field, only the message in Why. They must get the same advice after an upgrade.
+// Older results have no Reason field, only the message in Why. After they are converted to the current format, they
+// must get the same advice as new results.
 func TestResultsWithoutReasonFieldGetAdvice(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result

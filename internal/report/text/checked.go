@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Mark returns the symbol for a verdict. Only a check that ran and passed gets a tick.
+// Mark returns the symbol for a verdict, such as ✓ or ✗. Only a check that ran and passed gets ✓.
 func Mark(verdict string) string {
 	switch verdict {
 	case "pass", "ok", "yes", "quiet":
@@ -36,7 +36,8 @@ func Effect(b run.Bit) string {
 	return cmp.Or(map[run.Bit]string{run.BitYes: "verified", run.BitNo: "not verified"}[b], "not measured")
 }
 
-// Heal returns the label that states whether a probe verified that a fault's effect is gone.
+// Heal returns the label that states whether a probe verified that a fault's effect was gone after the fault was
+// removed.
 func Heal(h run.Healed) string {
 	return cmp.Or(map[run.Healed]string{run.HealedYes: "healed", run.HealedNo: "not healed"}[h], "heal not verified")
 }
@@ -49,8 +50,9 @@ func Measured(r run.Result) bool {
 	})
 }
 
-// Checked returns r with [run.NotChecked] for each check that had no data.
-// Stored results can have "ok" or "unknown" there. Every format renders a result through this function.
+// Checked returns a copy of r in which each check that had no data has the verdict [run.NotChecked]. Stored results can
+// have "ok" or "unknown" for such checks. Every output format passes a result through this function before rendering
+// it.
 func Checked(r run.Result) run.Result {
 	const noOps = "no operation was sent"
 	markUnchecked := func(verdict, why *string, stored string, empty bool, defaultWhy string) {
@@ -81,8 +83,8 @@ func Checked(r run.Result) run.Result {
 	return r
 }
 
-// checkedHistory is [Checked] for the consistency result alone. An "ok" verdict has a reason (Why) only if the history
-// proves nothing, so such a verdict becomes [run.NotChecked].
+// markHistoryIfUnchecked is like [Checked] for the consistency result alone. An "ok" verdict has a reason (Why) only if
+// the history proves nothing, so such a verdict becomes [run.NotChecked].
 func checkedHistory(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
 		c.Verdict = run.NotChecked
@@ -91,7 +93,8 @@ func checkedHistory(c run.Consistency) run.Consistency {
 	return c
 }
 
-// Unchecked returns a note that names the history checks that a run skipped, or "" if it skipped none.
+// Unchecked returns a note that names which of the linearizability and durability checks a run skipped, or "" if it
+// skipped neither.
 func Unchecked(r run.Result) string {
 	r = Checked(r)
 	var names []string

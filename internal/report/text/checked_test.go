@@ -22,7 +22,7 @@ func renderAllFormats(t *testing.T, r run.Result) map[string]string {
 }
 
 func TestRunWithoutChecksShowsNoPassMark(t *testing.T) {
-	// stored results can have "ok" for a check that had no data
+	// Stored results can have "ok" for a check that had no data, so test that value too.
 	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} {
 		all := renderAllFormats(t, run.Result{
 			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Conflicts returns the violations of linearizability, then those of the workload's checks.
+// Conflicts returns all violations of a result: first those of linearizability, then those that the workload's own
+// checks found.
 func Conflicts(r run.Result) []run.Conflict {
 	all := slices.Clone(r.Consistency.Violations)
 	for _, c := range slices.Concat(r.Checks, r.Consistency.Checks) {
@@ -19,7 +20,8 @@ func Conflicts(r run.Result) []run.Conflict {
 	return all
 }
 
-// Sentence summarizes a violation in one sentence. The full proof, with exact times, is in the checker's explanation.
+// Sentence summarizes a consistency violation in one sentence. The full proof, with exact times, is in the checker's
+// explanation.
 func Sentence(v run.Conflict) string {
 	if s := describeStaleRead(v); s != "" {
 		return s

@@ -67,7 +67,7 @@ func newCycle(v run.Conflict) *Cycle {
 }
 
 // strongestLevelNote returns a note that names the strongest isolation level that the history satisfies. It returns ""
-// if that is the level that c checks, or if it is unknown.
+// if that level is the one that c checks, or is unknown.
 func strongestLevelNote(c run.Check) string {
 	if c.Strongest == c.Name {
 		return ""

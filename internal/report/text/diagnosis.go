@@ -39,7 +39,7 @@ func Bottleneck(d run.Diagnosis) []string {
 	return []string{d.Bottleneck.Text}
 }
 
-// Diagnosis prints a diagnosis with its evidence for a terminal.
+// Diagnosis prints the diagnosis of a run's slowdowns, with its evidence, as terminal text.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	b := t.newPrinter()
 	if why := cmp.Or(Why(d), d.Text); len(d.Slow) == 0 && why != "" {
@@ -95,7 +95,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	return b.writeWrapped(w)
 }
 
-// printSuspect prints one suspected cause of the slowdown t, with its evidence and remedy.
+// printSuspectedCause prints one suspected cause of the slowdown t, with its evidence and remedy.
 func printSuspect(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" && s.Role != s.Node {

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A Diagram presents a violation as a heading, one sentence and a timeline. It is drawn in report.html and on the pages
-// in violations/.
+// A Diagram presents a consistency violation as a heading, one sentence and a timeline. It is drawn in report.html and
+// on the pages in violations/.
 type Diagram struct {
 	Heading  string
 	Sentence string
@@ -52,7 +52,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
 	}
 	for _, o := range core {
-		if o.Client < 0 { // the initial value, which has no time and so gets no row
+		if o.Client < 0 { // this entry is the key's initial value, which has no time and so gets no row
 			d.Proof = append(d.Proof, "the initial value is "+formatValue(terms, o.Value, true))
 			continue
 		}
@@ -93,7 +93,7 @@ func describeOp(terms historyformat.Words, o *hist.Op) string {
 	return terms.Kind(o) + opValuesAndOutcome(terms, o) + withLabel(" on ", o.Node)
 }
 
-// timeFormat returns the shortest format that distinguishes the starts of rows.
+// chooseTimeFormat returns the shortest time format in which the different start times of rows look different.
 func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 	for _, format := range []func(int64) string{At, quantity.At} {
 		distinct := !v.Untimed
@@ -108,7 +108,7 @@ func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 	return func(t int64) string { return formatConflictTime(v, t) }
 }
 
-// place sets the bar's Left and Width for a timeline that spans the given times.
+// setPosition sets the bar's Left and Width for a timeline that spans the given times.
 func (b *DiagramBar) place(from, to int64) {
 	const minWidth = 1
 	percent := func(t int64) float64 {

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// printFixes prints a line for each fix with the change that it made.
+// printFixes prints a line for each fix, which is a mitigation that the scenario applied during a fault, with the
+// change that it made.
 func printFixes(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
@@ -22,7 +23,7 @@ func printFixes(b *printer, r run.Result) {
 	}
 }
 
-// Fixed returns one line that describes a fix and how much of the client impact it removed.
+// Fixed returns one line that describes a mitigation (a fix) and how much of the fault's client impact it removed.
 func Fixed(r run.Result, f run.Fix) string {
 	what := f.Kind
 	for _, fault := range r.Faults {
@@ -57,8 +58,8 @@ func Fixed(r run.Result, f run.Fix) string {
 	return what + ": " + formatFixMetric(f) + ", " + formatRegained(f)
 }
 
-// formatFixMetric formats the client metric that the fault degraded, with three values: at the baseline, before the fix
-// and after the fix.
+// formatFixMetric formats the client metric that a fault degraded, with three values: at the baseline, before the
+// mitigation f and after it.
 func formatFixMetric(f run.Fix) string {
 	name := f.Lost
 	show := func(p *run.Pace) string { return Duration(p.P50) }
@@ -73,7 +74,7 @@ func formatFixMetric(f run.Fix) string {
 	return fmt.Sprintf("%s %s → %s → %s", name, show(f.Before), show(f.Slow), show(f.Fixed))
 }
 
-// formatRegained returns a phrase that states how much of the lost performance the fix restored.
+// formatRestoredShare returns a phrase that states how much of the lost performance the mitigation f restored.
 func formatRegained(f run.Fix) string {
 	switch {
 	case f.Regained == nil:

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Remark is a failed or inconclusive check of a run, with its position in the scenario.
+// A Remark is a message about a run, such as a failed or inconclusive check, with its position in the scenario file.
 type Remark struct {
 	Broken bool   // true if the check failed, false if it was inconclusive
 	File   string // scenario file
@@ -28,8 +28,9 @@ func (r Remark) Place() string {
 	return fmt.Sprintf("%s:%d", r.File, r.Line)
 }
 
-// Remarks returns one remark for each unmet expectation, preceded by the verdict's reason if no expectation covers it.
-// Remarks for the [Notes] and for the skipped checks follow. A run that passed has only those.
+// Remarks returns one remark for each unmet expectation of a run, preceded by the verdict's reason if no expectation
+// covers it. Remarks for the run's [Notes] and for its skipped checks follow. A run that passed has only the remarks
+// for notes and skipped checks.
 func Remarks(o Outcome) []Remark {
 	all := problemRemarks(o)
 	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
@@ -87,10 +88,10 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 	return err
 }
 
-// StepSummary writes a GitHub Actions step summary of several runs. before is the summary's current size in bytes:
-// GitHub drops a summary that is too long.
+// StepSummary writes a GitHub Actions step summary of several runs. existingBytes is the summary's current size, which
+// matters because GitHub drops a summary that is too long.
 func StepSummary(w io.Writer, all []Outcome, before int64) error {
-	const minUsefulBytes = 1000 // bytes; less space than this cannot hold a useful summary
+	const minUsefulBytes = 1000 // less space than this cannot hold a useful summary
 	if available := maxSummaryBytes - before; available > minUsefulBytes {
 		return summaryOfAll(w, all, int(available))
 	}

@@ -48,14 +48,14 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit writes one test case for each expectation, for linearizability, for durability, for each fault's verification,
-// and for the run as a whole.
+// JUnit writes a result as JUnit XML. It writes one test case for each expectation, for linearizability, for
+// durability, for each fault's verification, and for the run as a whole.
 //
-// A missed expectation is a failure. An inconclusive one is an error, not a skip, because CI systems count skips as
-// green. A history check that had no data is skipped; the case "verdict" has the outcome.
+// A missed expectation is a failure. An inconclusive expectation is an error, not a skip, because CI systems count
+// skips as green. A history check that had no data is skipped, and the test case "verdict" has the run's outcome.
 //
-// Class and name are unique among the runs in one directory: CI systems keep only one of two duplicates, and it may not
-// be the one that failed.
+// Class and name are unique among the runs in one directory. CI systems keep only one of two duplicate test cases, and
+// it may not be the one that failed.
 func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, newJUnitSuite(r)) }
 
 // className returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in

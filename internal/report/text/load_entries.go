@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// plannedLoad returns a line for each load entry of a plan. A repeated entry is listed once.
+// describePlannedLoad returns a line for each scheduled change of the load in a plan. A repeated change is listed once.
 func plannedLoad(p *plan.Plan) (lines []string) {
 	for _, e := range p.Load.Entries {
 		if e.ID == plan.EntryID(e.ID) {
@@ -22,7 +22,7 @@ func plannedLoad(p *plan.Plan) (lines []string) {
 	return lines
 }
 
-// plannedRepeat describes a plan's repetitions, if it has any.
+// describePlannedRepeat describes how often a plan repeats its timeline. It returns nil if the plan does not repeat.
 func plannedRepeat(p *plan.Plan) []string {
 	if p.Repeat == nil {
 		return nil
@@ -30,6 +30,7 @@ func plannedRepeat(p *plan.Plan) []string {
 	return []string{fmt.Sprintf("%s, every %s", pluralize(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
 }
 
+// printLoadEntries prints each scheduled change of the load, with its verification and its recovery time.
 func printLoadEntries(b *printer, r run.Result) {
 	if len(r.LoadEntries) == 0 {
 		return
@@ -50,7 +51,7 @@ func printLoadEntries(b *printer, r run.Result) {
 	})
 }
 
-// LoadMeasured describes the load that an entry offered.
+// LoadMeasured describes the load that was actually offered during a scheduled change of the load.
 func LoadMeasured(e run.LoadEntry) string {
 	var shares []string
 	for _, s := range e.Shares {
@@ -75,16 +76,16 @@ func printLoadEntriesMarkdown(b *printer, entries []run.LoadEntry, phases []run.
 	}
 }
 
-// A repetition is one occurrence of a repeated fault, load entry or action, reduced to the fields that its summary line
-// needs.
+// A repetition is one occurrence of a repeated fault, load change or action, reduced to the fields that the summary of
+// all occurrences needs.
 type repetition struct {
 	id, label         string
 	verified, started bool
 	recovery          int64 // recovery time in ns; -1 if the store never recovered
 }
 
-// printWithRepetitions prints each timeline entry by calling show. After the last repetition of a repeated entry, it
-// prints a line that summarizes all of them.
+// printWithRepetitions prints each element of all, such as a fault, by calling show. After the last repetition of a
+// repeated element, it prints a line that summarizes all of its repetitions.
 func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repetition, show func(T)) {
 	for _, group := range groupByEntry(all, func(e T) string { return toRepetition(e).id }) {
 		var recoveries []int64

@@ -19,19 +19,19 @@ import (
 type Outcome struct {
 	Scenario string
 	File     string // scenario file, as in plan.json
-	Number   int    // ordinal among the runs of this scenario
+	Number   int    // sequence number among the runs of this scenario
 	Seed     uint64
 	Dir      string
 	Code     int           // exit code of this run alone
-	Result   run.Result    // zero if the run was not judged
-	Err      error         // reason why the run was not judged
+	Result   run.Result    // the zero value if the run produced no verdict
+	Err      error         // reason why the run produced no verdict
 	Took     time.Duration // wall time, including the checks
-	Again    bool          // the run was inconclusive and was retried, so it does not count
+	Again    bool          // whether the run was inconclusive and was retried, so that it does not count
 }
 
 func (o Outcome) hasResult() bool { return o.Result.Schema != "" }
 
-// status returns the run's verdict or, if the run was not judged, a label derived from its error and exit code.
+// status returns the run's verdict or, if the run has no verdict, a label derived from its error and exit code.
 func (o Outcome) status() string {
 	switch {
 	case o.hasResult():
@@ -143,7 +143,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 	return writeXML(w, xml)
 }
 
-// summaryOfAll writes one Markdown page for several runs, truncated to maxBytes.
+// writeCombinedSummary writes one Markdown page for several runs, truncated to maxBytes.
 func summaryOfAll(w io.Writer, all []Outcome, maxBytes int) error {
 	var tally strings.Builder
 	if err := Tally(&tally, all); err != nil {

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The names must be unique because CI systems keep only one of two test cases with the same class and name.
+// The names of JUnit test cases must be unique because CI systems keep only one of two test cases with the same class
+// and name.
 func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 	folder := t.TempDir()
 	var all []Outcome
@@ -27,7 +28,7 @@ func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 		if err := Write(dir, os.DirFS(dir), r); err != nil {
 			t.Fatal(err)
 		}
-		if n > 1 { // run 1 stands for an earlier run that Folder must find on disk
+		if n > 1 { // leave out run 1, which stands for an earlier run that [Folder] must find on disk
 			all = append(all, Outcome{Scenario: r.Scenario, Number: n, Dir: dir, Result: r})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// OverheadWords returns a phrase that compares the testbed's CPU use with the nodes'.
+// OverheadWords returns a phrase that compares brownout's own CPU use with that of the nodes.
 func OverheadWords(o run.Overhead) string {
 	words := fmt.Sprintf("testbed %s CPUs", formatCPUs(o, o.Testbed))
 	if o.Ratio > 0 {
@@ -23,7 +23,7 @@ func OverheadWords(o run.Overhead) string {
 	return words
 }
 
-// OverheadParts lists the parts of the testbed's CPU use, largest first.
+// OverheadParts lists the CPU use of each of brownout's own components, largest first.
 func OverheadParts(o run.Overhead) string {
 	parts := o.Parts.All()
 	slices.SortStableFunc(parts, func(a, b run.OverheadPart) int { return cmp.Compare(*b.CPU, *a.CPU) })

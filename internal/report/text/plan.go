@@ -190,8 +190,9 @@ func requestLines(h *plan.HTTPLoad) (lines []string) {
 	return append(lines, "consistency and durability are not checked")
 }
 
-// isolationNote returns a note that lists the node groups whose links an isolation fault cuts, or "" if no note is
-// needed. It names groups because the node that has a role is known only at run time.
+// networkIsolationNote returns a note that lists the node groups to which a fault that isolates a node cuts the links,
+// or "" if no note is needed. It names groups instead of nodes, because a fault may select its node by role, and roles
+// are known only at run time.
 func isolationNote(f plan.Fault, t plan.Target) string {
 	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// printPlanGroups prints each node group with its readiness and leader queries, and the start timeout.
+// printPlanGroups prints each node group with its probes for readiness and leadership, and the start timeout.
 func printPlanGroups(b *printer, t plan.Target) {
 	layout := t.Layout()
 	for _, g := range t.Groups {
@@ -86,6 +86,7 @@ func describeProgram(p *plan.Program, replica bool) string {
 		labelIfNonZero("/tmp ", p.TmpBytes, quantity.Size), labelIfNonZero("/dev/shm ", p.ShmBytes, quantity.Size))
 }
 
+// describeQuery describes how brownout asks a node whether it is ready or is the leader.
 func describeQuery(q plan.Question) string {
 	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), ShellWords(q.Command...),
 		withLabel("log line ", q.Log),

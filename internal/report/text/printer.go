@@ -21,7 +21,7 @@ type printer struct {
 
 func newMarkdownPrinter() *printer { return &printer{escape: escape.Markdown} }
 
-// escaped is text that is already in the printer's format.
+// escapedText is text that has already been escaped for the printer's format.
 type escaped string
 
 // printf appends formatted text. It escapes every string argument that is not of type [escaped].
@@ -39,7 +39,7 @@ func (p *printer) printf(format string, args ...any) {
 // labelWidth is the width of the label column of [printer.field].
 const labelWidth = 11
 
-// field writes a line with a label, which may be empty to continue the previous field.
+// printField writes a line with a label, which may be empty to continue the previous field.
 func (p *printer) field(label, format string, args ...any) {
 	start := p.Len()
 	p.printf("%-*s"+format, append([]any{labelWidth, label}, args...)...)
@@ -55,7 +55,7 @@ func (p *printer) verbatimField(label, text string) {
 	}
 }
 
-// list writes a field with one line per item.
+// printList writes a label followed by one line per item. It writes nothing if there are no items.
 func (p *printer) list(label string, items []string) {
 	for _, item := range items {
 		p.field(label, "%s", item)
@@ -63,7 +63,7 @@ func (p *printer) list(label string, items []string) {
 	}
 }
 
-// paint wraps text in the ANSI style with the given code, if colour is enabled.
+// withANSIStyle wraps text in the ANSI style with the given code, if colour is enabled.
 func (p *printer) paint(code string, text escaped) escaped {
 	if !p.Colour {
 		return text

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// RecoveryLines describes a run's recovery in one line. If a fix was applied, it returns two lines: the recovery before
-// the fix and after it.
+// RecoveryLines describes in one line how the store recovered after the faults. If a mitigation was applied, it returns
+// two lines: the recovery before the mitigation and after it.
 func RecoveryLines(r *run.Recovery) []string {
 	if r == nil {
 		return nil

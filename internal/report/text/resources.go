@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// ResourceName returns the name of a resource and where it applies.
+// ResourceName returns the name of a resource limit or link delay, and the nodes or links to which it applies.
 func ResourceName(r run.Resource) string { return r.Name + " on " + abbreviateNodes(r.Nodes) }
 
 // abbreviateNodes lists the first 12 nodes or links, followed by the number of the rest.
@@ -37,8 +37,8 @@ func printResources(b *printer, r run.Result) {
 	}
 }
 
-// mergeVerified merges the verified resources that have the same name and requested values. The merged resource keeps
-// the first one's measurement.
+// mergeVerifiedResources merges the verified resource limits that have the same name and requested values. A merged
+// limit keeps the measurement of the first of them.
 func mergeVerified(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Size limits of the short form of a result, which is printed without --details. The line limits cover up to two faults
-// and five expectations. [Terminal.fitToScreen] adds lines for each further fault or expectation.
+// These are the size limits of the short form of a result, which is printed without --details. The line limits cover up
+// to two faults and five expectations. [Terminal.fitToScreen] adds lines for each further fault or expectation.
 const (
 	screenColumns   = 80
 	maxPassLines    = 24
@@ -19,7 +19,7 @@ const (
 )
 
 // A density is a level of condensing a result so that it fits on one screen. Each level also applies the levels before
-// it. No level hides a warning, or an entry or check that did not pass.
+// it. No level hides a warning, or a fault, action or check that did not pass.
 type density int
 
 const (
@@ -27,20 +27,21 @@ const (
 	densityNoBlankLines
 	densityNoHints       // omit the hint about --details, and put the passed checks on one line
 	densityClippedNotes  // clip each measurement and note to one line
-	densityFoldedEntries // put the verified resources, load entries, actions and fixes on one line
+	densityFoldedEntries // put the verified resource limits, load changes, actions and mitigations on one line
 	densityOneLineEach   // clip each verified fault and each expectation to one line
 	densityEssentials    // omit notes, including measurements that only confirm the request
 )
 
-// A screen renders the short form of a run's result: faults, latency, expectations, diagnosis and verdict.
+// A shortReport renders the short form of a run's result, which should fit on one screen: faults, latency,
+// expectations, diagnosis and verdict.
 type screen struct {
 	*printer
 	r       run.Result
 	density density
 }
 
-// fitToScreen renders the findings at the lowest density at which they and the verdict fit on one screen. If t has no
-// width, the output has the same content as at 80 columns, but is not wrapped.
+// fitToScreen renders a result without its verdict, condensed just enough that it fits on one screen together with the
+// verdict. If t has no width, the output has the same content as at 80 columns, but is not wrapped.
 func (t Terminal) fitToScreen(r run.Result) *screen {
 	limit := maxNonPassLines
 	if r.Verdict == run.Pass {
@@ -60,7 +61,7 @@ func (t Terminal) fitToScreen(r run.Result) *screen {
 	return t.renderScreen(r, d)
 }
 
-// renderScreen renders the findings of a result, without its verdict, at density d.
+// renderShortReport renders a result, without its verdict, at the level of condensing d.
 func (t Terminal) renderScreen(r run.Result, d density) *screen {
 	s := &screen{t.newPrinter(), Checked(r), d}
 	for _, section := range []func(){
@@ -87,7 +88,7 @@ func wrappedHeight(text string, width int) (rows int) {
 	return rows
 }
 
-// Common values of the maxRows parameter of [screen.printLine].
+// These are common values of the maxRows parameter of [shortReport.printLine].
 const (
 	oneRow        = 1
 	unlimitedRows = 1 << 20
@@ -112,7 +113,7 @@ func (s *screen) printLine(prefix escaped, text string, maxRows int) {
 	s.WriteString(Wrap(line, s.Width, indent) + "\n")
 }
 
-// rowLimit returns rows if the screen's density is below d, and 1 otherwise.
+// rowLimit returns rows if the report is condensed less than level d, and 1 otherwise.
 func (s *screen) rowLimit(d density, rows int) int {
 	if s.density >= d {
 		return oneRow
@@ -129,8 +130,8 @@ func (s *screen) bullet(verdict string) escaped {
 	return "  " + s.colourByVerdict(verdict, Mark(verdict)) + " "
 }
 
-// printNote writes an indented note below an item. It skips the note at the highest density, or if the verdict's reason
-// already contains it.
+// printNote writes an indented note below an item. It skips the note at the highest level of condensing, or if the
+// verdict's reason already contains the note.
 func (s *screen) printNote(text string) {
 	if text != "" && s.density < densityEssentials && !s.inVerdictReason(text) {
 		s.printLine("      ", text, s.rowLimit(densityClippedNotes, 3))
@@ -142,7 +143,7 @@ func (s *screen) inVerdictReason(text string) bool {
 	return s.r.Verdict != run.Pass && strings.Contains(Rounded(s.r.Why), Rounded(text))
 }
 
-// printField writes a label and its text. It writes nothing if text is empty.
+// printClippedField writes a label and its text, truncated to maxRows rows. It writes nothing if text is empty.
 func (s *screen) printField(label, text string, maxRows int) {
 	if text != "" {
 		s.printLine(escaped(label+strings.Repeat(" ", labelWidth-len(label))), text, maxRows)
@@ -234,7 +235,8 @@ func (s *screen) printVerdict() {
 	}
 }
 
-// roundCaveat rounds only the caveat in an expectation's reason, so that the user's limit keeps its digits.
+// roundCaveat rounds the numbers in why, the reason for an expectation's verdict, from the expectation's caveat onward.
+// The text before the caveat is unchanged, so that the user's limit keeps its digits.
 func roundCaveat(why string, e run.Expectation) string {
 	if finding, rest, found := strings.Cut(why, e.Caveat); found && e.Caveat != "" {
 		return finding + Rounded(e.Caveat+rest)

@@ -154,7 +154,7 @@ func (s *screen) checkRows() (rows []verdictRow) {
 	for _, c := range otherChecks(r) {
 		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.name })
 		if i < 0 && (c.verdict == run.NotChecked || c.verdict == "ok") {
-			continue // the replicas and progress checks are shown only if they found a problem
+			continue // the checks for equal replicas and for progress are shown only if they found a problem
 		}
 		row := s.checkRow(c.name, c.verdict, c.why)
 		row.output = c.output

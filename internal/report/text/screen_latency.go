@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// printLatency prints the latency table: a row for the baseline, for each timeline entry and for the recovery.
+// printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
+// for the recovery.
 func (s *screen) printLatency() {
 	if !Measured(s.r) {
 		return
@@ -49,8 +50,8 @@ func (s *screen) printLatency() {
 	}
 }
 
-// latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no statistics
-// for single timeline entries (Periods).
+// latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no separate
+// statistics (Periods) for each fault, action or load change.
 func (s *screen) latencyRows() (rows []latencyRow) {
 	for _, p := range s.r.Phases {
 		if (p.Name == "warmup" && len(s.r.Phases) > 1) || (p.Name == "fault" && len(s.r.Periods) > 0) {

@@ -78,7 +78,7 @@ func addLostWrites(r *run.Result) {
 	}
 }
 
-// TestShortResultFitsOnOneScreen tries every combination of the additions that make a result longer.
+// The test tries every combination of the additions that make a result longer.
 func TestShortResultFitsOnOneScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 14)
 	additions := []func(*run.Result){

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// groupByEntry groups items by timeline entry, so that all repetitions of an entry are in one group. The groups are in
-// order of first appearance.
+// groupRepetitions groups items such as faults, so that all repetitions of one entry of the scenario's timeline are in
+// one group. The groups are in order of first appearance.
 func groupByEntry[T any](all []T, id func(T) string) (groups [][]T) {
 	groupIndex := map[string]int{}
 	for _, e := range all {
@@ -30,17 +30,17 @@ func groupByEntry[T any](all []T, id func(T) string) (groups [][]T) {
 
 func faultID(f run.Fault) string { return f.ID }
 
-// A timelineEntry is a fault, load entry, action, fix or resource in the short form of a result.
+// A timelineEntry is a fault, load change, action, mitigation or resource limit in the short form of a result.
 type timelineEntry struct {
 	id       string
 	verified run.Bit
 	label    string
 	timing   string
-	notes    []string // lines printed below the entry; the first is the measurement
+	notes    []string // lines printed below the entry; the first line is the measurement
 }
 
-// mergeRepetitions replaces the repetitions of each entry with one of them: the first that was not verified, or the
-// first if all were.
+// mergeRepetitions replaces the repetitions of each timeline entry with a single one: the first repetition that was not
+// verified, or the first repetition if all were verified.
 func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
 	unverified := func(e timelineEntry) bool { return e.verified != run.BitYes }
 	for _, group := range groupByEntry(all, func(e timelineEntry) string { return e.id }) {
@@ -182,7 +182,7 @@ func paramValue(key string, v any) string {
 	return strings.ReplaceAll(value, " ", "")
 }
 
-// nonFaultEntries returns the load entries, actions, fixes and resources of a result.
+// nonFaultEntries returns the load changes, actions, mitigations and resource limits of a result.
 func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	measured := func(verified run.Bit, why string) []string {
 		if verified == run.BitYes {

@@ -13,9 +13,10 @@ import (
 
 // A Terminal prints results and plans as text. The zero value prints the short form without colour or wrapping.
 type Terminal struct {
-	Colour  bool
-	Details bool // print every phase and operation, the raw measurements and the testbed's health
-	Width   int  // columns at which lines wrap; 0 for no wrapping
+	Colour bool
+	// whether to print every phase and operation, the raw measurements and the health of brownout's own components
+	Details bool
+	Width   int // columns at which lines wrap; 0 for no wrapping
 
 	Report         string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
@@ -93,7 +94,7 @@ func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 	return b.writeWrapped(w)
 }
 
-// History prints the check of a standalone history file.
+// History prints the result of checking a standalone history file.
 func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
 	b := t.newPrinter()
 	b.printf("%s\n", path.Clean(name))

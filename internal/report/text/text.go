@@ -1,7 +1,7 @@
-// Package text renders a result for a terminal, as Markdown and as JUnit XML. Each format is a function of the result
-// and the run's files, so it can be regenerated from a run directory.
+// Package text renders a run's result for a terminal, as Markdown and as JUnit XML. Each format is a function of the
+// result and the run's files, so it can be regenerated from a run directory.
 //
-// The package judges nothing, and never conveys information by colour alone.
+// The package decides no verdicts, and never conveys information by colour alone.
 package text
 
 import (
@@ -76,7 +76,7 @@ func printExpectations(b *printer, r run.Result) {
 	}
 }
 
-// Observed returns an expectation's measured value and its limit.
+// Observed formats an expectation's measured value and its limit. It returns "" if nothing was measured.
 func Observed(e run.Expectation) string {
 	if e.Observed == nil {
 		return ""
@@ -87,7 +87,7 @@ func Observed(e run.Expectation) string {
 	return fmt.Sprintf("%s (limit %s)", Quantity(*e.Observed, e.Unit), Quantity(*e.Limit, e.Unit))
 }
 
-// Where returns an expectation's position as FILE:LINE.
+// Where returns an expectation's position in its scenario file as FILE:LINE.
 func Where(e run.Expectation) string {
 	if e.File == "" {
 		return ""
@@ -144,7 +144,7 @@ func (b *printer) printChecks(all []checkResult) {
 	}
 }
 
-// workloadChecksOnly reports whether the workload's own checks replace linearizability and durability.
+// hasOnlyWorkloadChecks reports whether the workload's own checks replace the checks of linearizability and durability.
 func workloadChecksOnly(r run.Result) bool {
 	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Keyed()
 }
@@ -155,8 +155,8 @@ type checkResult struct {
 	output             []string
 }
 
-// otherChecks returns the checks other than linearizability and durability: the replicas and progress checks if they
-// have something to report, and the workload's own checks.
+// otherChecks returns the checks other than linearizability and durability. These are the workload's own checks, and
+// the checks for equal replicas and for progress if they have something to report.
 func otherChecks(r run.Result) []checkResult {
 	all := []checkResult{
 		{name: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
@@ -233,7 +233,8 @@ func printConsistency(b *printer, c run.Consistency) {
 	printLevels(b, c.Levels)
 }
 
-// printLevels prints the stale reads and the session guarantees of each read mode.
+// printReadModes prints the number of stale reads and the session guarantees, such as monotonic reads, of each read
+// mode.
 func printLevels(b *printer, all []run.Level) {
 	for _, l := range all {
 		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
@@ -381,7 +382,8 @@ func phaseRows(p run.Phase) (rows []latencyRow) {
 	return rows
 }
 
-// printPhases prints the latency of each phase by operation and shard, and the latency during each timeline entry.
+// printPhases prints the latency of each phase by operation and shard, and the latency during each fault, action or
+// load change.
 func printPhases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return

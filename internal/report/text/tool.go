@@ -10,13 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
-// Summarized reports whether a run's operations were derived from a load tool's interval summaries, which have only
-// mean latencies.
+// Summarized reports whether a run's operations were derived from an external load tool's periodic summaries, which
+// have only mean latencies.
 func Summarized(r run.Result) bool {
 	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
 }
 
-// ToolWords describes a load tool's run: its command, its restarts and the packets that were not captured.
+// ToolWords describes the run of an external load tool: its command, its restarts and the number of its packets that
+// brownout failed to capture.
 func ToolWords(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {
@@ -66,6 +67,8 @@ func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
 	}
 }
 
+// describePlannedTool returns the command of an external load tool, and a line that states how its operations will be
+// measured.
 func toolLines(t *plan.Tool) []string {
 	source := "JSON lines in its output if it prints any, else the clients' link"
 	switch {
@@ -79,6 +82,7 @@ func toolLines(t *plan.Tool) []string {
 	return []string{ShellWords(t.Command...), "measured from " + source}
 }
 
+// describePlannedChecks returns a line for each of a plan's check commands.
 func checkLines(checks []plan.Check) (out []string) {
 	for _, c := range checks {
 		out = append(out, fmt.Sprintf("%s%s, timeout %s: %s",

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// maxDrawnConflicts is the maximum number of conflicts for which files are written.
+// maxDrawnConflicts is the maximum number of consistency violations for which diagrams are written.
 const maxDrawnConflicts = 10
 
 // Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
@@ -29,7 +29,8 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
 }
 
-// writeViolations is [Violations] for all [Conflicts] of a result. Conflicts from a workload's checks get no N.svg.
+// writeViolations is like [Violations] for all [Conflicts] of a result. Conflicts from a workload's checks get no
+// N.svg.
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
 	all := Conflicts(r)
@@ -84,7 +85,7 @@ func removeOldDiagrams(dir string) error {
 		var old run.Conflict
 		writtenByBrownout := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" &&
 			len(old.Core)+len(old.Text) > 0
-		// N.json goes last, because it identifies the files as brownout's
+		// Remove N.json last, because it identifies the other files as brownout's.
 		for _, ext := range []string{".svg", ".html", ".json"} {
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -103,7 +104,8 @@ func removeOldDiagrams(dir string) error {
 	return nil
 }
 
-// decodeCoreOps decodes a conflict's core: the conflicting operations and the writes whose values they read.
+// decodeConflictOps decodes the operations that prove a violation: the conflicting operations and the writes whose
+// values they read.
 func decodeCoreOps(v *run.Conflict) ([]hist.Op, error) {
 	core := make([]hist.Op, 0, len(v.Core))
 	for _, raw := range v.Core {
@@ -116,7 +118,7 @@ func decodeCoreOps(v *run.Conflict) ([]hist.Op, error) {
 	return core, nil
 }
 
-// Dimensions of an SVG timeline, in pixels.
+// These are the dimensions of an SVG timeline, in pixels unless noted otherwise.
 const (
 	leftMargin = 110 // space for the client names
 	barsWidth  = 900
@@ -138,7 +140,7 @@ type opBar struct {
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
 func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms historyformat.Words) []byte {
 	from, to := v.At, v.At
-	first := v.At // earliest call of a client; excludes the initial value, which has no real time
+	first := v.At // earliest call time of any client; this excludes the initial value, which has no real time
 	for i := range core {
 		from = min(from, core[i].Call)
 		if core[i].Client >= 0 {

@@ -8,7 +8,7 @@ import (
 	hist "brownout/internal/history"
 )
 
-// Colours of a timeline.
+// These are the colours of the bars and arrows in an SVG timeline.
 const (
 	conflictFill    = "#f6c65b"
 	otherFill       = "#cfe0f3"

@@ -100,7 +100,7 @@ func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 	if got, want := fmt.Sprint(realTimeOrder(core)), "[[0 1] [1 2] [1 3]]"; got != want {
 		t.Errorf("before = %s, want %s", got, want)
 	}
-	// the latest write that the read could have seen
+	// The arrow must start at the latest write that the read could have seen.
 	if got, want := fmt.Sprint(readsFrom(core)), "[[3 2]]"; got != want {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
