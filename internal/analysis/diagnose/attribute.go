@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A serverLoad holds the totals of all requests at one node, in a period and in its baseline. The totals show whether a
+// A server holds the totals of all requests at one node, in a period and in its baseline. The totals show whether a
 // queue results from slower work ahead of it, or is itself the cause of a slowdown.
 type server struct {
 	now, before      requestTotals
