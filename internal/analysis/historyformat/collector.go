@@ -30,8 +30,8 @@ func (m Model) hasOwnCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
-// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability. Ops and Keys are the
-// size of the history, and Findings runs the check.
+// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability, such as bank or
+// list-append. Ops and Keys are the numbers of operations and keys in the history, and Findings runs the check.
 type OwnCheck struct {
 	Ops, Keys int
 	Findings  func(context.Context) ([]checker.Finding, error)
@@ -91,21 +91,24 @@ func (h *clientEvent) errorf(format string, args ...any) error {
 type collectedOp struct {
 	invariant.Op
 	clientEvent
-	result     any // the :value of the completion, if that is :ok
+	result any // the :value of the completion, if that is :ok
+	// resultLine is the line number of the completion, if that is :ok.
 	resultLine int
 }
 
-// A collector pairs invocations with completions for a model that has a dedicated check.
+// An opCollector pairs invocations with completions, for a model that has a dedicated check instead of a
+// linearizability check.
 type collector struct {
 	*builder // provides the history and the events' timestamps
 	opt      Options
 	pending  map[int64]*collectedOp // operations in flight, by process
 	lastID   int64
 
-	completionsOnly bool // the history has no invocations, as in Elle's examples
-	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
-	lists           *listAppend
-	ops             []*collectedOp // the finished operations, for every model except list-append
+	completionsOnly bool // whether the history has no invocations, as in Elle's examples
+	oneProcess      bool // whether events name no process, so that a completion belongs to the only open invocation
+	// listChecker receives the transactions if the model is list-append, and is nil otherwise.
+	lists *listAppend
+	ops   []*collectedOp // the finished operations, for every model except list-append
 }
 
 func newCollector(b *builder, opt Options, first []record) *collector {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// ownCheckResult reads a history and returns its model and its first finding, or the error, as text.
+// dedicatedCheckResult reads a history and runs the dedicated check of its model. It returns the model and the first
+// finding, or the error, as text.
 func ownCheckResult(t testing.TB, in string, opt Options) string {
 	h, err := Read(strings.NewReader(in), opt)
 	if err != nil || h.Own == nil {
@@ -71,7 +72,8 @@ func TestIncompleteTransactions(t *testing.T) {
 	}
 }
 
-// serialHistory returns n transactions of up to four steps. A key is replaced after 32 appends.
+// serialHistory returns a list-append history of n sequential transactions, each of up to four steps. A key is replaced
+// by a new key after 32 appends.
 func serialHistory(syntax string, n int) string {
 	random := rand.New(rand.NewPCG(1, 1))
 	var lists [10][]int

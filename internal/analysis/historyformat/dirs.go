@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A Source is one history on disk.
+// A Source is the location of one history on disk.
 type Source struct {
 	Path    string   // a file, or the directory of an etcd report
 	Clients []string // client files of an etcd report, which are checked together
@@ -30,7 +30,7 @@ const (
 
 // Find returns the histories at path, if path is output of Jepsen or of etcd's robustness tests: a test directory, a
 // directory of test directories, or one client of an etcd report, which is checked together with the other clients. For
-// any other path it returns no sources. skip selects directories to ignore.
+// any other path it returns no sources. Directories for which skip returns true are ignored.
 func Find(path string, skip func(dir string) bool) ([]Source, error) {
 	if client := clientDir(path); client != "" {
 		path = filepath.Join(client, "..")
@@ -72,9 +72,11 @@ func firstExistingFile(dir string, names ...string) string {
 	return ""
 }
 
+// A historyFinder searches a directory tree for the histories of Jepsen and etcd tests.
 type finder struct {
 	skip func(dir string) bool
-	// directories already visited; Jepsen's symlinks latest and current lead to tests that are found anyway
+	// visited holds the real paths of the directories that were already searched. Jepsen's symlinks "latest" and
+	// "current" point to tests that are also found under their own names.
 	seen  map[string]bool
 	found []Source
 }
@@ -85,7 +87,8 @@ func (f *finder) walk(dir string, depth int) error {
 		return nil
 	}
 	f.seen[real] = true
-	if path := firstExistingFile(dir, jepsenFiles...); path != "" { // this history includes the per-key histories below independent/
+	// this history already includes the per-key histories in the subdirectory independent/
+	if path := firstExistingFile(dir, jepsenFiles...); path != "" {
 		f.found = append(f.found, Source{Path: path})
 		return nil
 	}

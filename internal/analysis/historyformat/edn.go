@@ -16,13 +16,13 @@ import (
 	"brownout/internal/history"
 )
 
-// A parsed EDN value is a nil, bool, int64, ednString, keyword, symbol, []any, set or dict. A number that is not an
-// int64 is kept as a symbol.
+// A parsed EDN value is a nil, bool, int64, ednString, keyword, symbol, []any, ednSet or ednMap. A number that is not
+// an int64 is kept as a symbol.
 type (
 	ednString string
 	keyword   string
 	symbol    string
-	set       []any          // the elements, in any order
+	set       []any          // the elements of an EDN set, in any order
 	dict      map[string]any // an EDN map, indexed by the printed form of each key
 )
 
@@ -38,7 +38,7 @@ type ednReader struct {
 	line      int
 	eventLine int // the line on which the current event began
 	depth     int
-	json      bool // the input is JSON instead of EDN
+	json      bool // whether the input is JSON instead of EDN
 }
 
 var errClosingBracket = errors.New("closing bracket")
@@ -264,7 +264,7 @@ func (r *ednReader) readHexDigits() (rune, error) {
 	return rune(n), nil
 }
 
-// readDispatch reads the form that follows a #: a set, a value to skip, or a tagged value, whose tag is dropped.
+// readDispatch reads the EDN form that follows a '#': a set, a value to skip, or a tagged value, whose tag is dropped.
 func (r *ednReader) readDispatch() (v any, skipped bool, err error) {
 	c, err := r.readByte()
 	if err != nil {
@@ -278,14 +278,14 @@ func (r *ednReader) readDispatch() (v any, skipped bool, err error) {
 	case c == '_':
 		_, err = r.readTaggedValue()
 		return nil, true, err
-	case c == '#': // ##NaN, ##Inf
+	case c == '#': // a symbolic value, such as ##NaN or ##Inf
 		if c, err = r.readByte(); err != nil {
 			return nil, false, r.errorf("the file ends after ##")
 		}
 		var w string
 		w, err = r.readToken(c)
 		v = symbol("##" + w)
-	case c == '"': // a regular expression, as Clojure prints one
+	case c == '"': // a regular expression in Clojure's syntax
 		v, err = r.readRegexp()
 	case c == '\'': // a Clojure var, such as #'a/b
 		v, err = r.readTaggedValue()

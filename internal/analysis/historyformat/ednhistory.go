@@ -7,16 +7,16 @@ import (
 	"math"
 )
 
-// A record is one event as parsed from the file, before a model interprets it.
+// A rawEvent is one event as parsed from the file, before it is interpreted according to a model.
 type record struct {
 	line  int
-	value any // a dict, or a *clientEvent from the txnScanner; any other type means that the file is damaged
+	value any // an ednMap, or a *clientEvent from the txnScanner; any other type means that the file is damaged
 }
 
-// records iterates over the records of a file. The iteration ends after the first error.
+// rawEventSeq iterates over the events of a file. The iteration ends after the first error.
 type records = iter.Seq2[record, error]
 
-// recordsOf turns read into an iterator. read must pass each record to yield until yield returns false.
+// newRawEventSeq turns read into an iterator. read must pass each event to yield until yield returns false.
 func recordsOf(read func(yield func(record) bool) error) records {
 	return func(yield func(record, error) bool) {
 		if err := read(func(r record) bool { return yield(r, nil) }); err != nil {
@@ -126,7 +126,7 @@ func eventHeader(line int, v any) (*event, error) {
 	if d[":process"] == nemesis {
 		return nil, nil
 	}
-	// do not skip an unknown process: other processes may read its writes
+	// An unknown process is an error and is not skipped, because other processes may read its writes.
 	if _, client := d[":process"].(int64); !client {
 		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesis)
 	}
@@ -153,7 +153,7 @@ func eventHeader(line int, v any) (*event, error) {
 	return e, nil
 }
 
-// ednEvent converts a parsed map to an event. It returns nil for an event of the nemesis.
+// parseEDNEvent converts a parsed map to an event. It returns nil for an event of the nemesis, Jepsen's fault injector.
 func ednEvent(h *History, line int, v any) (*event, error) {
 	e, err := eventHeader(line, v)
 	if e == nil {
@@ -209,8 +209,8 @@ func (e *event) parseOperation(h *History, d dict) error {
 	return e.parseForModel(h, e.f, value)
 }
 
-// isCASMismatch reports whether d is a cas that failed because the register held another value than the expected one.
-// In a Jepsen log, that is a failed cas without an error.
+// isCASMismatch reports whether d is a compare-and-swap that failed because the register did not hold the expected
+// value. In a Jepsen log, that is a failed cas without an error.
 func (h *History) isCASMismatch(d dict) bool {
 	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
 		return false

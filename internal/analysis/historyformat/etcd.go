@@ -23,17 +23,18 @@ type etcdVersion struct {
 
 // An etcdReader converts the requests of an etcd report to single-key operations.
 type etcdReader struct {
-	b                 *builder
-	ops               []etcdOp
-	keys              []string                // all keys that the report names, sorted
-	values            map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
-	readRevisions     map[[2]string]int64     // by key and value: the revision at which a read found that value
-	putCounts         map[[2]string]int       // by key and value: the number of puts that wrote that value
-	writes            map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
-	putsByLease       map[int64][]etcdWrite   // by lease ID: the puts with that lease
-	grantCounts       map[int64]int           // by lease ID: the number of times that the lease was granted
-	renumberedClients map[int]int             // by client ID: the new number of a client that continued after an unknown outcome
-	nextClient        int                     // the next unused client number
+	b             *builder
+	ops           []etcdOp
+	keys          []string                // all keys that the report names, sorted
+	values        map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
+	readRevisions map[[2]string]int64     // by key and value: the revision at which a read found that value
+	putCounts     map[[2]string]int       // by key and value: the number of puts that wrote that value
+	writes        map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
+	putsByLease   map[int64][]etcdWrite   // by lease ID: the puts with that lease
+	grantCounts   map[int64]int           // by lease ID: the number of times that the lease was granted
+	// by client ID: the new number of a client that continued after a request with an unknown outcome
+	renumberedClients map[int]int
+	nextClient        int // the next unused client number
 }
 
 func readEtcd(r io.Reader, b *builder) error {
@@ -104,11 +105,11 @@ func (e *etcdReader) indexPut(w etcdWrite, lease int64) {
 	}
 }
 
-// rejectIncomplete returns an error if the report lacks the writes of values that its reads found, because the checker
-// would wrongly flag those reads. This happens with the file of a single client, and with a database that was not empty
-// at the start.
+// rejectIncomplete returns an error if reads in the report returned values whose writes are not in the report, because
+// the checker would wrongly flag those reads. This happens with the file of a single client, and with a database that
+// was not empty at the start.
 func (e *etcdReader) rejectIncomplete() error {
-	// start becomes an upper bound on the store's revision before the first operation.
+	// The loop below lowers start to an upper bound on the store's revision before the first operation.
 	singleClient := true
 	start := int64(math.MaxInt64)
 	for i := range e.ops {
@@ -159,13 +160,13 @@ type keyOp struct {
 	name string // the name to use in explanations, if Kind differs from what the client requested
 }
 
-// observeNotEqual returns the observation that a key did not have a value. A nil value means that the key existed. The
-// observation is encoded for the checker as a cas that did not swap.
+// observeNotEqual returns an operation that asserts that key did not have the given value. If value is nil, it asserts
+// that the key existed. The assertion is encoded for the checker as a compare-and-swap that failed.
 func observeNotEqual(key string, value *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.CAS, Key: key, Expect: value, Value: new(string), Blind: true}, name}
 }
 
-// observeValue returns the observation that a key had the value found, or was absent if found is nil.
+// observeValue returns a read that asserts that key had the value found, or was absent if found is nil.
 func observeValue(key string, found *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.Get, Key: key, Result: found}, name}
 }
@@ -228,8 +229,8 @@ func (e *etcdReader) addKeyOp(o *etcdOp, op keyOp, first bool) {
 	}
 }
 
-// observeRevision returns the observation that a key had revision rev. If the value at that revision is unknown, the
-// observation is only that the key existed.
+// observeRevision returns an operation that asserts that key had the value written at revision rev. If that value is
+// unknown, the operation asserts only that the key existed.
 func (e *etcdReader) observeRevision(key string, rev int64, name string) keyOp {
 	if value, known := e.values[etcdVersion{key, rev}]; known {
 		return observeValue(key, value, name)
@@ -237,8 +238,8 @@ func (e *etcdReader) observeRevision(key string, rev int64, name string) keyOp {
 	return observeNotEqual(key, nil, name)
 }
 
-// rangeReads returns the observations of a range request: a read of each returned key, and the absence of every other
-// known key in the range.
+// rangeReads converts a range request to single-key reads: one for each returned key, and one that finds the key absent
+// for every other known key in the range.
 func (e *etcdReader) rangeReads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	if r.CountOnly && found.Count > 0 {
 		if r.End != "" {
@@ -277,8 +278,9 @@ func (e *etcdReader) rangeReads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	return ops
 }
 
-// conditions returns the observations that follow from the branch that a transaction took. If the transaction put the
-// only key that it compared, swapped is true, and the result is a cas that includes the put.
+// conditionOps returns the single-key operations that follow from the branch that a transaction took. If the
+// transaction put the only key that it compared, swapped is true, and the result is a compare-and-swap that includes
+// the put.
 func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	t := o.Input.Txn
 	if o.Input.Type != "txn" || !o.hasResponse() {

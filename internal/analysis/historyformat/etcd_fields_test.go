@@ -103,7 +103,7 @@ func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 type simulatedEtcd struct {
 	rev   int
 	keys  map[string]simulatedKey
-	lease int // the ID of the only lease that is not revoked yet
+	lease int // the ID of the only lease that has not been revoked yet
 }
 
 type simulatedKey struct {

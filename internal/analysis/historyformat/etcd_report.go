@@ -83,7 +83,7 @@ type etcdResponse struct {
 	Error       string // if set, the outcome of the request is unknown
 	ClientError string // if set, etcd rejected the request
 
-	PartialResponse   bool // the write took effect, but the client got no response
+	PartialResponse   bool // set if the write took effect, but the client got no response
 	Persisted         bool // replaces PartialResponse in newer reports
 	PersistedRevision int64
 
@@ -107,10 +107,13 @@ type etcdValue struct {
 	Hash  uint32
 }
 
-// minHashedLength is the length from which a report holds a value's FNV-1a hash instead of the value. The puts of a
-// transaction are the exception: they hold the whole value, which is hashed here so that it matches the reads.
+// minHashedLength is the length in bytes at or above which a report holds a value's FNV-1a hash instead of the value.
+// The puts of a transaction are the exception: they hold the whole value, which is hashed here so that it matches the
+// reads.
 const minHashedLength = 20
 
+// canonicalText returns the value in the form in which values are compared: the value itself, or "hash N" if it is
+// long.
 func (v etcdValue) text() *string {
 	if v.Hash == 0 && len(v.Value) >= minHashedLength {
 		h := fnv.New32a()

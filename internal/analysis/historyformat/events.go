@@ -10,16 +10,17 @@ import (
 
 // An event is the invocation or the completion of an operation.
 type event struct {
-	line           int
-	time           *int64
-	proc           string
-	typ            string // "invoke", "ok", "fail", "info", or "mismatch" for a cas that found another value
+	line int
+	time *int64
+	proc string
+	// "invoke", "ok", "fail", "info", or "mismatch" for a compare-and-swap that found an unexpected value
+	typ            string
 	f              string // the event's :f, as written in the file
 	op             history.Op
-	unconstrained  bool  // the completion does not constrain the state, so the operation is dropped
+	unconstrained  bool  // whether the completion reveals nothing about the state, so that the operation is dropped
 	version        int64 // the version that was written or read; 0 if the event has none
-	omitsValue     bool  // the completion does not repeat the value of the invocation
-	ignoredNilRead bool  // the event is a read of nil, which this history ignores
+	omitsValue     bool  // whether the completion does not repeat the value of the invocation
+	ignoredNilRead bool  // whether the event is a read of nil, in a history that ignores such reads
 }
 
 // A builder pairs invocations with completions and adds the resulting operations to a History.
@@ -30,11 +31,12 @@ type builder struct {
 	clientNumbers   map[string]int    // by process: its client number, if that differs from the process number
 	renumberedCount int               // how many clients have been given a temporary negative number
 	maxClient       int               // the highest client number so far
-	dropped         []bool
-	opVersions      []int64 // by operation index: the version of the operation's value, or 0 if it has none
-	lastTime        int64   // the time of the latest event
-	lastLine        int     // the line of the latest event
-	sawFirstEvent   bool    // set once the first event has determined h.Untimed
+	// dropped records, by operation index, whether finish removes the operation from the history.
+	dropped       []bool
+	opVersions    []int64 // by operation index: the version of the operation's value, or 0 if it has none
+	lastTime      int64   // the time of the latest event
+	lastLine      int     // the line of the latest event
+	sawFirstEvent bool    // set once the first event has determined h.Untimed
 }
 
 func newBuilder(h *History) *builder {
@@ -195,9 +197,9 @@ func (b *builder) eventTime(e *event) (int64, error) {
 	return b.lastTime, nil
 }
 
-// clientOf returns the client number of a process. This is normally the process number, so that explanations match the
-// file. A process that continued after an operation with an unknown outcome gets a number below -1, which finish
-// replaces with a number that no process has.
+// clientNumber returns the client number of a process. This is normally the process number, so that explanations match
+// the file. A process that continued after an operation with an unknown outcome gets a temporary number below -1, which
+// finish replaces with a number that no process has.
 func (b *builder) clientOf(proc string) int {
 	if n, ok := b.clientNumbers[proc]; ok {
 		return n

@@ -1,7 +1,9 @@
-// Package historyformat reads histories that other tools recorded.
+// Package historyformat reads operation histories that other tools recorded, such as Jepsen and etcd's robustness
+// tests.
 //
-// [About] documents each format, and the help of brownout check prints it. All readers stream. They reject input that
-// they do not understand, with its line number, since a guessed history could give any verdict.
+// [About] documents each format, and the help of brownout check prints it. All readers process their input as a stream.
+// They reject input that they do not understand, with its line number, because guessing at a history could give any
+// verdict.
 package historyformat
 
 import (
@@ -48,7 +50,7 @@ const (
 	Mutex       Model = "mutex"
 )
 
-// These models need format brownout. Each uses the checks of the workload with the same name.
+// These models need a history in brownout's own format. Each uses the checks of brownout's workload with the same name.
 const (
 	Watch    Model = "watch"
 	Lease    Model = "lease"
@@ -56,7 +58,8 @@ const (
 	Queue    Model = "queue"
 )
 
-// IsWorkload reports whether m uses the checks of one of brownout's workloads.
+// IsWorkload reports whether m uses the checks of one of brownout's workloads, and so needs a history in brownout's own
+// format.
 func (m Model) IsWorkload() bool { return m == Watch || m == Lease || m == Messages || m == Queue }
 
 // Models lists all supported models.
@@ -116,7 +119,9 @@ In format brownout a client needs a new number after an operation with an unknow
 type Options struct {
 	Format Format
 	Model  Model
-	Init   *string // the register's initial value, in the format's syntax; "nil" for none; a bank's total
+	// Init is the register's initial value in the format's syntax, or "nil" for none. For model bank, it is the total
+	// of all accounts.
+	Init *string
 
 	Isolation        history.Isolation // the level at which list-append is checked; the default is serializable
 	NegativeBalances bool              // allows negative balances in model bank
@@ -128,26 +133,28 @@ type History struct {
 	Model   Model
 	Ops     []history.Op
 	Lines   []int // line of each operation's invocation
-	Untimed bool  // Call and Return are line numbers instead of nanoseconds
+	Untimed bool  // whether Call and Return are line numbers instead of nanoseconds
 	Dropped int   // the number of operations left out of Ops because they do not constrain the state
 
-	Own *OwnCheck // set instead of Ops if the model is not checked for linearizability
+	Own *OwnCheck // the model's dedicated check; set instead of Ops if the model is not checked for linearizability
 
 	NilReads int // the number of dropped reads of nil; --init nil would keep them
 	OldReads int // the number of dropped reads of old etcd revisions
 
-	modelGuessed bool // Model was inferred from the events, not chosen by the user
-	keyedLists   bool // the values of an append-list history are [key value]
-	hasVersions  bool // register values are [version value]
-	// by ID, for operations whose kind useVersions may have changed: true for a write, false for a cas
+	modelGuessed bool // whether Model was inferred from the events instead of chosen by the user
+	keyedLists   bool // whether the values of an append-list history have the form [key value]
+	hasVersions  bool // whether register values have the form [version value]
+	// wasWrite holds, by operation ID, the original kind of each operation whose kind applyVersions may have changed:
+	// true for a write, false for a compare-and-swap.
 	wasWrite map[int64]bool
-	// by ID: the names of operations that are part of a request or whose client was renumbered
+	// opNames holds, by operation ID, the display names of operations that are part of a larger request or whose client
+	// was renumbered.
 	names          map[int64]string
-	ignoreNilReads bool           // reads that return nil do not constrain the state
+	ignoreNilReads bool           // whether reads that return nil are dropped as revealing nothing about the state
 	places         history.Places // gives the line numbers when Lines is empty
 }
 
-// Line returns the line of operation index i.
+// Line returns the line number in the file of the operation with index i.
 func (h *History) Line(i int) int {
 	if i < len(h.Lines) {
 		return h.Lines[i]
@@ -155,7 +162,7 @@ func (h *History) Line(i int) int {
 	return h.places.Line(i)
 }
 
-// Name returns an operation's name in the file's terms.
+// Name returns the name of an operation and its client, in the terms that the file uses.
 func (h *History) Name(o *history.Op) string {
 	if name, ok := h.names[o.ID]; ok {
 		return name
@@ -171,7 +178,8 @@ func (h *History) Name(o *history.Op) string {
 	return w.Client(o.Client) + "'s " + w.Kind(o)
 }
 
-// Value formats a value in the file's syntax.
+// Value formats a value in the file's syntax. whole is true if v is the entire content of a key, and false if it is a
+// written value.
 func (h *History) Value(v *string, whole bool) string { return h.words().Value(v, whole) }
 
 func (h *History) words() Words { return Words{h.Format, h.Model} }
@@ -180,8 +188,8 @@ func (h *History) words() Words { return Words{h.Format, h.Model} }
 // [bytes.Reader] does.
 func Read(r io.Reader, opt Options) (History, error) { return Stream(r, opt, nil) }
 
-// Stream is like [Read], but passes the operations of format brownout to take instead of collecting them in Ops,
-// because there may be millions. take must not retain its argument.
+// Stream is like [Read], but if the history is in brownout's own format, it passes each operation to take instead of
+// collecting them in Ops, because there may be millions. take must not retain its argument.
 func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := decodeInput(r)
 	if err != nil {
@@ -240,7 +248,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	case JepsenLog:
 		err = jepsen.read(logRecords(br))
 	default:
-		head, _ := peek(br) // a read error recurs when the file is parsed
+		head, _ := peek(br) // a read error is ignored here, because it recurs when the file is parsed
 		err = jepsen.read(ednRecords(br, isJSON(head), &jepsen.scanner))
 	}
 	if err != nil {
@@ -373,14 +381,14 @@ func isKVLog(head []byte) bool {
 
 var logLevel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
 
-// etcdField matches a field that every object of an etcd report has. It cannot match a history of format brownout,
-// where quotes inside strings are escaped.
+// etcdFieldPattern matches a field that every object of an etcd report has. It cannot match a history in brownout's own
+// format, where quotes inside strings are escaped.
 var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientI[dD]"\s*:`) })
 
 // etcdWatchField matches a field that every object in the watch.json of an etcd report has.
 var etcdWatchField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
 
-// abbreviate cuts b to 40 bytes for use in an error message.
+// abbreviate truncates b to 40 bytes for use in an error message.
 func abbreviate(b []byte) string {
 	if len(b) > 40 {
 		return string(b[:40]) + "…"

@@ -255,12 +255,13 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 	}
 }
 
-// jsonGet returns a get in format brownout whose result is found.
+// jsonGet returns a get operation in brownout's JSON format that returned the given value.
 func jsonGet(found string) string {
 	return fmt.Sprintf(`{"op":1,"client":1,"key":"k","kind":"get","result":%q,"outcome":"ok","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`, found)
 }
 
-// writeThenRead returns an EDN history of a register with one write followed by one read, which returns found.
+// writeThenRead returns an EDN history of a register with one write followed by one read. The read returns the value
+// found.
 func writeThenRead(written, found string) string {
 	const call, end = "{:process 1 :type :invoke :f ", "{:process 1 :type :ok :f "
 	return call + ":write :value " + written + "}\n" + end + ":write :value " + written + "}\n" +
@@ -393,7 +394,7 @@ func FuzzRead(f *testing.F) {
 		3).String()), "")
 	f.Fuzz(func(t *testing.T, in []byte, model string) {
 		h, err := Read(bytes.NewReader(in), Options{Model: Model(model)})
-		// the readers of these histories leave validation to the checker
+		// The readers of these kinds of history leave validation to the checker.
 		if err != nil || h.Own != nil || h.Format == Brownout || h.Format == Etcd {
 			return
 		}

@@ -2,9 +2,9 @@ package historyformat
 
 import "slices"
 
-// guessModel infers from the first events of a file the model, unless the user chose one, and whether values have
-// versions. The first unambiguous invocation by a client decides. Lists and mutexes are recognized by their function
-// names, and the default is cas-register.
+// guessModel infers two things from the first events of a file: the model, unless the user chose one, and whether
+// values have versions. The first unambiguous invocation by a client decides. Lists and mutexes are recognized by their
+// function names, and the default is cas-register.
 func (h *History) guessModel(first []record) {
 	h.modelGuessed = h.Model == ""
 	for _, r := range first {
@@ -20,7 +20,7 @@ func (h *History) guessModel(first []record) {
 			h.Model = KV
 		}
 		h.keyedLists = h.Model == AppendList && d[":f"] == keyword(":append") && d[":key"] == nil && isList(d[":value"])
-		// keep looking after a read, whose invocation may have the value nil in any model
+		// Keep looking after a read, because the invocation of a read may have the value nil in any model.
 		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isKeyAndString(d)) {
 			break
 		}
@@ -65,11 +65,11 @@ func (h *History) modelOf(d dict) Model {
 	if len(pair) != 2 || pair[0] == nil || isList(pair[0]) {
 		return ""
 	}
-	// a key followed by the nil of a read, the pair of a cas, or a versioned value
+	// The value is a key followed by one of: the nil of a read, the [from to] pair of a cas, or a [version value] pair.
 	if pair[1] == nil || isList(pair[1]) {
 		return KV
 	}
-	// assume [key value], because a register's values are rarely lists
+	// Assume that the pair is [key value], because a register's values are rarely lists.
 	if h.Format == JepsenLog && d[":f"] == keyword(":write") {
 		return KV
 	}

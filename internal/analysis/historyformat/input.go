@@ -51,7 +51,7 @@ func decodeInput(r io.Reader) (br *bufio.Reader, size int64, err error) {
 }
 
 func startsWith(br *bufio.Reader, prefix string) bool {
-	head, _ := br.Peek(len(prefix)) // a read error recurs when the file is parsed
+	head, _ := br.Peek(len(prefix)) // a read error is ignored here, because it recurs when the file is parsed
 	return string(head) == prefix
 }
 

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/history"
 )
 
-// checkInvariant checks a history of a bank, or of sets or counters.
+// checkInvariant checks the invariant of a bank, set or counter history.
 func (c *collector) checkInvariant() (checker.Finding, error) {
 	if c.h.Model == Bank {
 		return c.checkBank()

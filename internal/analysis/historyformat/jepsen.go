@@ -16,8 +16,8 @@ type jepsenReader struct {
 	modelErr  error // the error for the first event that does not fit the model
 }
 
-// read processes all events. It continues after an event that does not fit a register, because later events may show
-// that the history is of another workload, which is the more useful error.
+// read processes all events. It continues after an event that does not fit the model, because later events may show
+// that the history is of another workload, which makes a more useful error.
 func (j *jepsenReader) read(all records) error {
 	var first []record
 	var readErr error // an error after which the file cannot be read further

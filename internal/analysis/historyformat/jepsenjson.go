@@ -10,8 +10,8 @@ import (
 // Jepsen's JSON histories are parsed by ednReader, because EDN has the same brackets and strings as JSON and that
 // reader tracks the line of each event. This file handles the differences between the two syntaxes.
 
-// jepsenField matches a field that every Jepsen event has. It cannot match a history of format brownout, where quotes
-// inside strings are escaped.
+// jepsenFieldPattern matches a field that every Jepsen event has. It cannot match a history in brownout's own format,
+// where quotes inside strings are escaped.
 var jepsenField = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`":?type"\s*:\s*":?(?:invoke|ok|fail|info)"|":?process"\s*:`)
 })

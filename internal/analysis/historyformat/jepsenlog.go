@@ -86,8 +86,8 @@ func logText(line []byte) string {
 	return string(line)
 }
 
-// A logForm is the form in which the first operation of a log was written. Lines in the other form only repeat
-// operations and are skipped.
+// A logLineStyle is the way in which a log writes operations: with or without a logger prefix. The first operation
+// determines the style. Lines in the other style only repeat operations, and are skipped.
 type logForm int
 
 const (

@@ -9,18 +9,18 @@ import (
 	"brownout/internal/history"
 )
 
-// A flattener puts each JSON object on one line, whether the input is a list, has several objects on a line, or is
-// pretty-printed. It pads with blank lines so that errors keep the file's line numbers.
+// A jsonFlattener is a reader that puts each JSON object on one line, whether the input is a list, has several objects
+// on a line, or is pretty-printed. It pads with blank lines so that errors keep the file's line numbers.
 type flattener struct {
 	br  *bufio.Reader
 	out []byte
 	err error
 
-	inList          bool // inside the top-level list
+	inList          bool // whether the reader is inside the top-level list
 	depth           int  // the number of open brackets, not counting the top-level list
-	inString        bool // inside a string
-	escaped         bool // the previous byte was an escaping backslash in a string
-	lineHasText     bool // the current output line is not empty
+	inString        bool // whether the reader is inside a string
+	escaped         bool // whether the previous byte was an escaping backslash in a string
+	lineHasText     bool // whether the current output line is not empty
 	pendingNewlines int  // newlines removed from the current object, to be written after it
 	lines           int  // the number of newlines read so far
 }

@@ -14,6 +14,8 @@ import (
 // other elements are encoded as integers below minLiteralElement.
 type listAppend struct {
 	*txn.Checker
+	// codes maps the EDN text of each encoded element to its integer, and texts lists those texts in the order of their
+	// integers.
 	numbers map[string]int64
 	texts   []string
 }
@@ -28,7 +30,7 @@ func newListAppend(level txn.Level, noRealTime bool) *listAppend {
 	return l
 }
 
-// CheckOfTransactions wraps a checker that has received a whole history.
+// CheckOfTransactions returns the dedicated check for a transaction checker that has already received a whole history.
 func CheckOfTransactions(c *txn.Checker) *OwnCheck {
 	ops, keys := c.Size()
 	return &OwnCheck{Ops: ops, Keys: keys, Findings: func(ctx context.Context) ([]checker.Finding, error) {

@@ -171,7 +171,7 @@ func (e *event) parseKVLogOp(f string, v any) error {
 	if s != "" {
 		e.op.Value = (*string)(&s)
 	} else if e.op.Kind == history.Append {
-		// appending "" changes nothing, so treat it as a read with an unknown result
+		// Appending "" changes nothing, so treat it as a read with an unknown result.
 		e.op.Kind = history.Get
 		e.unconstrained = true
 	}

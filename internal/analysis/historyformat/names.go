@@ -49,7 +49,8 @@ func (w Words) Kind(o *history.Op) string {
 	return jepsenFunctions[o.Kind]
 }
 
-// Value formats a written value, or a key's whole content. It returns "" if the default format applies.
+// Value formats a written value or, if whole is true, the entire content of a key. It returns "" if brownout's default
+// formatting applies.
 func (w Words) Value(v *string, whole bool) string {
 	switch {
 	case w.usesBrownoutNames():

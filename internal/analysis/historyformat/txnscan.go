@@ -12,10 +12,12 @@ import (
 type txnScanner struct {
 	enabled, json bool
 
-	text   []byte
-	pos    int
-	event  clientEvent
+	text  []byte
+	pos   int
+	event clientEvent
+	// values is the backing array of the lists that the current event's steps read.
 	values []int64
+	// fieldNames holds the names of the current event's fields so far, to detect duplicates.
 	fields [][]byte
 }
 
@@ -39,6 +41,8 @@ func (s *txnScanner) next(r *ednReader) *clientEvent {
 	return &s.event
 }
 
+// readField reads one field of an event, with its value, into s.event. It reports whether the field is one that the
+// scanner supports.
 func (s *txnScanner) field() (ok bool) {
 	name := s.name()
 	if name == nil || slices.ContainsFunc(s.fields, func(seen []byte) bool { return bytes.Equal(seen, name) }) {
@@ -64,6 +68,7 @@ func (s *txnScanner) field() (ok bool) {
 
 var eventTypes = map[string]string{"invoke": "invoke", "ok": "ok", "fail": "fail", "info": "info"}
 
+// readStep reads one step of a transaction, such as [:append 5 1], and reports whether it succeeded.
 func (s *txnScanner) step() (ok bool) {
 	if !s.skip('[') {
 		return false
@@ -95,12 +100,14 @@ func (s *txnScanner) key() string {
 	return ""
 }
 
+// readElement reads one integer of a list into s.values, and reports whether it succeeded.
 func (s *txnScanner) element() bool {
 	n, ok := s.number()
 	s.values = append(s.values, n)
 	return ok
 }
 
+// skipAtom skips a number, string, keyword or nil, and reports whether there was one.
 func (s *txnScanner) atom() bool {
 	_, ok := s.number()
 	return ok || s.quoted() != nil || s.name() != nil || s.null()
@@ -128,6 +135,7 @@ func (s *txnScanner) peek() byte {
 
 func isSeparator(c byte) bool { return c == ' ' || c == ',' || c == '\n' || c == '\r' || c == '\t' }
 
+// consume skips the next byte if it is c, and reports whether it was.
 func (s *txnScanner) skip(c byte) bool {
 	if s.peek() != c {
 		return false
@@ -146,7 +154,7 @@ func (s *txnScanner) endTokenAt(end int) bool {
 	return true
 }
 
-// number reads up to 18 digits without a leading zero.
+// readNumber reads a non-negative integer of up to 18 digits without a leading zero.
 func (s *txnScanner) number() (n int64, ok bool) {
 	first := s.peek()
 	end := s.pos
@@ -157,6 +165,7 @@ func (s *txnScanner) number() (n int64, ok bool) {
 	return n, (digits == 1 || (digits > 1 && digits <= 18 && first != '0')) && s.endTokenAt(end)
 }
 
+// consumeNil skips the next token if it is nil, or null in JSON, and reports whether it was.
 func (s *txnScanner) null() bool {
 	word := "nil"
 	if s.json {

@@ -10,8 +10,8 @@ import (
 // version, and each response includes the version that was written or read. The test writes the same few values
 // repeatedly, so the versions constrain the history much more than the values do.
 
-// useVersions adds each version to its value, and turns the write of a version into a cas from the previous version. It
-// does so only for keys where it is certain which value was written with which version.
+// applyVersions makes each version a part of its value, and turns the write of a version into a compare-and-swap from
+// the previous version. It does so only for keys where it is certain which value was written with which version.
 func (b *builder) useVersions() {
 	keys := map[string][]int{}
 	for i := range b.h.Ops {
@@ -87,7 +87,7 @@ func (v *keyVersions) assignUnknownWrites() bool {
 	return true
 }
 
-// rewrite changes the operations of the key as described for useVersions.
+// rewriteOps changes the operations of the key as described for applyVersions.
 func (v *keyVersions) rewrite() {
 	name := func(value string, n int64) *string {
 		s := fmt.Sprintf("%s (version %d)", value, n)

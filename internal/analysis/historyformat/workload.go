@@ -14,20 +14,21 @@ import (
 type workloadDetector struct {
 	identifiedErr error // the error that names the workload, once a function or a transaction's step has identified it
 
-	txnLine, addLine int         // the lines of the first read-write transaction and of the first :add; 0 if there is none
-	txnName, txnF    string      // the workload that the read-write transactions indicate, and their :f
-	readNumber       bool        // a read returned a number
-	writtenShape     shape       // the combined shape of all values that clients sent
-	readShapes       []readShape // the first read of each distinct shape
+	txnLine, addLine int // the lines of the first read-write transaction and of the first :add; 0 if there is none
+	// the name of the workload that the read-write transactions indicate, and the :f of those transactions
+	txnName, txnF string
+	readNumber    bool        // whether any read returned a number
+	writtenShape  shape       // the combined shape of all values that clients sent
+	readShapes    []readShape // the first read of each distinct shape
 }
 
-// A shape describes the collections that a value contains.
+// A valueShape describes which collections a value contains, and how deeply they are nested.
 type shape struct {
 	depth      int // the nesting depth of collections; an empty list does not count, because it may stand for nil
 	sets, maps bool
 }
 
-// A readShape is the first read that returned a value of a given shape.
+// A firstReadOfShape is the first read that returned a value of a given [valueShape].
 type readShape struct {
 	shape
 	line  int
