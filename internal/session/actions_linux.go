@@ -16,7 +16,7 @@ import (
 
 // phaseHoldLeadTime is how long before its planned end a phase is extended to wait for an operator action. The load
 // generator must be notified before the phase ends.
-const holdAhead = 100 * time.Millisecond
+const phaseHoldLeadTime = 100 * time.Millisecond
 
 // prepareActions adds to the cluster's configuration the spare nodes and the programs that the plan's operator actions
 // and mitigations (fixes) need.
@@ -38,12 +38,12 @@ func (s *session) prepareActions() error {
 
 // runActions runs the plan's operator actions. It extends the phase in which the last action is planned to end, until
 // all actions and all event-triggered faults have ended.
-func (s *session) playActions(ctx context.Context) error {
+func (s *session) runActions(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.nemesis.PlayActions(ctx, s.Plan.Actions, nil)
-		s.nemesis.AwaitTriggers(ctx)
+		s.faultInjector.PlayActions(ctx, s.Plan.Actions, nil)
+		s.faultInjector.AwaitTriggers(ctx)
 	}()
 	defer func() { <-done }()
 	end, ok := extensiblePhase(s.Plan)
@@ -53,7 +53,7 @@ func (s *session) playActions(ctx context.Context) error {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() { <-done; stop() }()
-	if !s.timeline.Wait(waiting, func() time.Duration { return s.timeline.At(end.End) - holdAhead }) {
+	if !s.timeline.Wait(waiting, func() time.Duration { return s.timeline.At(end.End) - phaseHoldLeadTime }) {
 		return nil
 	}
 	s.holdMu.Lock()
@@ -63,14 +63,14 @@ func (s *session) playActions(ctx context.Context) error {
 	if s.Plan.HasTriggers() {
 		waiter = "triggers"
 	}
-	if err := s.hold(ctx, end.End); err != nil {
-		s.note("%-10s the %s phase ends before its last entry: %v", waiter, end.Name, err)
+	if err := s.pauseTimeline(ctx, end.End); err != nil {
+		s.emitNote("%-10s the %s phase ends before its last entry: %v", waiter, end.Name, err)
 		return nil
 	}
 	<-done
-	longer, err := s.release(ctx, due)
+	longer, err := s.resumeTimeline(ctx, due)
 	if longer > 0 {
-		s.note("%-10s extended the %s phase by %s", waiter, end.Name, quantity.Time(int64(longer)))
+		s.emitNote("%-10s extended the %s phase by %s", waiter, end.Name, quantity.Time(int64(longer)))
 	}
 	return err
 }

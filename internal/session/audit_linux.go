@@ -14,8 +14,8 @@ import (
 // newAuditSpec returns the settings for the load generator's audit. The audit reads each key before its first write
 // after a crash or a failover, because that write would otherwise hide a lost value. hasLeader is true if the nodes
 // report a leader.
-func auditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
-	var linearizable, durable, timed bool
+func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
+	var linearizable, durable, expectsMetrics bool
 	for _, e := range p.Expect {
 		switch s, _ := expect.Parse(e.Text); s.Check { // cannot fail: the scenario was validated
 		case expect.Linearizable:
@@ -23,11 +23,11 @@ func auditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSp
 		case expect.Durable:
 			durable = true
 		default:
-			timed = true
+			expectsMetrics = true
 		}
 	}
 	a := workload.AuditSpec{Replicated: p.Target.Nodes > 1}
-	a.EveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !timed
+	a.EveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !expectsMetrics
 	if g == nil || cmp.Or(p.Load.Kind, catalog.Default) != catalog.Default {
 		return a
 	}
@@ -47,49 +47,49 @@ func (s *session) hasLeader() bool {
 // failovers. It turns them into notices for the load generator, which then reads each key before overwriting it.
 type lossDetector struct {
 	replicated, hasLeader bool
-	active                map[string]bool // the active faults, and the nodes that have exited and are not ready yet
+	activeDisruptions     map[string]bool // the active faults, and the nodes that have exited and are not ready yet
 	failedOver            bool            // whether the leader has changed since activeDisruptions was last empty
 }
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
 // notice.
-func (w *lossDetector) notice(e run.Event) (workload.Notice, bool) {
+func (w *lossDetector) noticeFor(e run.Event) (workload.Notice, bool) {
 	var loss bool
 	silentFailover := w.replicated && !w.hasLeader // without leader events, assume that any fault causes a failover
 	switch e.Type {
 	case run.NodeExited:
-		w.active["node "+e.Node] = true
+		w.activeDisruptions["node "+e.Node] = true
 		loss = true
 	case run.NodeReady:
-		loss = w.replicated && w.active["node "+e.Node] // other replicas served the reads while this node was down
-		delete(w.active, "node "+e.Node)
+		loss = w.replicated && w.activeDisruptions["node "+e.Node] // other replicas served the reads while this node was down
+		delete(w.activeDisruptions, "node "+e.Node)
 	case run.LeaderChanged:
 		w.failedOver = true
 		loss = w.replicated && e.Node != ""
 	case run.FaultFired:
-		w.active[e.Fault] = true
+		w.activeDisruptions[e.Fault] = true
 		loss = silentFailover
 	case run.FaultHealed, run.FaultFailed:
-		delete(w.active, e.Fault)
+		delete(w.activeDisruptions, e.Fault)
 		loss = silentFailover || (w.replicated && w.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
 		loss = silentFailover
 	default:
 		return workload.Notice{}, false
 	}
-	w.failedOver = w.failedOver && len(w.active) > 0
-	return workload.Notice{Loss: loss, Faulty: len(w.active) > 0}, true
+	w.failedOver = w.failedOver && len(w.activeDisruptions) > 0
+	return workload.Notice{Loss: loss, Faulty: len(w.activeDisruptions) > 0}, true
 }
 
 // forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to
 // the load generator.
 func (s *session) forwardEvents() {
-	s.heals = newHealTracker(s.Plan)
-	w := &lossDetector{replicated: s.audit.Replicated, hasLeader: s.hasLeader(), active: map[string]bool{}}
-	a, audits := s.load.(auditor)
+	s.healTracker = newHealTracker(s.Plan)
+	w := &lossDetector{replicated: s.auditSpec.Replicated, hasLeader: s.hasLeader(), activeDisruptions: map[string]bool{}}
+	a, audits := s.load.(onlineChecker)
 	s.eventHook.Store(new(func(e run.Event) {
-		s.heals.onEvent(e)
-		if n, ok := w.notice(e); ok && audits {
+		s.healTracker.onEvent(e)
+		if n, ok := w.noticeFor(e); ok && audits {
 			a.Notify(n)
 		}
 	}))
@@ -97,7 +97,7 @@ func (s *session) forwardEvents() {
 
 // onEvent is called by the event log for each event. It is never called concurrently.
 func (s *session) onEvent(e run.Event) {
-	s.noteDisturbance(e)
+	s.recordDisturbanceTime(e)
 	if f := s.eventHook.Load(); f != nil {
 		(*f)(e)
 	}

@@ -28,9 +28,9 @@ func TestLossDetectorFlagsEventsThatMayLoseWrites(t *testing.T) {
 		{"heal after a failover", true, true, run.LeaderChanged, run.FaultHealed, true},
 		{"heal without a leader probe", true, false, run.Note, run.FaultHealed, true},
 	} {
-		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, active: map[string]bool{"f1": true}}
-		w.notice(run.Event{Type: tt.before, Node: "n1"})
-		if n, _ := w.notice(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}); n.Loss != tt.want {
+		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, activeDisruptions: map[string]bool{"f1": true}}
+		w.noticeFor(run.Event{Type: tt.before, Node: "n1"})
+		if n, _ := w.noticeFor(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}); n.Loss != tt.want {
 			t.Errorf("%s: loss %t, want %t", tt.name, n.Loss, tt.want)
 		}
 	}
@@ -47,7 +47,7 @@ func (l *endRecordingLoad) EndAt(_ context.Context, end time.Duration) error {
 	return nil
 }
 
-func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
+func TestRecoveryPhaseStartsWhenLastFaultIsHealedAndKeepsItsLength(t *testing.T) {
 	const planned, length = time.Minute, 4 * time.Second
 	for late, want := range map[time.Duration]time.Duration{healTolerance / 2: planned, 2 * length: planned + 2*length} {
 		synctest.Test(t, func(t *testing.T) {
@@ -60,11 +60,11 @@ func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
 			defer events.Close()
 			c, load := clock.At(clock.Raw()), &endRecordingLoad{}
 			s := &session{
-				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), heals: newHealTracker(p),
+				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), healTracker: newHealTracker(p),
 				load: load, events: events,
 			}
 			time.AfterFunc(time.Until(c.Time(planned+late)), func() {
-				s.heals.onEvent(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
+				s.healTracker.onEvent(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
 			})
 			if start, err := s.awaitPhase(t.Context(), recovery); err != nil || start != want ||
 				load.end != want+length {

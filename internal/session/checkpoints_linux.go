@@ -16,7 +16,7 @@ const (
 	nodePollInterval   = 20 * time.Millisecond // time between two polls of the nodes
 	healthPollInterval = 10 * time.Millisecond // time between two checks of whether the load's requests succeed
 	// additional time that the store gets to recover under load, beyond the recovery timeout
-	recoveryGrace = 8 * time.Second
+	recoveryGracePeriod = 8 * time.Second
 )
 
 // errNotRecovered ends a run whose nodes had not recovered from one group of faults before the next was due.
@@ -26,20 +26,20 @@ var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
 // has recovered if it serves the clients, and all replicas apply new writes and are equal. Otherwise checkRecovery
 // returns an error that ends the trials, since the faults of a further trial might repair the store or be blamed for
 // its failure.
-func (s *session) checkpoint(ctx context.Context) error {
+func (s *session) checkRecovery(ctx context.Context) error {
 	began := s.clock.Now()
 	if s.cluster.Reconcile(ctx) != nil { // the membership is unknown, so a node may be down on purpose
 		s.awaitServing(ctx)
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.Trials.Recover+recoveryGrace)
+	waiting, cancel := context.WithTimeout(ctx, s.Trials.Recover+recoveryGracePeriod)
 	defer cancel()
 	s.load.Health(waiting, began, began)
 	first := s.cluster.Statuses(waiting)
-	s.awaitSteady(waiting, began)
+	s.awaitServingSince(waiting, began)
 	last := first
 	keyed := s.Plan.Load.Source().Keyed
-	recovered := s.poll(waiting, nodePollInterval, func() bool {
+	recovered := s.pollUntil(waiting, nodePollInterval, func() bool {
 		if now := s.cluster.Statuses(waiting); waiting.Err() == nil {
 			last = now
 		}
@@ -47,30 +47,30 @@ func (s *session) checkpoint(ctx context.Context) error {
 	})
 	switch {
 	case ctx.Err() != nil:
-	case s.compareUnderLoad(ctx):
-		return errViolated
+	case s.replicasDifferUnderLoad(ctx):
+		return errStoppedAtViolation
 	case !recovered:
-		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotBack, Text: "applied: " + formatApplied(last)})
+		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotBack, Text: "applied: " + formatAppliedIndexes(last)})
 		return errNotRecovered
 	}
 	return nil
 }
 
 // awaitServing waits until the store serves an unbroken series of the load's requests.
-func (s *session) awaitServing(ctx context.Context) { s.awaitSteady(ctx, s.clock.Now()) }
+func (s *session) awaitServing(ctx context.Context) { s.awaitServingSince(ctx, s.clock.Now()) }
 
 // awaitServingSince waits until the store has served an unbroken series of requests that were sent after the given
 // time. It gives up silently after the recovery timeout, because some loads always have errors, and a hang is detected
 // when the run is checked.
-func (s *session) awaitSteady(ctx context.Context, since time.Duration) {
+func (s *session) awaitServingSince(ctx context.Context, since time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+digestTimeout)
 	defer cancel()
-	s.poll(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
+	s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
 }
 
 // pollUntil calls cond at each interval. It reports whether cond returned true before ctx ended or a cluster member
 // stopped running.
-func (s *session) poll(ctx context.Context, interval time.Duration, cond func() bool) bool {
+func (s *session) pollUntil(ctx context.Context, interval time.Duration, cond func() bool) bool {
 	gone := func(n *cluster.Node) bool { return !n.Running() && n.Membership() == cluster.Member }
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestMadeProgress(t *testing.T) {
+func TestMadeProgressRequiresAllReplicasToBeReadyAndAdvance(t *testing.T) {
 	at := func(indexes ...uint64) (out []cluster.Status) {
 		for _, i := range indexes {
 			out = append(out, cluster.Status{Ready: true, Applied: i})

@@ -20,15 +20,15 @@ import (
 )
 
 // rolesPollInterval is how often the nodes' roles are checked for changes to send to the load generator.
-const rolesInterval = 25 * time.Millisecond
+const rolesPollInterval = 25 * time.Millisecond
 
 // A generatedLoad is the [loadSource] that uses brownout's own load generator.
 type generatedLoad struct {
 	*workload.Generator
-	s            *session
-	workload     catalog.Workload
-	userPrograms bool // whether the clients are the user's own programs
-	hadFailures  bool // whether some operations of the load did not succeed; set when Run returns
+	s                  *session
+	workload           catalog.Workload
+	usesClientPrograms bool // whether the clients are the user's own programs
+	hadFailures        bool // whether some operations of the load did not succeed; set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -38,19 +38,19 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
 	entry := testbed.EntryOf(s.Plan, s.cluster)
-	g := &generatedLoad{Generator: generator, s: s, userPrograms: entry.Protocol == program.Lines}
+	g := &generatedLoad{Generator: generator, s: s, usesClientPrograms: entry.Protocol == program.Lines}
 	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown workload
-	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
+	s.auditSpec = newAuditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
 	g.OnKeys(func(p workload.KeyProgress) {
-		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
+		s.emitNote("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
 	})
 	// Without a leader, each of several replicas may hold only a part of the keys.
 	s.readsReplicas = entry.Behind != nil && (len(entry.Behind.Endpoints) == 1 || s.hasLeader())
 	if entry.Replicas || s.readsReplicas {
 		g.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	if g.userPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
-		go g.sendRoles()
+	if g.usesClientPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
+		go g.sendRoleChanges()
 	}
 	return g, nil
 }
@@ -60,13 +60,13 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
 		return fmt.Errorf("create clients: %w", err)
 	}
-	if err := g.firstWrite(ctx); err != nil {
+	if err := g.verifyFirstWrite(ctx); err != nil {
 		return err
 	}
 	if err := g.preload(ctx); err != nil {
 		return err
 	}
-	return g.calibrate(ctx)
+	return g.calibrateRate(ctx)
 }
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
@@ -78,7 +78,7 @@ func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 // CPUTime returns the CPU time of the load generator and of the user's client programs.
 func (g *generatedLoad) CPUTime() time.Duration {
 	sum := telemetry.CPUTime(g.PID())
-	if g.userPrograms {
+	if g.usesClientPrograms {
 		sum += g.ProgramsCPU()
 	}
 	return sum
@@ -90,7 +90,7 @@ var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
 // verifyFirstWrite verifies that the store acknowledges a write and returns it in a read. For a load that uses a proxy,
 // it also decides whether durability is checked through the proxy or at the replicas.
-func (g *generatedLoad) firstWrite(ctx context.Context) error {
+func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 	s := g.s
 	timeout := cmp.Or(s.Plan.Target.StartTimeout, minRecoveryTimeout)
 	wait := cluster.StartWait(s.events.Emit, "the first write")
@@ -101,7 +101,7 @@ func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	}
 	if r := first.Refusal; r != nil {
 		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
-			s.lastLogLine(cmp.Or(r.Node, s.firstNode())))
+			s.lastLogLineSuffix(cmp.Or(r.Node, s.firstServingNode())))
 	}
 	s.readsReplicas = first.AtReplicas
 	if !testbed.EntryOf(s.Plan, s.cluster).Proxied || first.AtReplicas {
@@ -116,8 +116,8 @@ func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	return nil
 }
 
-// lastLogLine returns a suffix for an error message that quotes the last line of a node's log, or "" if there is none.
-func (s *session) lastLogLine(node string) string {
+// lastLogLineSuffix returns a suffix for an error message that quotes the last line of a node's log, or "" if there is none.
+func (s *session) lastLogLineSuffix(node string) string {
 	if n, ok := s.cluster.Node(node); ok {
 		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
 			return fmt.Sprintf("; the log of %s ends: %s", node, secret.Cut(line, 300))
@@ -132,21 +132,21 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	if !s.Plan.Load.Preload {
 		return nil
 	}
-	s.note("preload    writing %d keys", s.Plan.Load.Keys)
+	s.emitNote("preload    writing %d keys", s.Plan.Load.Keys)
 	began := time.Now()
 	if err := g.Preload(ctx, s.loadSpec()); err != nil {
 		return err
 	}
-	s.note("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
-	if s.quiesce(ctx) != nil {
-		s.note("preload    some nodes have not caught up; the baseline may include their catch-up")
+	s.emitNote("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
+	if s.awaitReplicasCaughtUp(ctx) != nil {
+		s.emitNote("preload    some nodes have not caught up; the baseline may include their catch-up")
 	}
 	return context.Cause(ctx)
 }
 
 // calibrateRate sets the load's rate. If the load is specified as a share of the store's maximum rate, calibrateRate
 // first measures that maximum unless it is known.
-func (g *generatedLoad) calibrate(ctx context.Context) error {
+func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load
 	s.maxRate = s.Calibrated
@@ -154,8 +154,8 @@ func (g *generatedLoad) calibrate(ctx context.Context) error {
 	if !l.NeedsMax() || s.maxRate > 0 {
 		return nil
 	}
-	s.note("calibrate  closed loop for %v", calibrationTime)
-	max, err := g.Calibrate(ctx, s.loadSpec(), calibrationTime)
+	s.emitNote("calibrate  closed loop for %v", calibrationDuration)
+	max, err := g.Calibrate(ctx, s.loadSpec(), calibrationDuration)
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
@@ -164,11 +164,11 @@ func (g *generatedLoad) calibrate(ctx context.Context) error {
 	return nil
 }
 
-// sendRoles sends the node list to the load generator whenever a role, an address or the membership changes, until the
+// sendRoleChanges sends the node list to the load generator whenever a role, an address or the membership changes, until the
 // generator exits.
-func (g *generatedLoad) sendRoles() {
+func (g *generatedLoad) sendRoleChanges() {
 	s := g.s
-	tick := time.NewTicker(rolesInterval)
+	tick := time.NewTicker(rolesPollInterval)
 	defer tick.Stop()
 	for sent := []workload.Node(nil); ; {
 		select {

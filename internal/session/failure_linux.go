@@ -22,15 +22,15 @@ import (
 type storeFailure struct{ run.FailureData }
 
 // addNode records the state of a node, unless a state is already recorded for that node.
-func (f *storeFailure) add(node, state string) {
+func (f *storeFailure) addNode(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
 		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: run.FirstLine(state)})
 	}
 }
 
-// errorLine formats an error on one line. If the error includes a probe's output, the last line of that output is
+// formatErrorLine formats an error on one line. If the error includes a probe's output, the last line of that output is
 // appended.
-func errorLine(err error) string {
+func formatErrorLine(err error) string {
 	summary := run.FirstLine(run.Summary(err))
 	if output := run.TailOf(err, run.Output); len(output) > 0 {
 		return summary + "; its output ends: " + output[len(output)-1]
@@ -58,11 +58,11 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); isStoreError(err) && !e.Unmatched && ctx.Err() == nil {
 		f := &storeFailure{run.FailureData{Stage: run.AtStart}}
 		if e.Node != "" {
-			f.add(e.Node, strings.TrimPrefix(errorLine(e), e.Node+" "))
+			f.addNode(e.Node, strings.TrimPrefix(formatErrorLine(e), e.Node+" "))
 		} else if e.Group != nil && e.Group.Rivals() != nil {
-			f.addDisagreement(*e.Group)
+			f.addLeaderDisagreement(*e.Group)
 		} else {
-			f.add(s.firstNode(), "runs, but "+errorLine(e))
+			f.addNode(s.firstServingNode(), "runs, but "+formatErrorLine(e))
 		}
 		endMeasurement(&f.FailureData)
 		s.recordFailure(f)
@@ -73,13 +73,13 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 	return err
 }
 
-// firstNode returns the first serving node, to which a failure of the store as a whole is attributed.
-func (s *session) firstNode() string {
+// firstServingNode returns the first serving node, to which a failure of the store as a whole is attributed.
+func (s *session) firstServingNode() string {
 	return s.Plan.Target.Layout().Replicas()[0].Name
 }
 
 // markLogsBeforeFaults records the end offsets of the nodes' logs just before each fault, until ctx ends.
-func (s *session) markLogs(ctx context.Context) {
+func (s *session) markLogsBeforeFaults(ctx context.Context) {
 	const early = 50 * time.Millisecond
 	byStart := func(a, b plan.Fault) int { return cmp.Compare(a.Start, b.Start) }
 	for _, f := range slices.SortedFunc(slices.Values(s.Plan.Faults), byStart) {
@@ -92,11 +92,11 @@ func (s *session) markLogs(ctx context.Context) {
 
 // markLogsNow records the current end offset of each node's log.
 func (s *session) markLogsNow() {
-	if s.logMarks == nil {
-		s.logMarks = map[string][]nodelog.Mark{}
+	if s.logOffsets == nil {
+		s.logOffsets = map[string][]nodelog.Mark{}
 	}
 	for _, n := range s.cluster.Nodes() {
-		s.logMarks[n.Name()] = append(s.logMarks[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
+		s.logOffsets[n.Name()] = append(s.logOffsets[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *session) markLogsNow() {
 func (s *session) recordFailure(f *storeFailure) {
 	var withError, withoutError []run.FailedNode
 	for _, n := range f.Nodes {
-		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.logMarks[n.Node])
+		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.logOffsets[n.Node])
 		if n.FirstError != "" {
 			withError = append(withError, n)
 		} else {
@@ -122,16 +122,16 @@ func (s *session) recordFailure(f *storeFailure) {
 
 // newNotReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns
 // nil if there are no such nodes.
-func notReadyFailure(st []cluster.Status) *storeFailure {
+func newNotReadyFailure(st []cluster.Status) *storeFailure {
 	f := &storeFailure{run.FailureData{Stage: run.AtReady}}
 	for _, s := range st {
 		switch {
 		case errors.Is(s.Err, cluster.ErrNotRunning):
-			f.add(s.Node, "is not running")
+			f.addNode(s.Node, "is not running")
 		case s.Err != nil:
-			f.add(s.Node, "is not ready: "+errorLine(s.Err))
+			f.addNode(s.Node, "is not ready: "+formatErrorLine(s.Err))
 		case !s.Ready:
-			f.add(s.Node, "is not ready")
+			f.addNode(s.Node, "is not ready")
 		}
 	}
 	if f.Nodes != nil {
@@ -141,25 +141,25 @@ func notReadyFailure(st []cluster.Status) *storeFailure {
 	if !found {
 		return nil
 	}
-	f.addDisagreement(g)
+	f.addLeaderDisagreement(g)
 	return f
 }
 
 // addLeaderDisagreement adds the nodes of g that claim to be its leader at the same time. If there are no competing
 // leaders, it adds every node of the group, because the nodes agree on no leader.
-func (f *storeFailure) addDisagreement(g cluster.ReplicaGroup) {
+func (f *storeFailure) addLeaderDisagreement(g cluster.ReplicaGroup) {
 	rivals := g.Rivals()
 	for _, s := range g.Statuses {
 		if rivals == nil {
-			f.add(s.Node, "agrees on no leader with the others"+g.In()+": "+g.Views())
+			f.addNode(s.Node, "agrees on no leader with the others"+g.In()+": "+g.Views())
 		} else if slices.Contains(rivals, s.Node) {
-			f.add(s.Node, run.ClaimsLeadership)
+			f.addNode(s.Node, run.ClaimsLeadership)
 		}
 	}
 }
 
 // A catchUpTracker records when the applied index of each replica last changed.
-type catchUpTracker map[replicaID]lastChange
+type catchUpTracker map[replicaID]appliedIndexChange
 
 type replicaID struct {
 	node  string
@@ -168,9 +168,9 @@ type replicaID struct {
 
 // An appliedIndexChange holds a replica's applied log index, and the time at which the replica last advanced or was
 // level with its leader.
-type lastChange struct {
-	applied uint64
-	at      time.Time
+type appliedIndexChange struct {
+	appliedIndex uint64
+	changedAt    time.Time
 }
 
 // laggingReplicas returns a failure that lists the replicas whose applied index differs from their leader's, or from
@@ -190,19 +190,19 @@ func (c catchUpTracker) laggingReplicas(st []cluster.Status, now time.Time) (f *
 		for _, s := range all {
 			id := replicaID{s.Node, g.Shard}
 			same := s.Err == nil && s.Applied == ahead.Applied
-			if was, seen := c[id]; !seen || same || (s.Err == nil && s.Applied != was.applied) {
-				c[id] = lastChange{s.Applied, now}
+			if was, seen := c[id]; !seen || same || (s.Err == nil && s.Applied != was.appliedIndex) {
+				c[id] = appliedIndexChange{s.Applied, now}
 			}
 			switch {
 			case same:
 				continue
 			case s.Err != nil:
-				f.add(s.Node, "is not ready: "+errorLine(s.Err))
+				f.addNode(s.Node, "is not ready: "+formatErrorLine(s.Err))
 			default:
-				f.add(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
+				f.addNode(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
 					g.In(), s.Applied, ahead.Node, ahead.Applied))
 			}
-			stuckFor = max(stuckFor, now.Sub(c[id].at))
+			stuckFor = max(stuckFor, now.Sub(c[id].changedAt))
 		}
 	}
 	return f, stuckFor

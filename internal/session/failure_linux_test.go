@@ -44,7 +44,7 @@ func TestNotReadyFailureDescribesNodeState(t *testing.T) {
 		},
 	} {
 		got := ""
-		if f := notReadyFailure(st); f != nil {
+		if f := newNotReadyFailure(st); f != nil {
 			got = f.Nodes[0].Node + " " + f.Nodes[0].State
 		}
 		if got != want {

@@ -14,13 +14,13 @@ import (
 type fileVersion struct {
 	device, inode uint64
 	size          int64
-	changed       unix.Timespec
+	ctime         unix.Timespec
 }
 
 var (
 	// hashCacheMu guards hashCache. It is held while a file is read, so that parallel runs read the file only once.
-	hashesMu sync.Mutex
-	hashes   = map[fileVersion]string{}
+	hashCacheMu sync.Mutex
+	hashCache   = map[fileVersion]string{}
 )
 
 // fileHash returns the SHA-256 of a file. The result is cached for all runs of this process until the file changes.
@@ -35,14 +35,14 @@ func fileHash(path string) (string, error) {
 		return "", err
 	}
 	version := fileVersion{uint64(st.Dev), st.Ino, st.Size, st.Ctim}
-	hashesMu.Lock()
-	defer hashesMu.Unlock()
-	if hashes[version] == "" {
+	hashCacheMu.Lock()
+	defer hashCacheMu.Unlock()
+	if hashCache[version] == "" {
 		h := sha256.New()
 		if _, err := io.Copy(h, f); err != nil {
 			return "", err
 		}
-		hashes[version] = hex.EncodeToString(h.Sum(nil))
+		hashCache[version] = hex.EncodeToString(h.Sum(nil))
 	}
-	return hashes[version], nil
+	return hashCache[version], nil
 }

@@ -23,13 +23,13 @@ func (s *session) handleHoldRequests(ctx context.Context) error {
 		case <-s.HoldPhase:
 		}
 		if !s.holdMu.TryLock() {
-			s.note("cannot hold the phase: it is held until an action or a triggered fault has ended")
+			s.emitNote("cannot hold the phase: it is held until an action or a triggered fault has ended")
 			continue
 		}
 		phase, end, err := s.holdPhase(ctx)
 		if err != nil {
 			s.holdMu.Unlock()
-			s.note("cannot hold the phase: %v", err)
+			s.emitNote("cannot hold the phase: %v", err)
 			continue
 		}
 		select {
@@ -61,7 +61,7 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 	}
 	phase := s.Plan.Phases[i]
 	end = s.timeline.At(phase.End)
-	if err := s.hold(ctx, phase.End); err != nil {
+	if err := s.pauseTimeline(ctx, phase.End); err != nil {
 		return "", 0, err
 	}
 	s.events.Emit(run.Event{Type: run.PhaseHeld, Phase: phase.Name})
@@ -70,7 +70,7 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 
 // releasePhase ends the extension of a phase that holdPhase began, and records how much longer the phase lasted.
 func (s *session) releasePhase(ctx context.Context, name string, end time.Duration) error {
-	longer, err := s.release(ctx, end)
+	longer, err := s.resumeTimeline(ctx, end)
 	e := run.Event{Type: run.PhaseReleased, Phase: name, Text: "the phase ends as planned"}
 	if longer > 0 {
 		e.Text = "the phase lasted " + quantity.Time(int64(longer)) + " longer than planned"
@@ -80,7 +80,7 @@ func (s *session) releasePhase(ctx context.Context, name string, end time.Durati
 }
 
 // pauseTimeline stops the plan's timeline at the planned time from, and keeps the load running.
-func (s *session) hold(ctx context.Context, from time.Duration) error {
+func (s *session) pauseTimeline(ctx context.Context, from time.Duration) error {
 	err := s.load.EndAt(ctx, clock.Never)
 	if err == nil {
 		s.timeline.Hold(from)
@@ -90,7 +90,7 @@ func (s *session) hold(ctx context.Context, from time.Duration) error {
 
 // resumeTimeline continues a timeline that was paused at the clock time end, and returns the delay. It rewrites the
 // plan file, so that the file has the actual time of each phase and fault.
-func (s *session) release(ctx context.Context, end time.Duration) (time.Duration, error) {
+func (s *session) resumeTimeline(ctx context.Context, end time.Duration) (time.Duration, error) {
 	longer := s.timeline.Release()
 	s.actualPlan = s.actualPlan.PutOff(end, longer)
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {

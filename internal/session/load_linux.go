@@ -27,26 +27,26 @@ type loadSource interface {
 }
 
 // An onlineChecker is a [loadSource] that checks the store's data while the load runs.
-type auditor interface {
+type onlineChecker interface {
 	Notify(workload.Notice)
 	Violated() <-chan workload.Violation
 }
 
 // A recoveryVerifier is a [loadSource] that sends requests after the load has ended, to verify that the store has
 // recovered.
-type verifier interface {
+type recoveryVerifier interface {
 	// closeClients closes the connections of the clients that sent the load's scheduled operations.
 	closeClients(ctx context.Context) error
 	// closeStatefulClients closes the connections of watchers, lease holders and consumers, and reports whether there
 	// were any.
-	releaseActors(ctx context.Context) bool
+	closeStatefulClients(ctx context.Context) bool
 	// verify sends the final requests, such as a read of every written key. settled is true if the nodes are ready and
 	// have caught up. If they have, but the store serves no request, verify passes that failure to record.
 	verify(ctx context.Context, within time.Duration, settled bool, record func(*storeFailure)) error
 }
 
-// openLoad returns the plan's load source, which has sent nothing yet.
-func (s *session) openLoad(ctx context.Context) (loadSource, error) {
+// newLoadSource returns the plan's load source, which has sent nothing yet.
+func (s *session) newLoadSource(ctx context.Context) (loadSource, error) {
 	if s.Plan.Load.Source().Adjustable {
 		return newGeneratedLoad(ctx, s)
 	}

@@ -28,7 +28,7 @@ func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest 
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
 		Scenario: p.Scenario, Hash: p.SHA256, Seed: p.Seed, Argv: argv, Version: p.Version,
 		Go: runtime.Version(), Modules: map[string]string{}, Binaries: map[string]string{},
-		Host: hostInfo(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(),
+		Host: describeHost(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(),
 		Mechanisms: map[string]string{},
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -44,7 +44,7 @@ func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest 
 
 // describeNetwork describes the fault-free links of a cluster: the requested settings, and the kernel's actual
 // settings.
-func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
+func describeNetwork(c *cluster.Cluster, n plan.Network) run.Network {
 	out := c.Network()
 	out.Profile = n.Profile
 	out.Delay = int64(n.Delay)
@@ -57,30 +57,30 @@ func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 // recordClusterInfo adds the running cluster's network settings and CPU placement to the manifest.
 func (s *session) recordClusterInfo() {
 	p := s.cluster.Placement()
-	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
+	s.manifest.Network = describeNetwork(s.cluster, s.Plan.Network)
 	s.manifest.Placement = &p
 	if p.Why == "" {
 		var nodes []string
 		for _, n := range s.cluster.Boxes() {
 			nodes = append(nodes, n.Name()+" on "+p.Nodes[n.Name()])
 		}
-		s.noteAs(run.DetailNote, "CPUs       testbed on %s; %s", p.Testbed, strings.Join(nodes, "; "))
+		s.emitNoteOfKind(run.DetailNote, "CPUs       testbed on %s; %s", p.Testbed, strings.Join(nodes, "; "))
 	}
 }
 
 // describeHost returns the host's kernel, CPUs, memory and cgroup setup, and the type of the file system that holds
 // dir.
-func hostInfo(dir string) run.Host {
+func describeHost(dir string) run.Host {
 	h := run.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), FileLimit: proc.FileLimit()}
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
 		h.Kernel = unix.ByteSliceToString(u.Release[:]) + " " + unix.ByteSliceToString(u.Version[:])
 	}
-	h.CPUModel = procField("/proc/cpuinfo", "model name")
+	h.CPUModel = readProcField("/proc/cpuinfo", "model name")
 	if mem, err := proc.ReadMemInfo(); err == nil {
 		h.MemoryBytes = int64(mem.Total)
 	}
-	h.Clocksource = readTrimmed("/sys/devices/system/clocksource/clocksource0/current_clocksource")
+	h.Clocksource = readTrimmedFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	if cg, err := cgroup.Discover(); err == nil {
 		h.CgroupMode = string(cg.Mode())
 		h.Controllers = cg.Controllers()
@@ -118,14 +118,14 @@ func readSysctls() map[string]string {
 		"vm/swappiness", "net/core/rmem_max", "net/core/wmem_max", "net/ipv4/tcp_congestion_control",
 		"net/ipv4/tcp_rmem", "net/ipv4/tcp_wmem",
 	} {
-		if v := readTrimmed("/proc/sys/" + name); v != "" {
+		if v := readTrimmedFile("/proc/sys/" + name); v != "" {
 			out[strings.ReplaceAll(name, "/", ".")] = v
 		}
 	}
 	return out
 }
 
-func readTrimmed(path string) string {
+func readTrimmedFile(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return ""
@@ -135,7 +135,7 @@ func readTrimmed(path string) string {
 
 // readProcField returns the value of the first "name : value" line of a file such as /proc/cpuinfo, or "" if there is
 // no such line.
-func procField(path, name string) string {
+func readProcField(path, name string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
@@ -150,7 +150,7 @@ func procField(path, name string) string {
 }
 
 // describeTarget describes the store under test for the manifest, with its effective settings.
-func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
+func describeTarget(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	out.Guarantees = systems.GuaranteesFor(t, l)
 	if i, ok := running.(cluster.Installed); ok {

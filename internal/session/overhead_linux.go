@@ -12,43 +12,45 @@ import (
 
 // numRunsUnderLoad counts the runs of this process that are currently under load. The process's CPU time is divided
 // equally among them.
-var overheadMeters atomic.Int64
+var numRunsUnderLoad atomic.Int64
 
 // An overheadTracker attributes CPU time to the nodes and to the components of brownout itself. It is not safe for
 // concurrent use: until finish is called, only its telemetry source may read it.
-type overheadMeter struct {
-	s       *session
-	began   time.Time
-	first   run.Overhead
-	total   run.Overhead      // cumulative CPU times at the last reading
-	process run.OverheadParts // CPU times of this whole process at the last reading
-	share   run.OverheadParts // this run's share of the process's CPU times so far
+type overheadTracker struct {
+	s               *session
+	startTime       time.Time
+	atStart         run.Overhead
+	lastReading     run.Overhead      // cumulative CPU times at the last reading
+	lastProcessCPU  run.OverheadParts // CPU times of this whole process at the last reading
+	processCPUShare run.OverheadParts // this run's share of the process's CPU times so far
 }
 
-func (s *session) measureOverhead() *overheadMeter {
-	overheadMeters.Add(1)
-	m := &overheadMeter{s: s, began: time.Now()}
-	m.first = m.read()
+func (s *session) newOverheadTracker() *overheadTracker {
+	numRunsUnderLoad.Add(1)
+	m := &overheadTracker{s: s, startTime: time.Now()}
+	m.atStart = m.readCPUTimes()
 	return m
 }
 
 // telemetrySource returns a telemetry source that samples, once a second, the CPU time used since the tracker was
 // created.
-func (m *overheadMeter) source() telemetry.Source {
-	read := func(context.Context) (map[string]float64, error) { return m.read().Sub(m.first).Values(), nil }
+func (m *overheadTracker) telemetrySource() telemetry.Source {
+	read := func(context.Context) (map[string]float64, error) {
+		return m.readCPUTimes().Sub(m.atStart).Values(), nil
+	}
 	return telemetry.Source{Node: "host", Name: run.OverheadSource, Skip: 9, Read: read}
 }
 
 // finish records the CPU time used since the tracker was created.
-func (m *overheadMeter) end() {
-	m.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(m.read().Sub(m.first))})
-	overheadMeters.Add(-1)
+func (m *overheadTracker) finish() {
+	m.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(m.readCPUTimes().Sub(m.atStart))})
+	numRunsUnderLoad.Add(-1)
 }
 
 // readCPUTimes returns the cumulative CPU times of the nodes and of brownout's components.
-func (m *overheadMeter) read() run.Overhead {
+func (m *overheadTracker) readCPUTimes() run.Overhead {
 	c := m.s.cluster
-	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisorShare()}
+	o := run.Overhead{For: int64(time.Since(m.startTime)), Parts: m.shareOfProcessCPU()}
 	for _, n := range c.Boxes() {
 		// the usage is 0 without CPU accounting, in which case the result has no overhead ratio
 		used, _ := n.Group().CPUUsage()
@@ -72,26 +74,26 @@ func (m *overheadMeter) read() run.Overhead {
 		o.Parts.Checker = int64(p.CheckerCPU)
 	}
 	o.Parts.Load = int64(m.s.loadCPU()) - o.Parts.History - o.Parts.Checker
-	last := m.total.Parts.All()
+	last := m.lastReading.Parts.All()
 	for i, p := range o.Parts.All() {
 		*p.CPU = max(*p.CPU, *last[i].CPU) // keep the last value for a process that has exited
 	}
-	m.total = o
+	m.lastReading = o
 	return o
 }
 
 // shareOfProcessCPU returns this run's share of the CPU time of brownout's main process.
-func (m *overheadMeter) supervisorShare() run.OverheadParts {
+func (m *overheadTracker) shareOfProcessCPU() run.OverheadParts {
 	now := run.OverheadParts{
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
 		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.Rest()),
 	}
-	runs := overheadMeters.Load()
-	last := m.process.All()
-	share := m.share.All()
+	runs := numRunsUnderLoad.Load()
+	last := m.lastProcessCPU.All()
+	share := m.processCPUShare.All()
 	for i, p := range now.All() {
 		*share[i].CPU += (*p.CPU - *last[i].CPU) / runs
 	}
-	m.process = now
-	return m.share
+	m.lastProcessCPU = now
+	return m.processCPUShare
 }

@@ -24,12 +24,12 @@ const startDelay = 100 * time.Millisecond
 type Pair struct {
 	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
-	mu      sync.Mutex
-	arrived [2]bool // whether each run is ready or has given up
-	aborted bool    // whether one of the runs gave up before it was ready
-	zero    int64
-	rate    float64
-	cpu     [2]func() time.Duration
+	mu           sync.Mutex
+	arrived      [2]bool // whether each run is ready or has given up
+	aborted      bool    // whether one of the runs gave up before it was ready
+	startTimeNS  int64
+	rate         float64
+	cpuTimeFuncs [2]func() time.Duration
 }
 
 // errPartnerNotReady ends a run whose partner in a comparison did not become ready.
@@ -55,7 +55,7 @@ func pairIndex(p *plan.Plan) int {
 
 // awaitSetupTurn blocks until a run may be set up. If the load's rate depends on the store's maximum rate, the second
 // run waits for the first, because that maximum can be measured only while the other store is idle.
-func (p *Pair) awaitSetup(ctx context.Context, runPlan *plan.Plan) error {
+func (p *Pair) awaitSetupTurn(ctx context.Context, runPlan *plan.Plan) error {
 	if pairIndex(runPlan) == 0 || !runPlan.Load.NeedsMax() {
 		return nil
 	}
@@ -84,9 +84,9 @@ func (p *Pair) rendezvous(
 ) (clock.Clock, float64, error) {
 	i := pairIndex(runPlan)
 	p.mu.Lock()
-	p.cpu[i] = cpu
+	p.cpuTimeFuncs[i] = cpu
 	p.arrived[i] = true
-	p.zero = clock.Raw() + int64(startDelay) // the run that arrives second overwrites the value of the first
+	p.startTimeNS = clock.Raw() + int64(startDelay) // the run that arrives second overwrites the value of the first
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
 	}
@@ -98,11 +98,11 @@ func (p *Pair) rendezvous(
 	if runPlan.Load.NeedsMax() {
 		rate = p.rate
 	}
-	return clock.At(p.zero), rate, nil
+	return clock.At(p.startTimeNS), rate, nil
 }
 
 // markEnded marks a run as ended. If the run never became ready, the other run ends too.
-func (p *Pair) leave(runPlan *plan.Plan) {
+func (p *Pair) markEnded(runPlan *plan.Plan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i := pairIndex(runPlan); !p.arrived[i] {
@@ -115,7 +115,7 @@ func (p *Pair) leave(runPlan *plan.Plan) {
 // partnerCPU returns the CPU time that the other run has used so far, which must not count as external load.
 func (p *Pair) partnerCPU(runPlan *plan.Plan) time.Duration {
 	p.mu.Lock()
-	cpu := p.cpu[1-pairIndex(runPlan)]
+	cpu := p.cpuTimeFuncs[1-pairIndex(runPlan)]
 	p.mu.Unlock()
 	if cpu == nil {
 		return 0

@@ -19,8 +19,8 @@ const healTolerance = 200 * time.Millisecond
 
 // A healTracker tracks which of a plan's faults and actions have ended.
 type healTracker struct {
-	done   <-chan struct{} // closed when all faults and actions have ended
-	finish context.CancelFunc
+	done      <-chan struct{} // closed when all faults and actions have ended
+	closeDone context.CancelFunc
 
 	mu      sync.Mutex
 	pending map[string]bool // IDs of the faults and actions that have not ended
@@ -29,7 +29,7 @@ type healTracker struct {
 
 func newHealTracker(p *plan.Plan) *healTracker {
 	ctx, finish := context.WithCancel(context.Background())
-	h := &healTracker{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
+	h := &healTracker{done: ctx.Done(), closeDone: finish, pending: map[string]bool{}}
 	for _, f := range p.Faults {
 		h.pending[f.ID] = true
 	}
@@ -55,7 +55,7 @@ func (h *healTracker) markEnded(id string, at time.Duration) {
 	delete(h.pending, id)
 	h.lastEnd = max(h.lastEnd, at)
 	if len(h.pending) == 0 {
-		h.finish()
+		h.closeDone()
 	}
 }
 
@@ -67,7 +67,7 @@ func (h *healTracker) latestEnd() time.Duration {
 
 // shouldWaitForHeals reports whether a phase is the recovery phase, and all faults and actions are planned to end
 // before it starts.
-func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
+func shouldWaitForHeals(p *plan.Plan, phase plan.Phase) bool {
 	return phase.Name == "recovery" &&
 		!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return max(f.Start, f.End) > phase.Start }) &&
 		!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.Start })
@@ -85,35 +85,35 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	}
 	planned := s.timeline.At(phase.Start)
 	// the two runs of a comparison share one timeline, so neither may postpone a phase
-	if s.Pair != nil || !waitsForHeals(s.Plan, phase) {
+	if s.Pair != nil || !shouldWaitForHeals(s.Plan, phase) {
 		return planned, nil
 	}
 	select {
-	case <-s.heals.done:
+	case <-s.healTracker.done:
 		return planned, nil
 	default:
 	}
 	s.holdMu.Lock()
 	defer s.holdMu.Unlock()
 	// Pause the timeline just after the phase's start, so that faults that end exactly at the start are still healed.
-	if err := s.hold(ctx, phase.Start+1); err != nil {
+	if err := s.pauseTimeline(ctx, phase.Start+1); err != nil {
 		if ctx.Err() == nil {
-			s.note("recovery   the load ended before the last fault had healed: %v", err)
+			s.emitNote("recovery   the load ended before the last fault had healed: %v", err)
 		}
 		return planned, nil
 	}
 	select {
-	case <-s.heals.done:
+	case <-s.healTracker.done:
 	case <-ctx.Done():
 	}
-	start := s.heals.latestEnd()
+	start := s.healTracker.latestEnd()
 	if start < planned+healTolerance {
 		start = planned
 	}
 	late := s.timeline.ReleaseAt(start + 1)
 	s.actualPlan = s.actualPlan.PutOff(planned, late)
 	if late > 0 {
-		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
+		s.emitNote("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
 	}
 	// Ignore the error if a consistency violation has already stopped the load.
 	err := s.load.EndAt(ctx, s.timeline.At(phase.End))

@@ -19,13 +19,13 @@ func (s *session) replicas() []*cluster.Node {
 }
 
 // fetchDigests returns the hash of a replica's state and its applied log index, for each shard.
-func digests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, error) {
+func fetchDigests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, error) {
 	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
 }
 
 // replicasDifferUnderLoad reports whether two replicas have different states at the same log index. If so, it records
 // their states with the same events as at the end of a run.
-func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
+func (s *session) replicasDifferUnderLoad(ctx context.Context) (differ bool) {
 	nodes := s.replicas()
 	if len(nodes) == 0 {
 		return false
@@ -35,12 +35,12 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 		peers := slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool { return n.Set() != set })
 		m := matchReplicas(ctx, peers)
 		for _, d := range m.mismatch {
-			s.events.Emit(stateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
+			s.events.Emit(newReplicaStateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
 		}
 		if m.mismatch != nil {
 			return true
 		}
-		equal = equal && m.equal()
+		equal = equal && m.allEqual()
 	}
 	if equal {
 		s.events.Emit(run.Event{Type: run.ReplicasEqual})
@@ -55,18 +55,18 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 	defer cancel()
 	tick := time.NewTicker(nodePollInterval)
 	defer tick.Stop()
-	m := &replicaMatcher{nodes: len(nodes)}
+	m := &replicaMatcher{numNodes: len(nodes)}
 	for {
 		answers := make([][]cluster.Digest, len(nodes))
 		var wg sync.WaitGroup
 		for i, n := range nodes {
-			wg.Go(func() { answers[i], _ = digests(ctx, n) }) // a node that does not respond matches no other node
+			wg.Go(func() { answers[i], _ = fetchDigests(ctx, n) }) // a node that does not respond matches no other node
 		}
 		wg.Wait()
 		for i, shards := range answers {
 			m.add(i, shards)
 		}
-		if m.mismatch != nil || m.equal() {
+		if m.mismatch != nil || m.allEqual() {
 			return m
 		}
 		select {
@@ -80,15 +80,15 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 // A replicaMatcher compares replicas while they keep changing. The replicas are rarely all at the same log index at the
 // same time, so it compares any two that have reported the same index.
 type replicaMatcher struct {
-	nodes int
-	seen  []observation
+	numNodes int
+	digests  []shardDigest
 	// groups[shard][node] is a group number; nodes in the same group were found equal in that shard
 	groups   [][]int
-	mismatch []observation // the first two digests that differed at the same log index, or nil
+	mismatch []shardDigest // the first two digests that differed at the same log index, or nil
 }
 
 // A shardDigest is the hash of its state that a node reported for a shard.
-type observation struct {
+type shardDigest struct {
 	node, shard int
 	cluster.Digest
 }
@@ -98,23 +98,23 @@ type observation struct {
 func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 	for shard, d := range shards {
 		if shard == len(m.groups) {
-			singletons := make([]int, m.nodes)
+			singletons := make([]int, m.numNodes)
 			for i := range singletons {
 				singletons[i] = i
 			}
 			m.groups = append(m.groups, singletons)
 		}
-		now := observation{node, shard, d}
-		for _, before := range m.seen {
+		now := shardDigest{node, shard, d}
+		for _, before := range m.digests {
 			switch {
 			case before.node == node || before.shard != shard || before.Applied != d.Applied:
 			case before.SHA256 == d.SHA256:
 				mergeGroups(m.groups[shard], before.node, node)
 			case m.mismatch == nil:
-				m.mismatch = []observation{before, now}
+				m.mismatch = []shardDigest{before, now}
 			}
 		}
-		m.seen = append(m.seen, now)
+		m.digests = append(m.digests, now)
 	}
 }
 
@@ -129,14 +129,14 @@ func mergeGroups(groups []int, a, b int) {
 	}
 }
 
-// equal reports whether all nodes were found equal in all shards.
-func (m *replicaMatcher) equal() bool {
+// allEqual reports whether all nodes were found equal in all shards.
+func (m *replicaMatcher) allEqual() bool {
 	apart := func(groups []int) bool { return slices.Min(groups) != slices.Max(groups) }
 	return m.mismatch == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
 }
 
-// stateEvent returns the event for a node's digest of one shard. shards is the total number of shards.
-func stateEvent(node string, digest cluster.Digest, shard, shards int) run.Event {
+// newReplicaStateEvent returns the event for a node's digest of one shard. shards is the total number of shards.
+func newReplicaStateEvent(node string, digest cluster.Digest, shard, shards int) run.Event {
 	d := run.ReplicaData{Applied: digest.Applied, SHA256: digest.SHA256}
 	if shards > 1 {
 		d.Shard = &shard
@@ -146,13 +146,13 @@ func stateEvent(node string, digest cluster.Digest, shard, shards int) run.Event
 
 // recordReplicaDigests records the hash of every node's state, at the same log index if the nodes reach one in time. If
 // settled is false, because the nodes did not become ready or catch up, they are polled only once.
-func (s *session) compareReplicas(ctx context.Context, settled bool) {
+func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		states, same := replicaStates(ctx, s.replicas())
+		states, same := fetchReplicaStates(ctx, s.replicas())
 		if !same && settled && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
@@ -167,13 +167,13 @@ func (s *session) compareReplicas(ctx context.Context, settled bool) {
 	}
 }
 
-// replicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each replica
+// fetchReplicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each replica
 // set are at the same log index.
-func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
+func fetchReplicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
 	firstOf := map[string][]cluster.Digest{} // digests of the first node of each replica set
 	for _, n := range nodes {
-		shards, err := digests(ctx, n)
+		shards, err := fetchDigests(ctx, n)
 		if err != nil {
 			states = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
 			same = false
@@ -184,7 +184,7 @@ func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Eve
 		}
 		first := firstOf[n.Set()]
 		for i, digest := range shards {
-			states = append(states, stateEvent(n.Name(), digest, i, len(shards)))
+			states = append(states, newReplicaStateEvent(n.Name(), digest, i, len(shards)))
 			same = same && len(shards) == len(first) && digest.Applied == first[i].Applied
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestReplicaMatcherComparesDigestsAtTheSameIndex(t *testing.T) {
+func TestReplicaStateHashesAreComparedOnlyAtTheSameLogIndex(t *testing.T) {
 	type answer struct {
 		node    int
 		applied uint64
@@ -25,7 +25,7 @@ func TestReplicaMatcherComparesDigestsAtTheSameIndex(t *testing.T) {
 		{"shards are not mixed up", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ab"}}, true, false},
 		{"one shard differs", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ax"}}, false, true},
 	} {
-		m := replicaMatcher{nodes: 3}
+		m := replicaMatcher{numNodes: 3}
 		for _, a := range tt.answers {
 			var shards []cluster.Digest
 			for _, sum := range a.sums {
@@ -33,8 +33,8 @@ func TestReplicaMatcherComparesDigestsAtTheSameIndex(t *testing.T) {
 			}
 			m.add(a.node, shards)
 		}
-		if m.equal() != tt.equal || (m.mismatch != nil) != tt.differ {
-			t.Errorf("%s: equal %v, differ %v", tt.name, m.equal(), m.mismatch)
+		if m.allEqual() != tt.equal || (m.mismatch != nil) != tt.differ {
+			t.Errorf("%s: equal %v, differ %v", tt.name, m.allEqual(), m.mismatch)
 		}
 	}
 }

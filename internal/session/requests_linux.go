@@ -14,7 +14,7 @@ import (
 func (s *session) openTracer() {
 	var err error
 	if s.tracer, err = requests.Open(); err != nil {
-		s.note("requests   not traced: %v", err)
+		s.emitNote("requests   not traced: %v", err)
 	}
 }
 
@@ -23,7 +23,7 @@ func (s *session) traceRequests(ctx context.Context) error {
 	if s.tracer == nil {
 		return nil
 	}
-	log, err := s.createLog(run.RequestsFile)
+	log, err := s.createSampleLog(run.RequestsFile)
 	if err != nil {
 		return err
 	}

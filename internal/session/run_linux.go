@@ -93,10 +93,10 @@ type Options struct {
 
 // These are the durations and timeouts of the steps of a run.
 const (
-	calibrationTime  = 3 * time.Second  // duration of the closed-loop load that measures the store's maximum rate
-	finalReadTimeout = 20 * time.Second // time limit of the final reads
+	calibrationDuration = 3 * time.Second  // duration of the closed-loop load that measures the store's maximum rate
+	finalReadTimeout    = 20 * time.Second // time limit of the final reads
 	// time limit of the final reads if the nodes did not become ready or catch up
-	unsettledReadTimeout = 5 * time.Second
+	unhealthyReadTimeout = 5 * time.Second
 	allDownReadTimeout   = time.Second / 5 // time limit of the final reads if no node is running
 	sandboxReplyTimeout  = 5 * time.Second // time for brownout's own processes to reply after all faults have healed
 )
@@ -129,38 +129,38 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.createRunDir(); err != nil {
 		return err
 	}
-	noted := make(chan struct{})
-	caller := ctx // keep the caller's context, because ctx is replaced below
+	interruptRecorded := make(chan struct{})
+	callerCtx := ctx // keep the caller's context, because ctx is replaced below
 	stop := context.AfterFunc(ctx, func() {
-		defer close(noted)
-		if s.ended.Load() {
+		defer close(interruptRecorded)
+		if s.eventLogSealed.Load() {
 			return // the run is already recorded, and only its nodes are still running
 		}
-		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(caller).Error()})
+		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(callerCtx).Error()})
 	})
 	defer func() {
 		interrupted := !stop()
 		if interrupted {
-			<-noted
+			<-interruptRecorded
 		}
 		err = errors.Join(err, s.tracer.Close(), s.close(ctx, err, interrupted))
 	}()
-	ctx = s.guardSpace(ctx)
+	ctx = s.guardDiskSpace(ctx)
 	if s.Pair != nil {
-		defer s.Pair.leave(s.Plan)
-		if err := s.Pair.awaitSetup(ctx, s.Plan); err != nil {
+		defer s.Pair.markEnded(s.Plan)
+		if err := s.Pair.awaitSetupTurn(ctx, s.Plan); err != nil {
 			return err
 		}
 	}
 	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
-		toolFailed(err) {
+		isLoadToolFailure(err) {
 		s.earlyEndErr = err
 		return nil
 	} else if err != nil {
 		return err
 	}
 	// Continue after a consistency violation, so that the final reads still check whether the written data survived.
-	if err := s.runTimeline(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotRecovered) {
+	if err := s.runTimeline(ctx); errors.Is(err, errStoppedAtViolation) || errors.Is(err, errNotRecovered) {
 		s.earlyEndErr = err
 	} else if err != nil {
 		return err
@@ -168,24 +168,24 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.recheckAccess(ctx); err != nil {
 		return err
 	}
-	if err := s.settle(ctx); err != nil || s.Keep == nil {
+	if err := s.verifyFinalState(ctx); err != nil || s.Keep == nil {
 		return err
 	}
-	return s.keepCluster(ctx)
+	return s.keepClusterRunning(ctx)
 }
 
 // A session is one run in progress.
 type session struct {
 	Options
-	manifest run.Manifest
-	events   *testbed.EventLog
-	journal  *undo.Journal
-	space    *testbed.SpaceGuard
-	config   cluster.Config
+	manifest       run.Manifest
+	events         *testbed.EventLog
+	cleanupJournal *undo.Journal
+	spaceGuard     *testbed.SpaceGuard
+	config         cluster.Config
 	// the store of the first node group that serves clients; the clients speak its protocol
 	target          cluster.Target
 	cluster         *cluster.Cluster
-	nemesis         *faults.Nemesis
+	faultInjector   *faults.Nemesis
 	load            loadSource
 	clock           clock.Clock
 	timeline        *clock.Line      // maps the plan's times to clock times
@@ -198,18 +198,18 @@ type session struct {
 	earlyEndErr     error            // the failure of the store or the load that ended the run early, or nil
 	holdMu          sync.Mutex       // locked while the timeline is paused to extend a phase
 	lastDisturbance atomic.Int64     // raw clock time of the latest event that may have delayed a node's start
-	ended           atomic.Bool      // set once the final event is written and the event log is sealed
+	eventLogSealed  atomic.Bool      // set once the final event is written and the event log is sealed
 
 	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
 
-	audit workload.AuditSpec
-	heals *healTracker
+	auditSpec   workload.AuditSpec
+	healTracker *healTracker
 	// runs the parts of the timeline that [Options.Trials] defines; nil without that option
-	trials    *trialPlayer
+	trials    *trialRunner
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
 	stopEnterServer func()                    // stops the server that [session.startEnterServer] started; may be nil
-	logMarks        map[string][]nodelog.Mark // for each node, the end of its log just before each fault
+	logOffsets      map[string][]nodelog.Mark // for each node, the end of its log just before each fault
 	commands        *testbed.Commands         // runs the scenario's external load tool and its check commands
 	// stepFailed is set if one of the scenario's commands failed during the start, which is not a failure of brownout
 	// itself.
@@ -256,16 +256,16 @@ func (s *session) createRunDir() error {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	s.events.Groups = testbed.Groups(cluster.NewNodes(s.Dir, s.config.Groups))
-	if s.journal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
+	if s.cleanupJournal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	return nil
 }
 
-func (s *session) note(format string, a ...any) { s.noteAs("", format, a...) }
+func (s *session) emitNote(format string, a ...any) { s.emitNoteOfKind("", format, a...) }
 
 // emitNoteOfKind emits an informational event of the given kind, such as [run.DetailNote].
-func (s *session) noteAs(kind, format string, a ...any) {
+func (s *session) emitNoteOfKind(kind, format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
@@ -273,7 +273,7 @@ func (s *session) noteAs(kind, format string, a ...any) {
 // rate.
 func (s *session) setup(ctx context.Context) error {
 	var err error
-	if s.manifest.Target, err = targetOf(s.Plan.Target, s.Plan.Load, s.target); err != nil {
+	if s.manifest.Target, err = describeTarget(s.Plan.Target, s.Plan.Load, s.target); err != nil {
 		return err
 	}
 	if i, ok := s.target.(cluster.Installed); ok {
@@ -288,7 +288,7 @@ func (s *session) setup(ctx context.Context) error {
 	cfg.Dir = s.Dir
 	cfg.Exe = s.Exe
 	cfg.DisksFrom = s.DisksFrom
-	cfg.Journal = s.journal
+	cfg.Journal = s.cleanupJournal
 	cfg.Emit = s.events.Emit
 	cfg.Disk = disk.Disk
 	cfg.Passthrough = disk.Passthrough
@@ -309,7 +309,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
 		return err
 	}
-	if err := s.recordSlots(); err != nil {
+	if err := s.recordRedisSlots(); err != nil {
 		return err
 	}
 	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
@@ -321,9 +321,9 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Plan.Target.Nodes == 1 {
 		nodes = "1 node"
 	}
-	s.noteAs(run.ClusterNote, "cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
+	s.emitNoteOfKind(run.ClusterNote, "cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
 		s.formatLeaders())
-	if s.load, err = s.openLoad(ctx); err != nil {
+	if s.load, err = s.newLoadSource(ctx); err != nil {
 		return err
 	}
 	if !s.NoStacks {
@@ -331,7 +331,7 @@ func (s *session) setup(ctx context.Context) error {
 		s.symbols = observe.Symbols(testbed.Subjects(s.cluster))
 	}
 	if !s.Lean {
-		if err := s.measureNoise(ctx); err != nil {
+		if err := s.measureHostNoise(ctx); err != nil {
 			return err
 		}
 	}
@@ -342,18 +342,18 @@ func (s *session) setup(ctx context.Context) error {
 // event log is sealed. The run continues if the server cannot start.
 func (s *session) startEnterServer(ctx context.Context) {
 	var err error
-	s.stopEnterServer, err = s.server().Admit(ctx, func(node string) {
-		s.note("enter      a user entered %s; commands there can affect the result", node)
+	s.stopEnterServer, err = s.newClusterServer().Admit(ctx, func(node string) {
+		s.emitNote("enter      a user entered %s; commands there can affect the result", node)
 	})
 	if err != nil {
-		s.note("enter      not available during this run: %v", err)
+		s.emitNote("enter      not available during this run: %v", err)
 	}
 }
 
-func (s *session) server() *livecluster.Server {
+func (s *session) newClusterServer() *livecluster.Server {
 	return &livecluster.Server{
 		ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster,
-		Nemesis: s.nemesis,
+		Nemesis: s.faultInjector,
 	}
 }
 
@@ -379,17 +379,17 @@ func (s *session) diskConfig() cluster.Disk {
 // prepareFaults applies the network links' fault-free settings, chooses an injection mechanism for every fault, and
 // records both in the manifest.
 func (s *session) prepareFaults(ctx context.Context) (err error) {
-	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
+	s.faultInjector, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
 		Baseline: s.baselinePhase(), Expand: program.ActionArgv,
 	})
 	if err != nil {
 		return err
 	}
-	if s.manifest.Providers, err = s.nemesis.Prepare(ctx, s.Plan.Faults); err != nil {
+	if s.manifest.Providers, err = s.faultInjector.Prepare(ctx, s.Plan.Faults); err != nil {
 		return s.withLocation(err)
 	}
-	if err := s.nemesis.PrepareFixes(s.Plan.Operations()); err != nil {
+	if err := s.faultInjector.PrepareFixes(s.Plan.Operations()); err != nil {
 		return s.withLocation(err)
 	}
 	s.manifest.Mechanisms = s.cluster.Mechanisms()
@@ -410,7 +410,7 @@ func (s *session) measureDiskCost(ctx context.Context) {
 	}
 	if cost != "" {
 		s.manifest.Mechanisms["disk idle cost"] = cost
-		s.noteAs(kind, "disk       %s", cost)
+		s.emitNoteOfKind(kind, "disk       %s", cost)
 	}
 }
 
@@ -428,7 +428,7 @@ func (s *session) baselinePhase() plan.Phase {
 func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
 		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
-		Watch: s.Watch, Audit: s.audit, Nodes: testbed.Nodes(s.cluster), NewAddresses: s.Plan.ChangesAddresses(),
+		Watch: s.Watch, Audit: s.auditSpec, Nodes: testbed.Nodes(s.cluster), NewAddresses: s.Plan.ChangesAddresses(),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
 	entry := testbed.EntryOf(s.Plan, s.cluster)
@@ -458,50 +458,50 @@ func (s *session) runTimeline(ctx context.Context) error {
 		}
 		s.rate = cmp.Or(s.Plan.Load.Rate, s.maxRate*s.Plan.Load.OfMax)
 	}
-	s.nemesis.Start(s.clock)
-	s.timeline = s.nemesis.Line()
+	s.faultInjector.Start(s.clock)
+	s.timeline = s.faultInjector.Line()
 	s.actualPlan = s.Plan
 	s.events.Start(s.clock)
 	s.forwardEvents()
 	defer s.eventHook.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.audit.Converge,
+		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.auditSpec.Converge,
 		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
 	// The load and the faults end by themselves. When the last of them has ended, the other goroutines are cancelled.
-	watching, stop := context.WithCancel(ctx)
+	timelineCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	g, live := errgroup.WithContext(watching)
-	var acts sync.WaitGroup
-	act := func(name string, f func() error) {
-		acts.Add(1)
-		g.Go(func() error { defer acts.Done(); return testbed.Wrap(name, f()) })
+	g, groupCtx := errgroup.WithContext(timelineCtx)
+	var drivers sync.WaitGroup
+	startDriver := func(name string, f func() error) {
+		drivers.Add(1)
+		g.Go(func() error { defer drivers.Done(); return testbed.Wrap(name, f()) })
 	}
-	s.diskProbe = telemetry.StartProbe(watching, s.Dir)
-	act("load", func() error { return s.runLoad(live) })
+	s.diskProbe = telemetry.StartProbe(timelineCtx, s.Dir)
+	startDriver("load", func() error { return s.runLoad(groupCtx) })
 	if s.Trials != nil {
-		s.trials = newTrialPlayer(s)
-		act("trials", func() error { return s.trials.play(live) })
+		s.trials = newTrialRunner(s)
+		startDriver("trials", func() error { return s.trials.run(groupCtx) })
 	} else {
-		act("faults", func() error { return s.playFaults(live) })
-		act("actions", func() error { return s.playActions(live) })
-		g.Go(func() error { s.markLogs(live); return nil })
+		startDriver("faults", func() error { return s.injectFaults(groupCtx) })
+		startDriver("actions", func() error { return s.runActions(groupCtx) })
+		g.Go(func() error { s.markLogsBeforeFaults(groupCtx); return nil })
 	}
-	act("whatif", func() error { return faults.PlayWhatIf(live, s.nemesis, s.Plan.WhatIf) })
-	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
-	g.Go(func() error { acts.Wait(); stop(); return nil })
-	g.Go(func() error { return testbed.Wrap("telemetry", s.sampleTelemetry(live)) })
-	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(live)) })
-	g.Go(func() error { return testbed.Wrap("requests", s.traceRequests(live)) })
-	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(live)) })
-	g.Go(func() error { return s.watchAccess(live) })
-	g.Go(func() error { return s.watchStalls(live) })
-	g.Go(func() error { return testbed.Wrap("phases", s.trackPhases(live)) })
-	g.Go(func() error { return s.awaitViolation(live) })
-	g.Go(func() error { s.handleHealRequests(live); return nil })
-	g.Go(func() error { return testbed.Wrap("hold a phase", s.handleHoldRequests(live)) })
+	startDriver("whatif", func() error { return faults.PlayWhatIf(groupCtx, s.faultInjector, s.Plan.WhatIf) })
+	startDriver("fixes", func() error { s.faultInjector.PlayFixes(groupCtx, s.Plan.Fixes); return nil })
+	g.Go(func() error { drivers.Wait(); stop(); return nil })
+	g.Go(func() error { return testbed.Wrap("telemetry", s.sampleTelemetry(groupCtx)) })
+	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(groupCtx)) })
+	g.Go(func() error { return testbed.Wrap("requests", s.traceRequests(groupCtx)) })
+	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(groupCtx)) })
+	g.Go(func() error { return s.watchAccess(groupCtx) })
+	g.Go(func() error { return s.watchStalls(groupCtx) })
+	g.Go(func() error { return testbed.Wrap("phases", s.trackPhases(groupCtx)) })
+	g.Go(func() error { return s.awaitViolation(groupCtx) })
+	g.Go(func() error { s.handleHealRequests(groupCtx); return nil })
+	g.Go(func() error { return testbed.Wrap("hold a phase", s.handleHoldRequests(groupCtx)) })
 	err := g.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
@@ -510,10 +510,10 @@ func (s *session) runTimeline(ctx context.Context) error {
 }
 
 // injectFaults injects the plan's faults at their planned times.
-func (s *session) playFaults(ctx context.Context) error {
-	err := s.nemesis.Play(ctx, s.Plan.Faults)
+func (s *session) injectFaults(ctx context.Context) error {
+	err := s.faultInjector.Play(ctx, s.Plan.Faults)
 	for _, f := range s.Plan.Faults { // a cancelled fault emits no event, so mark all faults as ended
-		s.heals.markEnded(f.ID, 0)
+		s.healTracker.markEnded(f.ID, 0)
 	}
 	if isStoreError(err) {
 		return nil // let the load continue; the failed heal is recorded as an event
@@ -528,13 +528,13 @@ func (s *session) handleHealRequests(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.Heal:
-			s.nemesis.HealNow()
+			s.faultInjector.HealNow()
 		}
 	}
 }
 
 // errStoppedAtViolation ends a run early, at its first consistency violation.
-var errViolated = errors.New("stopped at the first violation")
+var errStoppedAtViolation = errors.New("stopped at the first violation")
 
 // runLoad applies the load until the end of the plan, and records the load's report.
 func (s *session) runLoad(ctx context.Context) error {
@@ -562,7 +562,7 @@ func (s *session) runLoad(ctx context.Context) error {
 // awaitViolation returns errStoppedAtViolation as soon as the load generator reports a consistency violation. It does
 // not wait for operations in flight, because the faults should be healed well before the load ends.
 func (s *session) awaitViolation(ctx context.Context) error {
-	a, ok := s.load.(auditor)
+	a, ok := s.load.(onlineChecker)
 	if !ok {
 		return nil
 	}
@@ -573,6 +573,6 @@ func (s *session) awaitViolation(ctx context.Context) error {
 		s.events.Emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
 			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
 		})})
-		return errViolated
+		return errStoppedAtViolation
 	}
 }

@@ -19,7 +19,7 @@ type syncingTarget struct {
 	cluster.Syncing
 }
 
-func TestDiskConfigUsesSlowFSOnlyWhenNeeded(t *testing.T) {
+func TestDiskConfigUsesFaultInjectingFileSystemOnlyWhenNeeded(t *testing.T) {
 	slowFS := cluster.DiskSlowFS
 	if errors.Is(faultfs.Probe(), errors.ErrUnsupported) {
 		slowFS = cluster.DiskPlain

@@ -25,12 +25,12 @@ func DisksKey(o Options) string {
 	if needs.Block != "" || needs.Loop || slices.ContainsFunc(p.Target.NodeGroups(), builtIn) {
 		return ""
 	}
-	key, _ := json.Marshal([]any{p.Target, p.Load.Kind, p.NeedsDNS(), p.ChangesAddresses(), layersOnDisk(o)})
+	key, _ := json.Marshal([]any{p.Target, p.Load.Kind, p.NeedsDNS(), p.ChangesAddresses(), needsImageLayersOnDisk(o)})
 	return string(key)
 }
 
 // needsImageLayersOnDisk reports whether the nodes' disks may have to hold the root file systems of containers.
-func layersOnDisk(o Options) bool {
+func needsImageLayersOnDisk(o Options) bool {
 	p := o.Plan
 	contained := slices.ContainsFunc(p.Target.NodeGroups(), func(g plan.Group) bool {
 		return p.Target.Of(g).Program.Container != nil
@@ -42,12 +42,12 @@ func layersOnDisk(o Options) bool {
 // SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [DisksKey]
 // can pass that directory as [Options.DisksFrom]. SaveDisks returns how long the first start took, and how long a start
 // from a copy of the disks took. See [cluster.SaveDisks].
-func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err error) {
+func SaveDisks(ctx context.Context, o Options) (firstStart, startFromCopy time.Duration, err error) {
 	s := &session{Options: o}
 	if s.config, err = testbed.Config(o.Plan); err != nil {
 		return 0, 0, err
 	}
-	again, err := testbed.Config(o.Plan)
+	copyConfig, err := testbed.Config(o.Plan)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -58,7 +58,7 @@ func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 	cfg.Place = false
 	// a plain directory is several times as fast as the FUSE file system slowfs for many small files
 	cfg.Disk = cluster.DiskPlain
-	cfg.LayersOnDisk = layersOnDisk(o)
+	cfg.LayersOnDisk = needsImageLayersOnDisk(o)
 	if cfg.LayersOnDisk {
 		cfg.Disk = s.diskConfig().Disk
 	}
@@ -69,6 +69,6 @@ func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 	if cfg.Journal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
 		return 0, 0, fmt.Errorf("create the cleanup journal: %w", err)
 	}
-	first, copied, err = cluster.SaveDisks(ctx, cfg, again.Groups)
-	return first, copied, errors.Join(err, cfg.Journal.Unwind())
+	firstStart, startFromCopy, err = cluster.SaveDisks(ctx, cfg, copyConfig.Groups)
+	return firstStart, startFromCopy, errors.Join(err, cfg.Journal.Unwind())
 }

@@ -33,13 +33,13 @@ type scraper struct {
 	endpoint *scrape.Endpoint
 	recorder scrape.Recorder
 
-	succeeded bool
-	firstErr  error // error of the first failed scrape
-	dropped   int   // the largest number of series that one scrape dropped because of the limit scrape.MaxSeries
+	hasSucceeded     bool
+	firstErr         error // error of the first failed scrape
+	maxDroppedSeries int   // the largest number of series that one scrape dropped because of the limit scrape.MaxSeries
 }
 
 // newScrapers returns a scraper for each node that has a Prometheus endpoint.
-func (s *session) scrapers() (all []*scraper) {
+func (s *session) newScrapers() (all []*scraper) {
 	var required []string // names of the metrics that must be recorded; any word of an expectation may name one
 	word := regexp.MustCompile(`[a-zA-Z_:][a-zA-Z0-9_:]*`)
 	for _, e := range s.Plan.Expect {
@@ -79,7 +79,7 @@ func dialInsideNode(ctx context.Context, n *cluster.Node, port int) (conn net.Co
 	return nil, syscall.ECONNREFUSED
 }
 
-func (c *scraper) source() telemetry.Source {
+func (c *scraper) telemetrySource() telemetry.Source {
 	ticks := cmp.Or(c.config.Every, plan.ScrapeEvery).Round(telemetry.Every) / telemetry.Every
 	return telemetry.Source{
 		Node: c.node.Name(), Name: run.PrometheusSource, Slow: true, Within: scrapeTimeout,
@@ -97,8 +97,8 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	}
 	switch {
 	case err == nil:
-		c.succeeded = true
-		c.dropped = max(c.dropped, c.recorder.Dropped)
+		c.hasSucceeded = true
+		c.maxDroppedSeries = max(c.maxDroppedSeries, c.recorder.Dropped)
 		return values, nil
 	case errors.Is(ctx.Err(), context.Canceled): // the run has ended
 		return nil, nil
@@ -107,23 +107,23 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	}
 	if c.firstErr == nil {
 		c.firstErr = err
-		c.s.note("metrics    %s: scrape of %s failed: %v", c.node.Name(), c.config.Endpoint(), err)
+		c.s.emitNote("metrics    %s: scrape of %s failed: %v", c.node.Name(), c.config.Endpoint(), err)
 	}
 	return map[string]float64{run.ScrapeUp: 0}, nil
 }
 
 // describeProblem describes why the node's metrics are missing or incomplete, or returns "" if they are complete.
-func (c *scraper) problem() string {
+func (c *scraper) describeProblem() string {
 	switch {
-	case !c.succeeded && access.Refused(c.firstErr):
+	case !c.hasSucceeded && access.Refused(c.firstErr):
 		return fmt.Sprintf("every scrape of %s failed: %v", c.config.Endpoint(), c.firstErr)
-	case !c.succeeded && c.firstErr != nil:
+	case !c.hasSucceeded && c.firstErr != nil:
 		return fmt.Sprintf("every scrape of %s failed (%v); check the port and the path of metrics",
 			c.config.Endpoint(), c.firstErr)
-	case c.dropped > 0:
+	case c.maxDroppedSeries > 0:
 		return fmt.Sprintf("%s has more than %d series, and the largest metrics were not recorded; "+
 			"select metrics with keep", c.config.Endpoint(), scrape.MaxSeries)
-	case c.succeeded && c.recorder.Series() == 0:
+	case c.hasSucceeded && c.recorder.Series() == 0:
 		return fmt.Sprintf("%s has no series to record; check the path and keep of metrics", c.config.Endpoint())
 	}
 	return ""
@@ -135,7 +135,7 @@ func (s *session) closeScrapers(all []*scraper) {
 	nodes := map[string]string{}
 	for _, c := range all {
 		c.endpoint.Close()
-		if p := c.problem(); p != "" && nodes[p] == "" {
+		if p := c.describeProblem(); p != "" && nodes[p] == "" {
 			problems = append(problems, p)
 			nodes[p] = c.node.Name()
 		} else if p != "" {
@@ -143,6 +143,6 @@ func (s *session) closeScrapers(all []*scraper) {
 		}
 	}
 	for _, p := range problems {
-		s.warn("metrics    on %s: %s", nodes[p], p)
+		s.emitWarning("metrics    on %s: %s", nodes[p], p)
 	}
 }

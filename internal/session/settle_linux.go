@@ -22,18 +22,18 @@ const (
 	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
 	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
 	// multiple of the recovery timeout that replicas get to catch up while they still advance
-	catchUpFactor = 4
+	catchUpTimeoutFactor = 4
 	// minCountedStartTime applies to runs with [Options.Lean]. If a node has been starting for at least this long under
 	// load, that time counts toward the recovery timeout.
-	minCountedStart = 12 * time.Second
+	minCountedStartTime = 12 * time.Second
 	// minimum wait without load for such a node, during which the host's own load is measured
 	minFinalWait = 3 * time.Second
 )
 
 // verifyFinalState runs after the last fault has been healed. It waits until the nodes agree, reads every key once
 // more, and runs the scenario's check commands. It records a failure if the store does not recover.
-func (s *session) settle(ctx context.Context) error {
-	v, verifies := s.load.(verifier)
+func (s *session) verifyFinalState(ctx context.Context) error {
+	v, verifies := s.load.(recoveryVerifier)
 	if verifies {
 		if err := v.closeClients(ctx); err != nil {
 			return fmt.Errorf("close the load's clients: %w", err)
@@ -50,35 +50,35 @@ func (s *session) settle(ctx context.Context) error {
 	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *storeFailure) {
 		if f != nil && unknown != nil { // brownout's own membership change may have cost the quorum
-			readTimeout = unsettledReadTimeout
+			readTimeout = unhealthyReadTimeout
 			healthy = false
-			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
+			s.emitNote("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
 				strings.Join(unknown, ", "))
 		} else if f != nil && ctx.Err() == nil {
 			f.Start = cmp.Or(f.Start, int64(began))
 			f.End = int64(s.clock.Now())
-			readTimeout = unsettledReadTimeout
+			readTimeout = unhealthyReadTimeout
 			healthy = false
 			endMeasurement(&f.FailureData)
 			s.recordFailure(f)
 		}
 	}
-	failed := s.quiesce(ctx)
-	if failed != nil && failed.Stage == run.AtReady && verifies && s.readyWithoutActors(ctx, v) {
-		failed = s.quiesce(ctx)
+	failed := s.awaitReplicasCaughtUp(ctx)
+	if failed != nil && failed.Stage == run.AtReady && verifies && s.isReadyWithoutStatefulClients(ctx, v) {
+		failed = s.awaitReplicasCaughtUp(ctx)
 	}
 	record(failed)
 	// Check the sandboxes even after a failure, because a node is not at fault if the FUSE server of its disk hangs.
 	sandboxErr := s.checkSandboxes(ctx)
 	if sandboxErr != nil && ctx.Err() == nil {
 		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: sandboxErr.Error()})
-		readTimeout = unsettledReadTimeout
+		readTimeout = unhealthyReadTimeout
 	}
 	if failed != nil && !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Running) {
 		readTimeout = allDownReadTimeout
 	}
 	settled := failed == nil && sandboxErr == nil
-	s.compareReplicas(ctx, settled)
+	s.recordReplicaDigests(ctx, settled)
 	if verifies {
 		err = v.verify(ctx, readTimeout, settled, record)
 	}
@@ -90,8 +90,8 @@ func (s *session) settle(ctx context.Context) error {
 
 // isReadyWithoutStatefulClients closes the connections of watchers, lease holders and consumers, which may have used up
 // the store's connection limit. It reports whether the nodes then become ready.
-func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
-	if !v.releaseActors(ctx) {
+func (s *session) isReadyWithoutStatefulClients(ctx context.Context, v recoveryVerifier) bool {
+	if !v.closeStatefulClients(ctx) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
@@ -119,7 +119,7 @@ func recoveryTimeout(p *plan.Plan) time.Duration {
 // only while a node is starting.
 func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 	began := time.Now()
-	if rest, ok := remainingWait(max(wait, s.Plan.Target.StartTimeout), s.waitedUnderLoad()); ok {
+	if rest, ok := remainingWait(max(wait, s.Plan.Target.StartTimeout), s.startTimeUnderLoad()); ok {
 		if err := s.waitRestarted(ctx, rest); err != nil {
 			return err
 		}
@@ -135,8 +135,8 @@ func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 	}
 }
 
-// noteDisturbance records the time of the latest event that may have delayed a node's start.
-func (s *session) noteDisturbance(e run.Event) {
+// recordDisturbanceTime records the time of the latest event that may have delayed a node's start.
+func (s *session) recordDisturbanceTime(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted, run.FaultFired, run.FaultHealed, run.ActionStarted:
 		s.lastDisturbance.Store(clock.Raw())
@@ -145,7 +145,7 @@ func (s *session) noteDisturbance(e run.Event) {
 
 // startTimeUnderLoad returns how long a node has been starting since the last event that may have delayed it. It
 // returns 0 if no node is starting, or if [Options.Lean] is not set.
-func (s *session) waitedUnderLoad() time.Duration {
+func (s *session) startTimeUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
 	}
@@ -154,8 +154,8 @@ func (s *session) waitedUnderLoad() time.Duration {
 
 // remainingWait returns how much of limit remains for a node that has already been starting for startingFor. ok is
 // false if startingFor is too short to count, since the load may have slowed the node.
-func remainingWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
-	return max(limit-undisturbed, minFinalWait), undisturbed >= minCountedStart
+func remainingWait(limit, startingFor time.Duration) (rest time.Duration, ok bool) {
+	return max(limit-startingFor, minFinalWait), startingFor >= minCountedStartTime
 }
 
 // waitRestarted waits until the nodes that are still starting after a restart have become ready.
@@ -197,7 +197,7 @@ func (s *session) servingTimeout() time.Duration {
 
 // leadershipContestedSince returns the time on the run's clock, in nanoseconds, since which several nodes have claimed
 // to be the leader. It returns 0 if that time is unknown.
-func (s *session) contestedSince(st []cluster.Status) int64 {
+func (s *session) leadershipContestedSince(st []cluster.Status) int64 {
 	g, found := cluster.Disagreement(st)
 	since := s.cluster.ContestedSince(g.Set, g.Shard)
 	if !found || since.IsZero() {
@@ -208,10 +208,10 @@ func (s *session) contestedSince(st []cluster.Status) int64 {
 
 // awaitReplicasCaughtUp waits until every node is ready and has applied as much of the log as the others, so that the
 // final reads see the store's final state. It returns a failure if the nodes do not get there in time.
-func (s *session) quiesce(ctx context.Context) *storeFailure {
+func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
 	wait := s.servingTimeout()
 	began := time.Now()
-	waited := s.waitedUnderLoad()
+	waited := s.startTimeUnderLoad()
 	if err := s.waitReady(ctx, recoveryTimeout(s.Plan)); err != nil && !isStoreError(err) {
 		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
@@ -221,11 +221,11 @@ func (s *session) quiesce(ctx context.Context) *storeFailure {
 		return nil
 	} else if err != nil {
 		st := s.cluster.Statuses(ctx)
-		if f := notReadyFailure(st); f != nil {
-			if waited >= minCountedStart {
+		if f := newNotReadyFailure(st); f != nil {
+			if waited >= minCountedStartTime {
 				f.Start = int64(s.clock.Now() - time.Since(began) - waited)
 			}
-			f.Contested = s.contestedSince(st)
+			f.Contested = s.leadershipContestedSince(st)
 			return f
 		}
 	}
@@ -236,21 +236,21 @@ func (s *session) quiesce(ctx context.Context) *storeFailure {
 	progress := catchUpTracker{}
 	for ; ctx.Err() == nil; <-tick.C {
 		st := s.cluster.Statuses(ctx)
-		if sameApplied(st) {
+		if haveSameAppliedIndex(st) {
 			return nil
 		}
 		f, stuckFor := progress.laggingReplicas(st, time.Now())
-		waiting.For("the replicas to catch up; applied: " + formatApplied(st))
+		waiting.For("the replicas to catch up; applied: " + formatAppliedIndexes(st))
 		f.Advancing = stuckFor < wait
-		if !f.Advancing || time.Since(began) > catchUpFactor*wait {
+		if !f.Advancing || time.Since(began) > catchUpTimeoutFactor*wait {
 			return f
 		}
 	}
 	return nil
 }
 
-// sameApplied reports whether all replicas responded, and those of each group have the same applied index.
-func sameApplied(st []cluster.Status) bool {
+// haveSameAppliedIndex reports whether all replicas responded, and those of each group have the same applied index.
+func haveSameAppliedIndex(st []cluster.Status) bool {
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
 		for _, s := range all {
@@ -262,7 +262,7 @@ func sameApplied(st []cluster.Status) bool {
 	return true
 }
 
-func formatApplied(st []cluster.Status) string {
+func formatAppliedIndexes(st []cluster.Status) string {
 	var words []string
 	shards := cluster.Shards(st)
 	for shard := range shards {

@@ -10,12 +10,12 @@ import (
 
 func TestUnresponsiveNodeIsNotReportedAsAppliedIndexZero(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Applied: 7}, {Node: "n2", Err: errors.New("silence")}}
-	if got, want := formatApplied(st), "n1 7, n2 does not answer"; got != want || sameApplied(st) {
-		t.Errorf("%q, agreed %v; want %q", got, sameApplied(st), want)
+	if got, want := formatAppliedIndexes(st), "n1 7, n2 does not answer"; got != want || haveSameAppliedIndex(st) {
+		t.Errorf("%q, agreed %v; want %q", got, haveSameAppliedIndex(st), want)
 	}
 }
 
-func TestRemainingWaitSubtractsLongStartTime(t *testing.T) {
+func TestRemainingWaitSubtractsTimeThatNodeHasSpentStarting(t *testing.T) {
 	for _, tt := range []struct {
 		name                     string
 		limit, undisturbed, rest time.Duration

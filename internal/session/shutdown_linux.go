@@ -19,7 +19,7 @@ var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) &&
+		if !s.spaceGuard.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) &&
 			!isStoreError(err) {
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
@@ -37,9 +37,9 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		errs = append(errs, err)
 		return err
 	}
-	if s.nemesis != nil {
+	if s.faultInjector != nil {
 		failed(step("heal", func(ctx context.Context) error {
-			if err := s.nemesis.Close(ctx); !isStoreError(err) { // the verdict reports a node that did not recover
+			if err := s.faultInjector.Close(ctx); !isStoreError(err) { // the verdict reports a node that did not recover
 				return err
 			}
 			return nil
@@ -49,32 +49,32 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		errs = append(errs, s.writeHistory(ctx))
 		failed(errs[len(errs)-1])
 	}
-	s.finishRecord(ctx, cause)
+	s.finishEventLog(ctx, cause)
 	if s.cluster != nil {
 		// A failure to stop the cluster is not a failure of the run. The caller and the cleanup journal report the
 		// error.
 		_ = step("stop cluster", s.cluster.Down)
 	}
-	s.space.Release()
-	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
+	s.spaceGuard.Release()
+	errs = append(errs, testbed.Wrap("clean up", s.cleanupJournal.Unwind()), s.events.Close())
 	return errors.Join(errs...)
 }
 
 // finishEventLog writes the run's final events and seals the event log. Only the first call has an effect. cause is the
 // reason why the run ended early, or nil.
-func (s *session) finishRecord(ctx context.Context, cause error) {
-	if s.ended.Swap(true) {
+func (s *session) finishEventLog(ctx context.Context, cause error) {
+	if s.eventLogSealed.Swap(true) {
 		return
 	}
 	if s.stopEnterServer != nil {
 		s.stopEnterServer()
 	}
 	if s.cluster != nil {
-		s.reportCache(ctx)
-		s.reportWire(ctx)
+		s.reportCacheStats(ctx)
+		s.reportLinkEmulatorStats(ctx)
 		s.writeFileOps(ctx)
 	}
-	s.space.Stop()
+	s.spaceGuard.Stop()
 	cause = errors.Join(s.earlyEndErr, cause)
 	e := run.Event{Type: run.RunEnded}
 	if cause != nil {
@@ -111,12 +111,12 @@ func (s *session) writeFileOps(ctx context.Context) {
 		return
 	}
 	if err := testbed.WriteJSON(s.path(run.FileOpsFile), ops); err != nil {
-		s.note("disk       file operations not recorded: %v", err)
+		s.emitNote("disk       file operations not recorded: %v", err)
 	}
 }
 
 // reportCacheStats records the statistics of the store's writes to its downstream cache, if it has one.
-func (s *session) reportCache(ctx context.Context) {
+func (s *session) reportCacheStats(ctx context.Context) {
 	if s.Plan.Target.Downstream == nil {
 		return
 	}
@@ -148,7 +148,7 @@ func (s *session) reportCache(ctx context.Context) {
 
 // reportLinkEmulatorStats records how late the link emulator released delayed packets, how many packets it lost because
 // it could not keep up, and the counters of each link.
-func (s *session) reportWire(ctx context.Context) {
+func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	sw := s.cluster.Switch()
@@ -187,12 +187,12 @@ func (s *session) reportWire(ctx context.Context) {
 // keepClusterRunning finishes the run's files while the nodes still run, so that the run can be checked. If
 // [Options.Keep] returns true, it then keeps the nodes running for users to inspect. Anything that happens during that
 // time is not part of the run. keepClusterRunning returns when ctx ends or a user stops the cluster.
-func (s *session) keepCluster(ctx context.Context) error {
+func (s *session) keepClusterRunning(ctx context.Context) error {
 	if err := s.writeHistory(ctx); err != nil {
 		return err
 	}
-	s.finishRecord(ctx, nil)
-	h := s.server()
+	s.finishEventLog(ctx, nil)
+	h := s.newClusterServer()
 	l, err := h.Listen()
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 // recordRedisSlots stores the slot ranges of a Redis Cluster in the run's plan, if they differ from those that the
 // scenario assumed. It fails if the scenario's node selectors or expectations were resolved with the wrong ranges.
-func (s *session) recordSlots() error {
+func (s *session) recordRedisSlots() error {
 	t, ok := s.target.(interface{ Slots() plan.Slots })
 	p := *s.Plan
 	if !ok || slices.Equal(t.Slots(), p.Target.Slots) || (len(t.Slots()) <= 1 && p.Target.Shards() == 1) {

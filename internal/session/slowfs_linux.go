@@ -20,11 +20,11 @@ func (s *session) needsSlowFSMetrics() bool {
 		return false
 	}
 	return s.Pair != nil || p.Target.Config["log"] == "bolt" || len(p.Target.Resources) > 0 ||
-		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStall) || expectsSlowFSMetric(p)
+		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStallProcess) || expectsSlowFSMetric(p)
 }
 
 // mayStallProcess reports whether a fault can prevent a running node from getting CPU time.
-func mayStall(f plan.Fault) bool {
+func mayStallProcess(f plan.Fault) bool {
 	family, _, _ := strings.Cut(f.Kind, ".")
 	return family != "net" && family != "dns" && f.Kind != "process.kill"
 }

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestKVServerUsesSlowFSWhenItsFsyncMetricsAreInsufficient(t *testing.T) {
+func TestKVServerRunsOnFUSEWhenItsOwnFsyncMetricsAreInsufficient(t *testing.T) {
 	for _, tt := range []struct {
 		name, fault, log, expect string
 		pair                     *Pair

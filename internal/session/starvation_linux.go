@@ -26,7 +26,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 		return nil, err
 	}
 	began := time.Now()
-	waited := cpuWaits(nodes)
+	waited := readCPUWaits(nodes)
 	ctx, cancel := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
 	var disk telemetry.Stalls
@@ -36,7 +36,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 	stalled := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
-			_ = telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
+			_ = telemetry.Standstills(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StoodData) {
 				if d.How != run.NodeDown {
 					stalled[node] += time.Duration(d.End - d.Start)
 				}
@@ -56,7 +56,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 			d.Throttled = noise.Throttled
 		}
 		d.DiskStalled, d.Unwatched = disk.Share, share(stalled[""])
-		for node, now := range cpuWaits(nodes) {
+		for node, now := range readCPUWaits(nodes) {
 			d.Stopped = max(d.Stopped, share(stalled[node]))
 			if wait := share(max(now-waited[node], 0)); d.CPUWait == nil || wait > *d.CPUWait {
 				d.CPUWait = &wait
@@ -66,7 +66,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 }
 
 // readCPUWaits returns how long the threads of each running node have waited for a CPU so far.
-func cpuWaits(nodes []*cluster.Node) map[string]time.Duration {
+func readCPUWaits(nodes []*cluster.Node) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, n := range nodes {
 		pids, _ := n.Pids() // a node without processes has no wait time

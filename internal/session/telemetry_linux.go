@@ -19,7 +19,7 @@ import (
 
 // noiseSampleDuration is how long the host's background load is measured before a run. It spans enough of the 10 ms
 // ticks in which the kernel counts CPU time.
-const noiseWindow = 500 * time.Millisecond
+const noiseSampleDuration = 500 * time.Millisecond
 
 // ownCPU returns the CPU time that brownout and its nodes have used so far. Any other CPU time on the host is external
 // load.
@@ -49,31 +49,31 @@ func (s *session) loadCPU() time.Duration {
 }
 
 // measureHostNoise records the load that other programs put on the host, and the fsync latency of the host's disk.
-func (s *session) measureNoise(ctx context.Context) error {
-	n, err := telemetry.Noise(ctx, s.Dir, noiseWindow, s.ownCPU)
+func (s *session) measureHostNoise(ctx context.Context) error {
+	n, err := telemetry.Noise(ctx, s.Dir, noiseSampleDuration, s.ownCPU)
 	if err != nil {
 		return fmt.Errorf("measure host noise: %w", err)
 	}
-	d := hostData(n)
+	d := newHostData(n)
 	d.FsyncP50 = &n.FsyncP50
-	s.emitNoise("before", d)
+	s.emitHostNoise("before", d)
 	return nil
 }
 
 // newHostData returns the host measurements that every [run.HostNoise] event includes.
-func hostData(n run.Noise) run.HostData {
+func newHostData(n run.Noise) run.HostData {
 	return run.HostData{CPUPressure: &n.CPUPressure, ForeignCPU: &n.ForeignCPU, StolenCPU: &n.StolenCPU}
 }
 
-func (s *session) emitNoise(when string, d run.HostData) {
+func (s *session) emitHostNoise(when string, d run.HostData) {
 	s.events.Emit(run.Event{Type: run.HostNoise, Phase: when, Data: run.Pack(d)})
 }
 
 // sampleTelemetry writes telemetry until ctx ends.
 func (s *session) sampleTelemetry(ctx context.Context) (err error) {
-	overhead := s.measureOverhead()
-	defer overhead.end()
-	log, err := s.createLog(run.TelemetryFile)
+	overhead := s.newOverheadTracker()
+	defer overhead.finish()
+	log, err := s.createSampleLog(run.TelemetryFile)
 	if err != nil {
 		return err
 	}
@@ -94,25 +94,25 @@ func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 		sampler.Every = time.Second
 		return sampler.Run(ctx, []telemetry.Source{host.Source()}, emit)
 	}
-	extra, scrapers := append(testbed.ReplicationSources(s.cluster), overhead.source()), s.scrapers()
+	extra, scrapers := append(testbed.ReplicationSources(s.cluster), overhead.telemetrySource()), s.newScrapers()
 	defer s.closeScrapers(scrapers)
 	for _, c := range scrapers {
-		extra = append(extra, c.source())
+		extra = append(extra, c.telemetrySource())
 	}
 	return observe.Sample(ctx, sampler, testbed.Subjects(s.cluster), host, emit, extra...)
 }
 
 // emitWarning emits a note about a problem that the run's result should show too.
-func (s *session) warn(format string, a ...any) {
+func (s *session) emitWarning(format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(format, a...)})
 }
 
 // createSampleLog creates a file for telemetry samples. If the disk fills up, the file ends early and the run
 // continues.
-func (s *session) createLog(name string) (*telemetry.Log, error) {
+func (s *session) createSampleLog(name string) (*telemetry.Log, error) {
 	log, err := telemetry.Create(s.path(name))
 	if err == nil {
-		log.OnFull = func(error) { s.warn("telemetry  is incomplete: the disk was full, and %s ends early", name) }
+		log.OnFull = func(error) { s.emitWarning("telemetry  is incomplete: the disk was full, and %s ends early", name) }
 	}
 	return log, err
 }
@@ -160,10 +160,10 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 	if err != nil {
 		return err
 	}
-	d := hostData(n)
+	d := newHostData(n)
 	d.Parts = parts
 	if diskErr != nil {
-		s.note("%v", diskErr)
+		s.emitNote("%v", diskErr)
 	} else {
 		longest := int64(disk.Longest)
 		d.FsyncMax = &longest
@@ -174,7 +174,7 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 			d.DiskStill = append(d.DiskStill, run.Still{Start: int64(began), End: int64(began + w.Took)})
 		}
 	}
-	s.emitNoise(p.Name, d)
+	s.emitHostNoise(p.Name, d)
 	return nil
 }
 
@@ -182,19 +182,19 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 // file.
 func (s *session) sampleStacks(ctx context.Context) (err error) {
 	if s.NoStacks {
-		s.note("stacks     not recorded (disabled)")
+		s.emitNote("stacks     not recorded (disabled)")
 		return nil
 	}
-	log, err := s.createLog(run.StacksFile)
+	log, err := s.createSampleLog(run.StacksFile)
 	if err != nil {
 		return err
 	}
 	lost, err := observe.Stacks(ctx, s.clock, testbed.Subjects(s.cluster), s.symbols, s.tracer, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
-		s.note("stacks     not recorded: %v", err)
+		s.emitNote("stacks     not recorded: %v", err)
 		err = os.Remove(s.path(run.StacksFile))
 	} else if lost > 0 {
-		s.note("stacks     %d records lost: the kernel's ring buffer overflowed", lost)
+		s.emitNote("stacks     %d records lost: the kernel's ring buffer overflowed", lost)
 	}
 	return errors.Join(err, log.Close())
 }
@@ -202,13 +202,13 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 // watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. Package judge later
 // finds the stalls that no planned fault explains.
 func (s *session) watchStalls(ctx context.Context) error {
-	return telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
+	return telemetry.Standstills(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StoodData) {
 		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})
 	})
 }
 
 // stallWatchTargets returns the name, cgroup and init process of each node that is watched for stalls.
-func (s *session) stallSubjects() (nodes []telemetry.Stander) {
+func (s *session) stallWatchTargets() (nodes []telemetry.Stander) {
 	for _, n := range s.cluster.Boxes() {
 		nodes = append(nodes, telemetry.Stander{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
 	}

@@ -24,8 +24,8 @@ type toolLoad struct {
 	*tool.Load // nil until Prepare has started the tool
 	s          *session
 
-	since    time.Duration // the value of since in the latest call of Health
-	okBefore int64         // number of successful operations that may have been sent before healthSince
+	healthSince      time.Duration // the value of since in the latest call of Health
+	earlierSuccesses int64         // number of successful operations that may have been sent before healthSince
 }
 
 // Prepare starts the load tool and waits until the tool works.
@@ -37,7 +37,7 @@ func (t *toolLoad) Prepare(ctx context.Context) error {
 	}
 	o.Emit = s.events.Emit
 	t.Load, err = tool.Start(ctx, o)
-	if toolFailed(err) {
+	if isLoadToolFailure(err) {
 		s.events.Emit(run.Event{Type: run.ToolFailed}.WithError(err))
 	}
 	return err
@@ -54,11 +54,11 @@ const toolReportDelay = time.Second
 // an operation was sent, so successes count only from toolReportDelay after the time since.
 func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.Health {
 	ok := t.Progress().OK
-	if since != t.since || now < since+toolReportDelay {
-		t.since = since
-		t.okBefore = ok
+	if since != t.healthSince || now < since+toolReportDelay {
+		t.healthSince = since
+		t.earlierSuccesses = ok
 	}
-	return workload.Health{Served: ok > t.okBefore, Steady: ok > t.okBefore}
+	return workload.Health{Served: ok > t.earlierSuccesses, Steady: ok > t.earlierSuccesses}
 }
 
 func (t *toolLoad) CPUTime() time.Duration {
@@ -75,7 +75,7 @@ func (t *toolLoad) Finish(ctx context.Context) error {
 	return t.Load.Finish(ctx)
 }
 
-func toolFailed(err error) bool {
+func isLoadToolFailure(err error) bool {
 	_, ok := errors.AsType[*tool.FailedError](err)
 	return ok
 }
@@ -108,13 +108,13 @@ func (s *session) runChecks(ctx context.Context) {
 			record("", func(context.Context) (int, string, error) { return 0, "", err })
 		}
 		for _, name := range names {
-			record(name, func(ctx context.Context) (int, string, error) { return s.checkOn(ctx, name, c) })
+			record(name, func(ctx context.Context) (int, string, error) { return s.runCheckOnNode(ctx, name, c) })
 		}
 	}
 }
 
 // runCheckOnNode runs a check command on a node, with the node's user and environment.
-func (s *session) checkOn(ctx context.Context, name string, c plan.Check) (code int, tail string, err error) {
+func (s *session) runCheckOnNode(ctx context.Context, name string, c plan.Check) (code int, tail string, err error) {
 	n, ok := s.cluster.Node(name)
 	if !ok {
 		return 0, "", fmt.Errorf("%s is not a node", name)

@@ -20,14 +20,14 @@ import (
 )
 
 var (
-	_ verifier = (*generatedLoad)(nil)
-	_ auditor  = (*generatedLoad)(nil)
+	_ recoveryVerifier = (*generatedLoad)(nil)
+	_ onlineChecker    = (*generatedLoad)(nil)
 )
 
 func (g *generatedLoad) closeClients(ctx context.Context) error { return g.HangUp(ctx, g.s.loadSpec()) }
 
-func (g *generatedLoad) releaseActors(ctx context.Context) bool {
-	return g.workload.Actors != nil && g.Release(ctx, g.s.loadSpec(), unsettledReadTimeout) == nil
+func (g *generatedLoad) closeStatefulClients(ctx context.Context) bool {
+	return g.workload.Actors != nil && g.Release(ctx, g.s.loadSpec(), unhealthyReadTimeout) == nil
 }
 
 func (g *generatedLoad) verify(
@@ -35,21 +35,21 @@ func (g *generatedLoad) verify(
 ) error {
 	switch {
 	case g.s.Plan.Load.Source().Keyed:
-		return g.readBack(ctx, timeout, settled, record)
-	case settled && g.disrupted():
-		return g.confirmRequests(ctx, record)
+		return g.readBackAllKeys(ctx, timeout, settled, record)
+	case settled && g.wasDisrupted():
+		return g.retryFailingRequests(ctx, record)
 	}
 	return nil
 }
 
 // wasDisrupted reports whether operations failed in a run with faults or actions.
-func (g *generatedLoad) disrupted() bool {
+func (g *generatedLoad) wasDisrupted() bool {
 	return g.hadFailures && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
 }
 
 // readBackAllKeys reads every written key. It records a failure if the nodes are ready and have caught up (settled),
 // but the store serves no request.
-func (g *generatedLoad) readBack(
+func (g *generatedLoad) readBackAllKeys(
 	ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure),
 ) error {
 	s := g.s
@@ -85,7 +85,7 @@ func (g *generatedLoad) readBack(
 			}
 			back.Missing = rest.Missing
 		}
-	case g.disrupted() && back.Keys > 0 && len(writes) > 0:
+	case g.wasDisrupted() && back.Keys > 0 && len(writes) > 0:
 		// No recorded read follows, so this test write may use one of the load's keys without affecting the checks.
 		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites,
 			g.workload.Probe(0, writes[0], catalog.FirstKey))
@@ -96,8 +96,8 @@ func (g *generatedLoad) readBack(
 
 // retryFailingRequests retries each kind of request of an HTTP load that has stopped working. Each kind is retried
 // separately, because one request may need a backend that the others do not.
-func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*storeFailure)) error {
-	keys, err := stoppedWorking(g.s.path(run.SpoolFile))
+func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*storeFailure)) error {
+	keys, err := findStoppedOperations(g.s.path(run.SpoolFile))
 	if err != nil {
 		return fmt.Errorf("find the failing requests: %w", err)
 	}
@@ -119,7 +119,7 @@ func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*storeF
 
 // findStoppedOperations reads the log of operations in the file spool. It returns the kinds of operation that succeeded
 // earlier in the run and whose last attempt did not, each with the key of its last success.
-func stoppedWorking(spool string) (map[history.Kind]string, error) {
+func findStoppedOperations(spool string) (map[history.Kind]string, error) {
 	f, err := os.Open(spool)
 	if err != nil {
 		return nil, err
@@ -160,6 +160,6 @@ func (g *generatedLoad) confirmServing(
 	f := &storeFailure{run.FailureData{Stage: stage}}
 	why := strings.TrimPrefix(refusal.Error, string(req.Kind)+": ")
 	f.RequestError = why
-	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, why))
+	f.addNode(cmp.Or(refusal.Node, s.firstServingNode()), fmt.Sprintf("serves no %s: %s", req.Kind, why))
 	return f, nil
 }

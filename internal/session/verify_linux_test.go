@@ -9,7 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestOnlyRequestsThatStoppedWorkingAreProbed(t *testing.T) {
+func TestOnlyRequestsThatSucceededAndThenFailedAreRetried(t *testing.T) {
 	spool, err := os.Create(filepath.Join(t.TempDir(), "spool"))
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestOnlyRequestsThatStoppedWorkingAreProbed(t *testing.T) {
 	if err := rec.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	got, err := stoppedWorking(spool.Name())
+	got, err := findStoppedOperations(spool.Name())
 	if want := (map[history.Kind]string{"stopped": "k1"}); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
