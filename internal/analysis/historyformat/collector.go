@@ -25,8 +25,8 @@ const (
 // counter.
 const setOrCounter Model = "set or counter"
 
-// hasOwnCheck reports whether m has a dedicated check instead of a linearizability check.
-func (m Model) hasOwnCheck() bool {
+// hasDedicatedCheck reports whether m has a dedicated check instead of a linearizability check.
+func (m Model) hasDedicatedCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
@@ -37,18 +37,18 @@ type OwnCheck struct {
 	Findings  func(context.Context) ([]checker.Finding, error)
 }
 
-// detectOwnCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
+// detectDedicatedCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
 // check. Otherwise it returns "".
-func detectOwnCheckModel(first []record) (m Model) {
+func detectDedicatedCheckModel(first []rawEvent) (m Model) {
 	readsMaps := false
 	onlyReads := true
 	for _, r := range first {
-		d, _ := r.value.(dict)
-		if d == nil || d[":process"] == nemesis {
+		d, _ := r.value.(ednMap)
+		if d == nil || d[":process"] == nemesisProcess {
 			continue
 		}
-		f := nameOf(d[":f"])
-		steps := stepsOf(d[":value"])
+		f := keywordName(d[":f"])
+		steps := txnStepFunctions(d[":value"])
 		switch {
 		case slices.Contains(steps, "append"):
 			return ListAppend
@@ -63,7 +63,7 @@ func detectOwnCheckModel(first []record) (m Model) {
 		case workloadByFunction[f] == "counter":
 			return Counter
 		}
-		_, isMap := d[":value"].(dict)
+		_, isMap := d[":value"].(ednMap)
 		readsMaps = readsMaps || isMap
 		onlyReads = onlyReads && isRead(d)
 	}
@@ -75,12 +75,12 @@ func detectOwnCheckModel(first []record) (m Model) {
 
 // A clientEvent is the invocation or the completion of a client's operation.
 type clientEvent struct {
-	line    int
-	time    int64 // the event's :time in ns; -1 if it has none
-	process int64
-	typ, f  string
-	value   any        // the event's :value; nil for a transaction
-	steps   []txn.Step // the steps of a transaction; valid until the next event is read
+	line          int
+	time          int64 // the event's :time in ns; -1 if it has none
+	process       int64
+	typ, function string
+	value         any        // the event's :value; nil for a transaction
+	steps         []txn.Step // the steps of a transaction; valid until the next event is read
 }
 
 func (h *clientEvent) errorf(format string, args ...any) error {
@@ -98,69 +98,69 @@ type collectedOp struct {
 
 // An opCollector pairs invocations with completions, for a model that has a dedicated check instead of a
 // linearizability check.
-type collector struct {
-	*builder // provides the history and the events' timestamps
-	opt      Options
-	pending  map[int64]*collectedOp // operations in flight, by process
-	lastID   int64
+type opCollector struct {
+	*historyBuilder // provides the history and the events' timestamps
+	opt             Options
+	pending         map[int64]*collectedOp // operations in flight, by process
+	lastID          int64
 
 	completionsOnly bool // whether the history has no invocations, as in Elle's examples
-	oneProcess      bool // whether events name no process, so that a completion belongs to the only open invocation
+	singleProcess   bool // whether events name no process, so that a completion belongs to the only open invocation
 	// listChecker receives the transactions if the model is list-append, and is nil otherwise.
-	lists *listAppend
-	ops   []*collectedOp // the finished operations, for every model except list-append
+	listChecker *listAppendChecker
+	ops         []*collectedOp // the finished operations, for every model except list-append
 }
 
-func newCollector(b *builder, opt Options, first []record) *collector {
-	c := &collector{builder: b, opt: opt, pending: map[int64]*collectedOp{}}
+func newOpCollector(b *historyBuilder, opt Options, first []rawEvent) *opCollector {
+	c := &opCollector{historyBuilder: b, opt: opt, pending: map[int64]*collectedOp{}}
 	if b.h.Model == ListAppend {
-		c.completionsOnly = !slices.ContainsFunc(first, func(r record) bool {
-			d, _ := r.value.(dict)
-			return d[":type"] == keyword(":invoke") && d[":process"] != nemesis
+		c.completionsOnly = !slices.ContainsFunc(first, func(r rawEvent) bool {
+			d, _ := r.value.(ednMap)
+			return d[":type"] == keyword(":invoke") && d[":process"] != nemesisProcess
 		})
-		c.oneProcess = !slices.ContainsFunc(first, func(r record) bool {
-			d, _ := r.value.(dict)
+		c.singleProcess = !slices.ContainsFunc(first, func(r rawEvent) bool {
+			d, _ := r.value.(ednMap)
 			return d[":process"] != nil
 		})
-		c.lists = newListAppend(opt.Isolation, c.completionsOnly)
+		c.listChecker = newListAppendChecker(opt.Isolation, c.completionsOnly)
 	}
 	return c
 }
 
 // parseEvent returns the client event in r, or nil if r is an event of the nemesis.
-func (c *collector) parseEvent(r record) (*clientEvent, error) {
+func (c *opCollector) parseEvent(r rawEvent) (*clientEvent, error) {
 	if h, scanned := r.value.(*clientEvent); scanned {
 		h.line = r.line
 		return h, nil
 	}
-	d, _ := r.value.(dict)
-	if c.lists != nil && d != nil && d[":f"] == nil {
+	d, _ := r.value.(ednMap)
+	if c.listChecker != nil && d != nil && d[":f"] == nil {
 		d[":f"] = keyword(":txn")
 	}
-	if c.oneProcess && d != nil && d[":process"] == nil {
+	if c.singleProcess && d != nil && d[":process"] == nil {
 		d[":process"] = int64(0)
 	}
-	e, err := eventHeader(r.line, r.value)
+	e, err := parseEventHeader(r.line, r.value)
 	if e == nil {
 		return nil, err
 	}
-	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
+	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, function: e.function[1:]}
 	if e.time != nil {
 		h.time = *e.time
 	}
 	switch {
-	case c.lists == nil && d[":key"] != nil:
+	case c.listChecker == nil && d[":key"] != nil:
 		h.value = []any{d[":key"], d[":value"]}
-	case c.lists == nil:
+	case c.listChecker == nil:
 		h.value = d[":value"]
 	case h.typ == "invoke" || h.typ == "ok" || c.completionsOnly:
-		err = c.lists.readSteps(h, d[":value"])
+		err = c.listChecker.readSteps(h, d[":value"])
 	}
 	return h, err
 }
 
-// addRecord opens an operation if r is an invocation, and finishes the operation if r is a completion.
-func (c *collector) addRecord(r record) error {
+// addRawEvent opens an operation if r is an invocation, and finishes the operation if r is a completion.
+func (c *opCollector) addRawEvent(r rawEvent) error {
 	h, err := c.parseEvent(r)
 	if h == nil || err != nil {
 		return err
@@ -176,17 +176,17 @@ func (c *collector) addRecord(r record) error {
 	op := c.pending[h.process]
 	switch {
 	case h.typ == "invoke" && op != nil:
-		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.f, op.line)
+		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.function, op.line)
 	case h.typ == "invoke":
 		c.pending[h.process] = c.newOp(h, now)
 		return nil
 	case op == nil && c.completionsOnly:
 		op = c.newOp(h, now)
 	case op == nil:
-		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.f)
-	case op.f != h.f:
-		return h.errorf("process %d completes a :%s, but its operation of line %d is a :%s", h.process, h.f,
-			op.line, op.f)
+		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.function)
+	case op.function != h.function:
+		return h.errorf("process %d completes a :%s, but its operation of line %d is a :%s", h.process, h.function,
+			op.line, op.function)
 	}
 	delete(c.pending, h.process)
 	op.Return = now
@@ -194,7 +194,7 @@ func (c *collector) addRecord(r record) error {
 	case "fail":
 		op.Outcome = history.Fail
 	case "ok":
-		if !slices.EqualFunc(op.steps, h.steps, sameRequest) {
+		if !slices.EqualFunc(op.steps, h.steps, isSameStepRequest) {
 			return h.errorf("process %d completes other steps than it invoked on line %d", h.process, op.line)
 		}
 		op.Outcome = history.OK
@@ -208,7 +208,7 @@ func (c *collector) addRecord(r record) error {
 
 // newOp returns the operation that h invokes. Its ID is its line number, or the next free number if the line has
 // several operations.
-func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
+func (c *opCollector) newOp(h *clientEvent, now int64) *collectedOp {
 	c.lastID = max(int64(h.line), c.lastID+1)
 	op := &collectedOp{
 		Op:          invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown},
@@ -219,27 +219,27 @@ func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
 }
 
 // storeOp passes op to the list-append checker, or saves it for the invariant check.
-func (c *collector) storeOp(op *collectedOp) {
-	if c.lists == nil {
+func (c *opCollector) storeOp(op *collectedOp) {
+	if c.listChecker == nil {
 		c.ops = append(c.ops, op)
 		return
 	}
 	c.h.Lines = append(c.h.Lines, op.line)
-	c.lists.AddTransaction(&txn.Transaction{
+	c.listChecker.AddTransaction(&txn.Transaction{
 		ID: op.ID, Call: op.Call, Return: op.Return, Outcome: op.Outcome, Steps: op.steps,
 	})
 }
 
 // finish stores the operations that never completed and sets [History.Own].
-func (c *collector) finish() error {
+func (c *opCollector) finish() error {
 	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
 		c.storeOp(c.pending[process])
 	}
 	if c.opt.Init != nil && *c.opt.Init != "nil" && c.h.Model != Bank {
 		return fmt.Errorf("--init: model %s starts empty", c.h.Model)
 	}
-	if c.lists != nil {
-		c.h.Own = CheckOfTransactions(c.lists.Checker)
+	if c.listChecker != nil {
+		c.h.Own = CheckOfTransactions(c.listChecker.Checker)
 		return nil
 	}
 	finding, err := c.checkInvariant()

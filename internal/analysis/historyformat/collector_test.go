@@ -12,7 +12,7 @@ import (
 
 // dedicatedCheckResult reads a history and runs the dedicated check of its model. It returns the model and the first
 // finding, or the error, as text.
-func ownCheckResult(t testing.TB, in string, opt Options) string {
+func dedicatedCheckResult(t testing.TB, in string, opt Options) string {
 	h, err := Read(strings.NewReader(in), opt)
 	if err != nil || h.Own == nil {
 		return fmt.Sprint(h.Model, " ", err)
@@ -24,7 +24,7 @@ func ownCheckResult(t testing.TB, in string, opt Options) string {
 	return fmt.Sprintf("%s %s: %s", h.Model, found[0].Verdict, found[0].Why)
 }
 
-func TestModelsWithDedicatedChecks(t *testing.T) {
+func TestListAppendBankSetAndCounterHistoriesAreDetectedAndChecked(t *testing.T) {
 	same := func(f, v string) testOp { return testOp{f, v, v} }
 	read := func(v string) testOp { return testOp{"read", "null", v} }
 	appendA := same("txn", `[["append",1,"a"]]`)
@@ -47,15 +47,15 @@ func TestModelsWithDedicatedChecks(t *testing.T) {
 		"counter ok":               {same("add", "2"), same("decr", "null"), read("1")},
 		"counter illegal":          {same("add", "[7,1]"), {"read", "[8,null]", "[8,1]"}},
 	} {
-		for syntax := range syntaxes {
-			if got := ownCheckResult(t, formatHistory(syntax, in), Options{}); !strings.Contains(got, want) {
+		for syntax := range eventFormatters {
+			if got := dedicatedCheckResult(t, formatHistory(syntax, in), Options{}); !strings.Contains(got, want) {
 				t.Errorf("%v as %s: %s; want %s", in, syntax, got, want)
 			}
 		}
 	}
 }
 
-func TestIncompleteTransactions(t *testing.T) {
+func TestListAppendCheckHandlesFailedAndUnfinishedTransactions(t *testing.T) {
 	const invoke = "{:process 0 :type :invoke :value [[:append :x 1]]}\n"
 	const read = "{:process 1 :type :invoke :value [[:r :x nil]]} {:process 1 :type :ok :value [[:r :x [1]]]}\n"
 	for in, want := range map[string]string{
@@ -66,7 +66,7 @@ func TestIncompleteTransactions(t *testing.T) {
 		read + "{:process 0 :type :fail}": "did not invoke",
 		"{:process 0 :type :ok :value [[:append :x 1]]} {:process 1 :type :ok :value [[:r :x []]]}": "undecided",
 	} {
-		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, want) {
+		if got := dedicatedCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", in, got, want)
 		}
 	}
@@ -100,21 +100,21 @@ func serialHistory(syntax string, n int) string {
 		valueFormat := map[string]string{"edn": "%s, :time %d, :index %d", "json": `%s,"time":%d,"index":%d`}[syntax]
 		for j, typ := range []string{"invoke", "ok"} {
 			value, _ := json.Marshal([]any{invoked, completed}[j])
-			fmt.Fprintln(&b, syntaxes[syntax](i%10, typ, "txn", fmt.Sprintf(valueFormat, value, (2*i+j)*1e6, 2*i+j)))
+			fmt.Fprintln(&b, eventFormatters[syntax](i%10, typ, "txn", fmt.Sprintf(valueFormat, value, (2*i+j)*1e6, 2*i+j)))
 		}
 	}
 	return b.String()
 }
 
-func TestTxnScannerKeepsLineNumbers(t *testing.T) {
+func TestErrorInLongTransactionHistoryHasCorrectLineNumber(t *testing.T) {
 	for _, syntax := range []string{"edn", "json"} {
-		in := serialHistory(syntax, modelGuessEvents)
-		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got,
+		in := serialHistory(syntax, numEventsForModelGuess)
+		if got := dedicatedCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got,
 			"append ok") {
 			t.Errorf("%s: %s", syntax, got)
 		}
-		want := fmt.Sprintf("line %d: the file ends", 2*modelGuessEvents)
-		if got := ownCheckResult(t, in[:len(in)-3], Options{}); !strings.Contains(got, want) {
+		want := fmt.Sprintf("line %d: the file ends", 2*numEventsForModelGuess)
+		if got := dedicatedCheckResult(t, in[:len(in)-3], Options{}); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", syntax, got, want)
 		}
 	}
@@ -125,8 +125,8 @@ func FuzzScannerAgreesWithReader(f *testing.F) {
 	f.Add([]byte(`{"process":1,"type":"invoke","f":"txn","value":[["r","k",null],["append",3,4]],"index":0}`), true)
 	f.Fuzz(func(t *testing.T, in []byte, json bool) {
 		events := func(fast bool) (out string) {
-			c := newCollector(newBuilder(&History{Model: ListAppend}), Options{}, nil)
-			for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(in)), json, &txnScanner{enabled: fast}) {
+			c := newOpCollector(newHistoryBuilder(&History{Model: ListAppend}), Options{}, nil)
+			for r, err := range readEDNEvents(bufio.NewReader(bytes.NewReader(in)), json, &txnScanner{enabled: fast}) {
 				h, bad := c.parseEvent(r)
 				out += fmt.Sprintln(h, bad, err)
 			}
@@ -144,7 +144,7 @@ func BenchmarkListAppend(b *testing.B) {
 		b.Run(syntax, func(b *testing.B) {
 			in := serialHistory(syntax, n)
 			for b.Loop() {
-				if got := ownCheckResult(b, in, Options{}); !strings.Contains(got, "append ok") {
+				if got := dedicatedCheckResult(b, in, Options{}); !strings.Contains(got, "append ok") {
 					b.Fatal(got)
 				}
 			}
@@ -153,7 +153,7 @@ func BenchmarkListAppend(b *testing.B) {
 	}
 }
 
-func TestReadAcceptsElleShorthand(t *testing.T) {
+func TestReadAcceptsTransactionsThatOmitProcessOrFunction(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
 		{
 			`{:type :invoke, :value [[:append 1 1] [:r 2 nil]]} {:type :ok, :value [[:append 1 1] [:r 2 [1]]]}
@@ -171,7 +171,7 @@ func TestReadAcceptsElleShorthand(t *testing.T) {
 			"want [:append key value] or [:r key list]",
 		},
 	} {
-		if got := ownCheckResult(t, tt.in, Options{}); !strings.Contains(got, tt.want) {
+		if got := dedicatedCheckResult(t, tt.in, Options{}); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %s; want %s", tt.in, got, tt.want)
 		}
 	}

@@ -17,36 +17,36 @@ type Source struct {
 	Err     error    // set if the test's directory has no readable history
 }
 
-// jepsenFiles are the files that hold the history of a Jepsen test, the most detailed one first.
-var jepsenFiles = []string{"history.edn", "history.json", "history.txt", "jepsen.log"}
+// jepsenHistoryFiles are the files that hold the history of a Jepsen test, the most detailed one first.
+var jepsenHistoryFiles = []string{"history.edn", "history.json", "history.txt", "jepsen.log"}
 
-// jepsenBinaries are the files that hold the history in binary formats, which only Jepsen can read.
-var jepsenBinaries = []string{"test.jepsen", "test.fressian"}
+// jepsenBinaryFiles are the files that hold the history in binary formats, which only Jepsen can read.
+var jepsenBinaryFiles = []string{"test.jepsen", "test.fressian"}
 
 const (
-	etcdFile       = "operations.json"
-	maxSearchDepth = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
+	etcdOperationsFile = "operations.json"
+	maxSearchDepth     = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
 )
 
 // Find returns the histories at path, if path is output of Jepsen or of etcd's robustness tests: a test directory, a
 // directory of test directories, or one client of an etcd report, which is checked together with the other clients. For
 // any other path it returns no sources. Directories for which skip returns true are ignored.
 func Find(path string, skip func(dir string) bool) ([]Source, error) {
-	if client := clientDir(path); client != "" {
+	if client := etcdClientDir(path); client != "" {
 		path = filepath.Join(client, "..")
 	}
-	f := finder{skip: skip, seen: map[string]bool{}}
+	f := historyFinder{skip: skip, visited: map[string]bool{}}
 	err := f.walk(path, maxSearchDepth)
 	return f.found, err
 }
 
-// clientDir returns the directory of a client in an etcd report, if path is that directory or its operations file.
+// etcdClientDir returns the directory of a client in an etcd report, if path is that directory or its operations file.
 // Otherwise it returns "".
-func clientDir(path string) string {
-	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdFile {
+func etcdClientDir(path string) string {
+	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdOperationsFile {
 		path = filepath.Dir(path)
 	}
-	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") || firstExistingFile(path, etcdFile) == "" {
+	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") || firstExistingFile(path, etcdOperationsFile) == "" {
 		return ""
 	}
 	return path
@@ -73,22 +73,22 @@ func firstExistingFile(dir string, names ...string) string {
 }
 
 // A historyFinder searches a directory tree for the histories of Jepsen and etcd tests.
-type finder struct {
+type historyFinder struct {
 	skip func(dir string) bool
 	// visited holds the real paths of the directories that were already searched. Jepsen's symlinks "latest" and
 	// "current" point to tests that are also found under their own names.
-	seen  map[string]bool
-	found []Source
+	visited map[string]bool
+	found   []Source
 }
 
-func (f *finder) walk(dir string, depth int) error {
+func (f *historyFinder) walk(dir string, depth int) error {
 	real, err := filepath.EvalSymlinks(absolutePath(dir))
-	if st, statErr := os.Stat(dir); err != nil || statErr != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
+	if st, statErr := os.Stat(dir); err != nil || statErr != nil || !st.IsDir() || f.visited[real] || f.skip(dir) {
 		return nil
 	}
-	f.seen[real] = true
+	f.visited[real] = true
 	// this history already includes the per-key histories in the subdirectory independent/
-	if path := firstExistingFile(dir, jepsenFiles...); path != "" {
+	if path := firstExistingFile(dir, jepsenHistoryFiles...); path != "" {
 		f.found = append(f.found, Source{Path: path})
 		return nil
 	}
@@ -98,7 +98,7 @@ func (f *finder) walk(dir string, depth int) error {
 	}
 	report := Source{Path: dir}
 	for _, e := range entries {
-		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdFile); path != "" &&
+		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdOperationsFile); path != "" &&
 			strings.HasPrefix(e.Name(), "client-") {
 			report.Clients = append(report.Clients, path)
 		}
@@ -120,9 +120,9 @@ func (f *finder) walk(dir string, depth int) error {
 			return err
 		}
 	}
-	if path := firstExistingFile(dir, jepsenBinaries...); path != "" && len(f.found) == foundBefore {
+	if path := firstExistingFile(dir, jepsenBinaryFiles...); path != "" && len(f.found) == foundBefore {
 		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path,
-			joinWithOr(jepsenFiles))
+			joinWithOr(jepsenHistoryFiles))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil

@@ -22,14 +22,14 @@ type (
 	ednString string
 	keyword   string
 	symbol    string
-	set       []any          // the elements of an EDN set, in any order
-	dict      map[string]any // an EDN map, indexed by the printed form of each key
+	ednSet    []any          // the elements of an EDN set, in any order
+	ednMap    map[string]any // an EDN map, indexed by the printed form of each key
 )
 
 // These limits keep a damaged file from exhausting the reader's memory.
 const (
-	maxDepth = 64
-	maxToken = 16 << 20
+	maxNestingDepth = 64
+	maxTokenBytes   = 16 << 20
 )
 
 // An ednReader parses a stream of EDN or JSON values.
@@ -38,7 +38,7 @@ type ednReader struct {
 	line      int
 	eventLine int // the line on which the current event began
 	depth     int
-	json      bool // whether the input is JSON instead of EDN
+	isJSON    bool // whether the input is JSON instead of EDN
 }
 
 var errClosingBracket = errors.New("closing bracket")
@@ -60,15 +60,15 @@ func (r *ednReader) readByte() (byte, error) {
 	return c, err
 }
 
-func (r *ednReader) unread(c byte) {
+func (r *ednReader) unreadByte(c byte) {
 	if c == '\n' {
 		r.line--
 	}
 	_ = r.br.UnreadByte() // cannot fail, because a byte was just read
 }
 
-// next returns the next byte that is not white space, a comma or part of a comment.
-func (r *ednReader) next() (byte, error) {
+// nextNonSpaceByte returns the next byte that is not white space, a comma or part of a comment.
+func (r *ednReader) nextNonSpaceByte() (byte, error) {
 	for {
 		c, err := r.readByte()
 		switch {
@@ -80,7 +80,7 @@ func (r *ednReader) next() (byte, error) {
 					return 0, err
 				}
 			}
-		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f' || (c == ':' && r.json):
+		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f' || (c == ':' && r.isJSON):
 		default:
 			return c, nil
 		}
@@ -90,7 +90,7 @@ func (r *ednReader) next() (byte, error) {
 // readValue reads the next value. It returns io.EOF at the end of the input, and errClosingBracket at the end of the
 // enclosing collection.
 func (r *ednReader) readValue() (any, error) {
-	c, err := r.next()
+	c, err := r.nextNonSpaceByte()
 	for err == nil && c == '#' {
 		var v any
 		var skipped bool
@@ -98,7 +98,7 @@ func (r *ednReader) readValue() (any, error) {
 			return v, nil
 		}
 		if err == nil {
-			c, err = r.next()
+			c, err = r.nextNonSpaceByte()
 		}
 	}
 	if err != nil {
@@ -106,14 +106,14 @@ func (r *ednReader) readValue() (any, error) {
 	}
 	switch c {
 	case ')', ']', '}':
-		r.unread(c)
+		r.unreadByte(c)
 		return nil, errClosingBracket
 	case '(':
 		return r.readSequence(')')
 	case '[':
 		return r.readSequence(']')
 	case '{':
-		return r.readDict()
+		return r.readMap()
 	case '"':
 		return r.readString()
 	case '\\':
@@ -123,7 +123,7 @@ func (r *ednReader) readValue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.json {
+	if r.isJSON {
 		return r.parseJSONAtom(word)
 	}
 	return r.parseAtom(word)
@@ -140,8 +140,8 @@ func (r *ednReader) readRequiredValue() (any, error) {
 
 func (r *ednReader) readSequence(end byte) ([]any, error) {
 	r.depth++
-	if r.depth > maxDepth {
-		return nil, r.errorf("nested deeper than %d", maxDepth)
+	if r.depth > maxNestingDepth {
+		return nil, r.errorf("nested deeper than %d", maxNestingDepth)
 	}
 	defer func() { r.depth-- }()
 	start := r.line
@@ -166,7 +166,7 @@ func (r *ednReader) readClosingBracket(end byte, start int) error {
 	return nil
 }
 
-func (r *ednReader) readDict() (dict, error) {
+func (r *ednReader) readMap() (ednMap, error) {
 	start := r.line
 	items, err := r.readSequence('}')
 	if err != nil {
@@ -175,7 +175,7 @@ func (r *ednReader) readDict() (dict, error) {
 	if len(items)%2 != 0 {
 		return nil, &history.LineError{Line: start, Err: errors.New("a map has a key without a value")}
 	}
-	d := make(dict, len(items)/2)
+	d := make(ednMap, len(items)/2)
 	for i := 0; i < len(items); i += 2 {
 		k := formatEDN(items[i])
 		if _, duplicate := d[k]; duplicate {
@@ -206,23 +206,23 @@ func (r *ednReader) readString() (any, error) {
 		default:
 			b = append(b, c)
 		}
-		if len(b) > maxToken {
-			return nil, r.errorf("a string longer than %d MiB", maxToken>>20)
+		if len(b) > maxTokenBytes {
+			return nil, r.errorf("a string longer than %d MiB", maxTokenBytes>>20)
 		}
 	}
 }
 
-var escapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', '"': '"', '\\': '\\'}
+var stringEscapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', '"': '"', '\\': '\\'}
 
 func (r *ednReader) readEscape(b []byte) ([]byte, error) {
 	c, err := r.readByte()
 	if err != nil {
 		return nil, r.truncatedError()
 	}
-	if e, ok := escapes[c]; ok {
+	if e, ok := stringEscapes[c]; ok {
 		return append(b, e), nil
 	}
-	if c == '/' && r.json {
+	if c == '/' && r.isJSON {
 		return append(b, c), nil
 	}
 	if c != 'u' {
@@ -274,7 +274,7 @@ func (r *ednReader) readDispatch() (v any, skipped bool, err error) {
 	case c == '{':
 		var elems []any
 		elems, err = r.readSequence('}')
-		v = set(elems)
+		v = ednSet(elems)
 	case c == '_':
 		_, err = r.readTaggedValue()
 		return nil, true, err
@@ -302,7 +302,7 @@ func (r *ednReader) readDispatch() (v any, skipped bool, err error) {
 // readRegexp reads a regular expression literal. Backslashes are kept as they are.
 func (r *ednReader) readRegexp() (any, error) {
 	b := []byte(`#"`)
-	for escaped := false; len(b) <= maxToken; {
+	for escaped := false; len(b) <= maxTokenBytes; {
 		c, err := r.readByte()
 		if err != nil {
 			return nil, r.truncatedError()
@@ -313,14 +313,14 @@ func (r *ednReader) readRegexp() (any, error) {
 		}
 		escaped = c == '\\' && !escaped
 	}
-	return nil, r.errorf("a string longer than %d MiB", maxToken>>20)
+	return nil, r.errorf("a string longer than %d MiB", maxTokenBytes>>20)
 }
 
 // readTaggedValue reads the value that follows a tag or another # prefix.
 func (r *ednReader) readTaggedValue() (any, error) {
 	r.depth++
-	if r.depth > maxDepth {
-		return nil, r.errorf("nested deeper than %d", maxDepth)
+	if r.depth > maxNestingDepth {
+		return nil, r.errorf("nested deeper than %d", maxNestingDepth)
 	}
 	defer func() { r.depth-- }()
 	v, err := r.readRequiredValue()
@@ -351,7 +351,7 @@ func (r *ednReader) readToken(c byte) (string, error) {
 			return "", err
 		}
 		if strings.IndexByte(" ,\t\r\n\f;()[]{}\"", c) >= 0 {
-			r.unread(c)
+			r.unreadByte(c)
 			break
 		}
 		b = append(b, c)
@@ -402,11 +402,11 @@ func formatEDN(v any) string {
 		return strconv.Quote(string(v))
 	case []any:
 		return "[" + strings.Join(formatEachEDN(v), " ") + "]"
-	case set:
+	case ednSet:
 		words := formatEachEDN(v)
 		slices.Sort(words)
 		return "#{" + strings.Join(words, " ") + "}"
-	case dict:
+	case ednMap:
 		var words []string
 		for _, k := range slices.Sorted(maps.Keys(v)) {
 			words = append(words, k+" "+formatEDN(v[k]))

@@ -8,32 +8,32 @@ import (
 )
 
 // A rawEvent is one event as parsed from the file, before it is interpreted according to a model.
-type record struct {
+type rawEvent struct {
 	line  int
 	value any // an ednMap, or a *clientEvent from the txnScanner; any other type means that the file is damaged
 }
 
 // rawEventSeq iterates over the events of a file. The iteration ends after the first error.
-type records = iter.Seq2[record, error]
+type rawEventSeq = iter.Seq2[rawEvent, error]
 
 // newRawEventSeq turns read into an iterator. read must pass each event to yield until yield returns false.
-func recordsOf(read func(yield func(record) bool) error) records {
-	return func(yield func(record, error) bool) {
-		if err := read(func(r record) bool { return yield(r, nil) }); err != nil {
-			yield(record{}, err)
+func newRawEventSeq(read func(yield func(rawEvent) bool) error) rawEventSeq {
+	return func(yield func(rawEvent, error) bool) {
+		if err := read(func(r rawEvent) bool { return yield(r, nil) }); err != nil {
+			yield(rawEvent{}, err)
 		}
 	}
 }
 
-// ednRecords yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list. The
+// readEDNEvents yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list. The
 // scanner may be nil.
-func ednRecords(br *bufio.Reader, json bool, scanner *txnScanner) records {
-	r := &ednReader{br: br, line: 1, json: json}
-	return recordsOf(func(yield func(record) bool) error { return r.readEvents(scanner, yield) })
+func readEDNEvents(br *bufio.Reader, json bool, scanner *txnScanner) rawEventSeq {
+	r := &ednReader{br: br, line: 1, isJSON: json}
+	return newRawEventSeq(func(yield func(rawEvent) bool) error { return r.readEvents(scanner, yield) })
 }
 
-func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) error {
-	c, err := r.next()
+func (r *ednReader) readEvents(scanner *txnScanner, yield func(rawEvent) bool) error {
+	c, err := r.nextNonSpaceByte()
 	if err == io.EOF {
 		return nil
 	}
@@ -48,10 +48,10 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) err
 	case '(':
 		end = ')'
 	default:
-		r.unread(c)
+		r.unreadByte(c)
 	}
 	for {
-		c, err := r.next() // skip white space, so that r.line is the line on which the event begins
+		c, err := r.nextNonSpaceByte() // skip white space, so that r.line is the line on which the event begins
 		if err == io.EOF && end == 0 {
 			return nil
 		}
@@ -64,11 +64,11 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) err
 		if c == end && end != 0 {
 			break
 		}
-		r.unread(c)
+		r.unreadByte(c)
 		line := r.line
 		r.eventLine = line
-		if h := scanner.next(r); h != nil {
-			if !yield(record{line, h}) {
+		if h := scanner.scanEvent(r); h != nil {
+			if !yield(rawEvent{line, h}) {
 				return nil
 			}
 			continue
@@ -78,7 +78,7 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) err
 		case err == io.EOF && end == 0: // the rest of the file was a value that #_ discards
 			return nil
 		case err == errClosingBracket:
-			if c, _ := r.next(); c == end && end != 0 {
+			if c, _ := r.nextNonSpaceByte(); c == end && end != 0 {
 				return expectEOF(r)
 			}
 			return r.errorf("unmatched closing bracket")
@@ -87,10 +87,10 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) err
 		case err != nil:
 			return err
 		}
-		if r.json {
-			v = asEDN(v)
+		if r.isJSON {
+			v = jsonEventToEDN(v)
 		}
-		if !yield(record{line, v}) {
+		if !yield(rawEvent{line, v}) {
 			return nil
 		}
 	}
@@ -99,7 +99,7 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) err
 
 // expectEOF returns an error if anything follows the list of events.
 func expectEOF(r *ednReader) error {
-	if c, err := r.next(); err != io.EOF {
+	if c, err := r.nextNonSpaceByte(); err != io.EOF {
 		if err != nil {
 			return err
 		}
@@ -108,13 +108,13 @@ func expectEOF(r *ednReader) error {
 	return nil
 }
 
-// nemesis is the Jepsen process that injects faults. It is not a client.
-const nemesis keyword = ":nemesis"
+// nemesisProcess is the Jepsen process that injects faults. It is not a client.
+const nemesisProcess keyword = ":nemesis"
 
-// eventHeader parses the fields that all models share. It returns nil for an event of the nemesis.
-func eventHeader(line int, v any) (*event, error) {
+// parseEventHeader parses the fields that all models share. It returns nil for an event of the nemesis.
+func parseEventHeader(line int, v any) (*event, error) {
 	e := &event{line: line}
-	d, ok := v.(dict)
+	d, ok := v.(ednMap)
 	if !ok {
 		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", formatEDN(v))
 	}
@@ -123,14 +123,14 @@ func eventHeader(line int, v any) (*event, error) {
 			return nil, e.errorf("%s is missing", k)
 		}
 	}
-	if d[":process"] == nemesis {
+	if d[":process"] == nemesisProcess {
 		return nil, nil
 	}
 	// An unknown process is an error and is not skipped, because other processes may read its writes.
 	if _, client := d[":process"].(int64); !client {
-		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesis)
+		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesisProcess)
 	}
-	e.proc = formatEDN(d[":process"])
+	e.process = formatEDN(d[":process"])
 	typ, _ := d[":type"].(keyword)
 	switch typ {
 	case ":invoke", ":ok", ":fail", ":info":
@@ -149,17 +149,17 @@ func eventHeader(line int, v any) (*event, error) {
 	if !ok {
 		return nil, e.errorf(":f %s: want a keyword", formatEDN(d[":f"]))
 	}
-	e.f = string(f)
+	e.function = string(f)
 	return e, nil
 }
 
 // parseEDNEvent converts a parsed map to an event. It returns nil for an event of the nemesis, Jepsen's fault injector.
-func ednEvent(h *History, line int, v any) (*event, error) {
-	e, err := eventHeader(line, v)
+func parseEDNEvent(h *History, line int, v any) (*event, error) {
+	e, err := parseEventHeader(line, v)
 	if e == nil {
 		return nil, err
 	}
-	d := v.(dict)
+	d := v.(ednMap)
 	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) &&
 		(e.typ == "invoke" || e.typ == "ok") {
 		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
@@ -179,7 +179,7 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 }
 
 // parseOperation fills in e.op from the key and the value of the event.
-func (e *event) parseOperation(h *History, d dict) error {
+func (e *event) parseOperation(h *History, d ednMap) error {
 	value := d[":value"]
 	key := d[":key"]
 	if ((h.Model == KV && h.Format != KVLog) || h.keyedLists) && key == nil {
@@ -206,12 +206,12 @@ func (e *event) parseOperation(h *History, d dict) error {
 		}
 		value = pair[1]
 	}
-	return e.parseForModel(h, e.f, value)
+	return e.parseForModel(h, e.function, value)
 }
 
 // isCASMismatch reports whether d is a compare-and-swap that failed because the register did not hold the expected
 // value. In a Jepsen log, that is a failed cas without an error.
-func (h *History) isCASMismatch(d dict) bool {
+func (h *History) isCASMismatch(d ednMap) bool {
 	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
 		return false
 	}

@@ -15,40 +15,40 @@ import (
 // separate, concurrent operations. Each of these operations follows from etcd's response, so a correct etcd never fails
 // the check. Revisions are used only to find out which value a request refers to.
 
-// An etcdVersion identifies a key at a revision that changed the key.
-type etcdVersion struct {
+// An keyAtRevision identifies a key at a revision that changed the key.
+type keyAtRevision struct {
 	key string
 	rev int64
 }
 
 // An etcdReader converts the requests of an etcd report to single-key operations.
 type etcdReader struct {
-	b             *builder
+	b             *historyBuilder
 	ops           []etcdOp
-	keys          []string                // all keys that the report names, sorted
-	values        map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
-	readRevisions map[[2]string]int64     // by key and value: the revision at which a read found that value
-	putCounts     map[[2]string]int       // by key and value: the number of puts that wrote that value
-	writes        map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
-	putsByLease   map[int64][]etcdWrite   // by lease ID: the puts with that lease
-	grantCounts   map[int64]int           // by lease ID: the number of times that the lease was granted
+	keys          []string                  // all keys that the report names, sorted
+	values        map[keyAtRevision]*string // the value of a key at a revision, if a response reveals it
+	readRevisions map[[2]string]int64       // by key and value: the revision at which a read found that value
+	putCounts     map[[2]string]int         // by key and value: the number of puts that wrote that value
+	writes        map[string][]etcdWrite    // by key: the puts, and the deletes that removed the key
+	putsByLease   map[int64][]etcdWrite     // by lease ID: the puts with that lease
+	grantCounts   map[int64]int             // by lease ID: the number of times that the lease was granted
 	// by client ID: the new number of a client that continued after a request with an unknown outcome
 	renumberedClients map[int]int
 	nextClient        int // the next unused client number
 }
 
-func readEtcd(r io.Reader, b *builder) error {
+func readEtcd(r io.Reader, b *historyBuilder) error {
 	ops, err := decodeEtcd(r)
 	if err != nil {
 		return err
 	}
 	e := &etcdReader{
-		b: b, ops: ops, values: map[etcdVersion]*string{}, readRevisions: map[[2]string]int64{},
+		b: b, ops: ops, values: map[keyAtRevision]*string{}, readRevisions: map[[2]string]int64{},
 		putCounts: map[[2]string]int{},
 		writes:    map[string][]etcdWrite{}, putsByLease: map[int64][]etcdWrite{}, grantCounts: map[int64]int{},
 		renumberedClients: map[int]int{},
 	}
-	b.h.names = map[int64]string{}
+	b.h.opNames = map[int64]string{}
 	e.buildIndexes()
 	if err := e.rejectIncomplete(); err != nil {
 		return err
@@ -70,19 +70,19 @@ func (e *etcdReader) buildIndexes() {
 		}
 		for n, s := range o.steps() {
 			switch found := o.result(n); {
-			case s.Type == deleteStep:
+			case s.Type == deleteStepType:
 				if found != nil && found.Deleted > 0 {
 					e.writes[s.Delete.Key] = append(e.writes[s.Delete.Key], etcdWrite{o, s.Delete.Key, nil})
 				}
-			case s.Type == putKeyStep:
+			case s.Type == putStepType:
 				keys[s.Put.Key] = true
-				e.indexPut(etcdWrite{o, s.Put.Key, s.Put.Value.text()}, s.Put.LeaseID)
+				e.indexPut(etcdWrite{o, s.Put.Key, s.Put.Value.canonicalText()}, s.Put.LeaseID)
 			case found != nil:
 				for _, kv := range found.KVs {
 					keys[kv.Key] = true
-					if at := (etcdVersion{kv.Key, kv.ModRevision}); !s.Range.KeysOnly && at.rev > 0 {
-						e.values[at] = cmp.Or(e.values[at], kv.Value.text()) // prefer the value that a put recorded
-						e.readRevisions[[2]string{kv.Key, *kv.Value.text()}] = at.rev
+					if at := (keyAtRevision{kv.Key, kv.ModRevision}); !s.Range.KeysOnly && at.rev > 0 {
+						e.values[at] = cmp.Or(e.values[at], kv.Value.canonicalText()) // prefer the value that a put recorded
+						e.readRevisions[[2]string{kv.Key, *kv.Value.canonicalText()}] = at.rev
 					}
 				}
 				if s.Range.End == "" {
@@ -101,7 +101,7 @@ func (e *etcdReader) indexPut(w etcdWrite, lease int64) {
 		e.putsByLease[lease] = append(e.putsByLease[lease], w)
 	}
 	if rev := w.op.Output.Revision; w.op.hasResponse() && rev > 0 {
-		e.values[etcdVersion{w.key, rev}] = w.value
+		e.values[keyAtRevision{w.key, rev}] = w.value
 	}
 }
 
@@ -117,7 +117,7 @@ func (e *etcdReader) rejectIncomplete() error {
 		// etcd's tests change a client's number only after an error.
 		singleClient = singleClient && (i == 0 || *o.ClientID == *e.ops[i-1].ClientID || !e.ops[i-1].hasResponse())
 		if rev := o.Output.Revision; o.hasResponse() && rev > 0 {
-			if slices.ContainsFunc(o.steps(), func(s etcdStep) bool { return s.Type != rangeStep }) {
+			if slices.ContainsFunc(o.steps(), func(s etcdStep) bool { return s.Type != rangeStepType }) {
 				rev--
 			}
 			start = min(start, rev)
@@ -126,11 +126,11 @@ func (e *etcdReader) rejectIncomplete() error {
 	for i := range e.ops {
 		o := &e.ops[i]
 		for n, s := range o.steps() {
-			if s.Type != rangeStep || !o.hasResponse() {
+			if s.Type != rangeStepType || !o.hasResponse() {
 				continue
 			}
 			for _, kv := range o.result(n).KVs {
-				written := e.putCounts[[2]string{kv.Key, *kv.Value.text()}] > 0
+				written := e.putCounts[[2]string{kv.Key, *kv.Value.canonicalText()}] > 0
 				if s.Range.KeysOnly {
 					written = slices.ContainsFunc(e.writes[kv.Key], func(w etcdWrite) bool { return w.value != nil })
 				}
@@ -173,22 +173,22 @@ func observeValue(key string, found *string, name string) keyOp {
 
 // addRequest converts one etcd request to single-key operations and adds them to the history.
 func (e *etcdReader) addRequest(o *etcdOp) {
-	ops, swapped := e.conditions(o)
+	ops, swapped := e.conditionOps(o)
 	if o.Input.Type == "leaseRevoke" && !o.wasRejected() {
 		ops = e.revocationOps(o)
 	}
 	for n, s := range o.steps() {
 		switch found := o.result(n); {
-		case s.Type == putKeyStep && !swapped:
-			ops = append(ops, keyOp{Op: history.Op{Kind: history.Put, Key: s.Put.Key, Value: s.Put.Value.text()}})
-		case s.Type == deleteStep && found != nil && found.Deleted == 0:
+		case s.Type == putStepType && !swapped:
+			ops = append(ops, keyOp{Op: history.Op{Kind: history.Put, Key: s.Put.Key, Value: s.Put.Value.canonicalText()}})
+		case s.Type == deleteStepType && found != nil && found.Deleted == 0:
 			ops = append(ops, observeValue(s.Delete.Key, nil, "delete"))
-		case s.Type == deleteStep:
+		case s.Type == deleteStepType:
 			ops = append(ops, keyOp{Op: history.Op{Kind: history.Delete, Key: s.Delete.Key}})
 			if found != nil {
 				ops = append(ops, observeNotEqual(s.Delete.Key, nil, "delete of an existing key"))
 			}
-		case s.Type != rangeStep || found == nil:
+		case s.Type != rangeStepType || found == nil:
 		case s.Range.Revision > 0:
 			e.b.h.Dropped++
 			e.b.h.OldReads++
@@ -223,16 +223,16 @@ func (e *etcdReader) addKeyOp(o *etcdOp, op keyOp, first bool) {
 		e.nextClient++
 	}
 	op.Client = n
-	e.b.add(op.Op, o.line)
+	e.b.addOp(op.Op, o.line)
 	if h := e.b.h; op.name != "" || n != *o.ClientID {
-		h.names[h.Ops[len(h.Ops)-1].ID] = fmt.Sprintf("client %d's %s", *o.ClientID, cmp.Or(op.name, string(op.Kind)))
+		h.opNames[h.Ops[len(h.Ops)-1].ID] = fmt.Sprintf("client %d's %s", *o.ClientID, cmp.Or(op.name, string(op.Kind)))
 	}
 }
 
 // observeRevision returns an operation that asserts that key had the value written at revision rev. If that value is
 // unknown, the operation asserts only that the key existed.
 func (e *etcdReader) observeRevision(key string, rev int64, name string) keyOp {
-	if value, known := e.values[etcdVersion{key, rev}]; known {
+	if value, known := e.values[keyAtRevision{key, rev}]; known {
 		return observeValue(key, value, name)
 	}
 	return observeNotEqual(key, nil, name)
@@ -250,7 +250,7 @@ func (e *etcdReader) rangeReads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	returned := map[string]keyOp{}
 	last := "" // the highest key in the response, which a limit may have cut short
 	for _, kv := range found.KVs {
-		returned[kv.Key] = observeValue(kv.Key, kv.Value.text(), "")
+		returned[kv.Key] = observeValue(kv.Key, kv.Value.canonicalText(), "")
 		if r.KeysOnly {
 			returned[kv.Key] = e.observeRevision(kv.Key, kv.ModRevision, "keys-only range")
 		}
@@ -281,7 +281,7 @@ func (e *etcdReader) rangeReads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 // conditionOps returns the single-key operations that follow from the branch that a transaction took. If the
 // transaction put the only key that it compared, swapped is true, and the result is a compare-and-swap that includes
 // the put.
-func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
+func (e *etcdReader) conditionOps(o *etcdOp) (ops []keyOp, swapped bool) {
 	t := o.Input.Txn
 	if o.Input.Type != "txn" || !o.hasResponse() {
 		return nil, false
@@ -307,9 +307,9 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	expect := ops[0].Result
 	cas := observeNotEqual(key, expect, "failed condition")
 	onSuccess := t.OperationsOnSuccess
-	putsComparedKey := len(onSuccess) == 1 && onSuccess[0].Type == putKeyStep && onSuccess[0].Put.Key == key
+	putsComparedKey := len(onSuccess) == 1 && onSuccess[0].Type == putStepType && onSuccess[0].Put.Key == key
 	if putsComparedKey {
-		cas.Value = onSuccess[0].Put.Value.text()
+		cas.Value = onSuccess[0].Put.Value.canonicalText()
 		cas.name = ""
 	}
 	switch {

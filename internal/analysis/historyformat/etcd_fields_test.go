@@ -12,26 +12,26 @@ import (
 	"brownout/checker"
 )
 
-func (r *etcdReport) putWithLease(key, value string, lease, rev int) *etcdReport {
-	return r.op(1, txnOf("", leasedPut(key, value, lease)), fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
+func (r *etcdReportBuilder) putWithLease(key, value string, lease, rev int) *etcdReportBuilder {
+	return r.addOp(1, txnRequest("", leasedPut(key, value, lease)), fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
 }
 
-func (r *etcdReport) revoke(lease int, output string) *etcdReport {
-	return r.op(2, fmt.Sprintf(`"Type":"leaseRevoke","LeaseRevoke":{"LeaseID":%d}`, lease), output)
+func (r *etcdReportBuilder) revoke(lease int, output string) *etcdReportBuilder {
+	return r.addOp(2, fmt.Sprintf(`"Type":"leaseRevoke","LeaseRevoke":{"LeaseID":%d}`, lease), output)
 }
 
 func leasedPut(key, value string, lease int) string {
 	return fmt.Sprintf(`{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q},"LeaseID":%d}}`, key, value, lease)
 }
 
-func txnOf(conditions, steps string) string {
+func txnRequest(conditions, steps string) string {
 	return `"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[` + steps + `]}`
 }
 
 func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
-	start := func() *etcdReport { return new(etcdReport) }
-	one := func() *etcdReport { return start().put("a", "1", 2) }
-	lease := func() *etcdReport { return start().putWithLease("a", "1", 7, 2) }
+	start := func() *etcdReportBuilder { return new(etcdReportBuilder) }
+	one := func() *etcdReportBuilder { return start().put("a", "1", 2) }
+	lease := func() *etcdReportBuilder { return start().putWithLease("a", "1", 7, 2) }
 	const (
 		a, keys = `"Start":"a"`, `"Start":"a","End":"z","KeysOnly":true`
 		count   = `"Type":"range","Range":{"Start":"a","CountOnly":true}`
@@ -41,7 +41,7 @@ func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 	)
 	for _, tt := range []struct {
 		name string
-		in   *etcdReport
+		in   *etcdReportBuilder
 		want checker.Verdict
 	}{
 		{"keys only", one().read(keys, "a", "", 2), linearizable},
@@ -51,17 +51,17 @@ func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 		{"keys only, of a put without an answer", start().timedOutPut("a", "1").put("b", "2", 3).read(keys, "a", "", 2, "b", "", 3), linearizable},
 		{"keys only, of a key that was never put", one().read(keys, "a", "", 2, "b", "", 3), notLinearizable},
 		{"keys only, then a cas", one().read(keys, "a", "", 2).cas("a", 2, "2", true), linearizable},
-		{"a count", one().op(3, count, `"Range":{"Count":1}`), linearizable},
-		{"a count that misses a key", one().op(3, count, `"Range":{"Count":0}`), notLinearizable},
-		{"a compacted revision", one().op(3, `"Type":"range","Range":{"Start":"a","Revision":1}`, `"ClientError":"compacted"`), linearizable},
-		{"a compaction", one().op(3, `"Type":"compact","Compact":{"Revision":2}`, `"Compact":{},"Revision":-1`).read(a, "a", "1", 2), linearizable},
-		{"a member", one().op(3, `"Type":"defragment","Defragment":{}`, `"Defragment":{},"member-id":"8e9e"`), linearizable},
+		{"a count", one().addOp(3, count, `"Range":{"Count":1}`), linearizable},
+		{"a count that misses a key", one().addOp(3, count, `"Range":{"Count":0}`), notLinearizable},
+		{"a compacted revision", one().addOp(3, `"Type":"range","Range":{"Start":"a","Revision":1}`, `"ClientError":"compacted"`), linearizable},
+		{"a compaction", one().addOp(3, `"Type":"compact","Compact":{"Revision":2}`, `"Compact":{},"Revision":-1`).read(a, "a", "1", 2), linearizable},
+		{"a member", one().addOp(3, `"Type":"defragment","Defragment":{}`, `"Defragment":{},"member-id":"8e9e"`), linearizable},
 		{"an unknown field that is not set", one().read(a+`,"Serializable":false`, "a", "1", 2), linearizable},
-		{"a long value in a txn", start().put("a", long, 2).op(3, `"Type":"range","Range":{`+a+`}`,
+		{"a long value in a txn", start().put("a", long, 2).addOp(3, `"Type":"range","Range":{`+a+`}`,
 			`"Range":{"KVs":[{"Key":"a","Value":{"Hash":2945867837},"ModRevision":2}],"Count":1}`), linearizable},
-		{"a delete if a key has a revision", one().op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), linearizable},
-		{"a delete if it has an old one", one().put("a", "2", 3).op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), notLinearizable},
-		{"a version of an absent key", start().op(2, txnOf(`{"Key":"a","ExpectedVersion":1}`, ""), `"Txn":{}`), notLinearizable},
+		{"a delete if a key has a revision", one().addOp(2, txnRequest(`{"Key":"a","ExpectedRevision":2}`, del), deleted), linearizable},
+		{"a delete if it has an old one", one().put("a", "2", 3).addOp(2, txnRequest(`{"Key":"a","ExpectedRevision":2}`, del), deleted), notLinearizable},
+		{"a version of an absent key", start().addOp(2, txnRequest(`{"Key":"a","ExpectedVersion":1}`, ""), `"Txn":{}`), notLinearizable},
 		{"a key deleted twice", one().del("a", 1).del("a", 1), notLinearizable},
 		{"a lease", lease().read(a, "a", "1", 2).revoke(7, `"Revision":3`).read(a), linearizable},
 		{"a key that outlives its lease", lease().revoke(7, `"Revision":3`).read(a, "a", "1", 2), notLinearizable},
@@ -83,12 +83,12 @@ func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 			}
 		})
 	}
-	for want, in := range map[string]*etcdReport{
+	for want, in := range map[string]*etcdReportBuilder{
 		`line 8: unknown field "Serializable"`: one().read(a + `,"Serializable":true`),
-		`line 1: unknown field "IgnoreValue"`: start().op(1,
-			txnOf("", `{"Type":"put-operation","Put":{"IgnoreValue":true}}`),
+		`line 1: unknown field "IgnoreValue"`: start().addOp(1,
+			txnRequest("", `{"Type":"put-operation","Put":{"IgnoreValue":true}}`),
 			`"Error":"timeout"`),
-		`line 8: unknown field "More"`: one().op(3, `"Type":"range","Range":{`+a+`}`, `"Range":{"More":true}`),
+		`line 8: unknown field "More"`: one().addOp(3, `"Type":"range","Range":{`+a+`}`, `"Range":{"More":true}`),
 		"empty at the start":           start().put("b", "1", 6).read(a, "a", "old", 4),
 		"the files of all clients":     start().read(keys, "a", "", 2),
 	} {
@@ -121,9 +121,9 @@ func (s *simulatedEtcd) randomRequest(rng *rand.Rand, value string) (input strin
 	}
 	switch rng.IntN(7) {
 	case 0:
-		return txnOf("", leasedPut(key, value, 0)), func() string { return put(0) }
+		return txnRequest("", leasedPut(key, value, 0)), func() string { return put(0) }
 	case 1, 2:
-		return txnOf("", leasedPut(key, value, s.lease)), func() string { return put(s.lease) }
+		return txnRequest("", leasedPut(key, value, s.lease)), func() string { return put(s.lease) }
 	case 3:
 		return fmt.Sprintf(`"Type":"leaseRevoke","LeaseRevoke":{"LeaseID":%d}`, s.lease), func() string {
 			n := len(s.keys)
@@ -134,7 +134,7 @@ func (s *simulatedEtcd) randomRequest(rng *rand.Rand, value string) (input strin
 	case 4:
 		rev := max(0, s.keys[key].rev-rng.IntN(2))
 		condition := fmt.Sprintf(`{"Key":%q,"ExpectedRevision":%d}`, key, rev)
-		return txnOf(condition, fmt.Sprintf(`{"Type":"delete-operation","Delete":{"Key":%q}}`, key)), func() string {
+		return txnRequest(condition, fmt.Sprintf(`{"Type":"delete-operation","Delete":{"Key":%q}}`, key)), func() string {
 			if s.keys[key].rev != rev {
 				return `"Txn":{"Failure":true}`
 			}
@@ -159,7 +159,7 @@ func (s *simulatedEtcd) randomRequest(rng *rand.Rand, value string) (input strin
 }
 
 // The simulated requests overlap, and a fifth of them time out, either with or without taking effect.
-func TestReportOfCorrectEtcdAlwaysPasses(t *testing.T) {
+func TestHistoryOfCorrectSimulatedEtcdIsAlwaysLinearizable(t *testing.T) {
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		s := simulatedEtcd{rev: 1, keys: map[string]simulatedKey{}, lease: 1}
@@ -194,7 +194,7 @@ func TestReportOfCorrectEtcdAlwaysPasses(t *testing.T) {
 // For any input that Read accepts and that is a valid history, every operation has a line number and the checker
 // returns a verdict.
 func FuzzEtcd(f *testing.F) {
-	f.Add(new(etcdReport).putWithLease("a", "1", 7, 2).timedOutPut("a", "2").revoke(7, `"Revision":3`).
+	f.Add(new(etcdReportBuilder).putWithLease("a", "1", 7, 2).timedOutPut("a", "2").revoke(7, `"Revision":3`).
 		read(`"Start":"a","End":"z","KeysOnly":true`, "a", "", 2).cas("a", 2, "3", false).del("a", 1).String())
 	f.Fuzz(func(t *testing.T, in string) {
 		h, err := Read(strings.NewReader(in), Options{Format: Etcd})

@@ -67,9 +67,9 @@ type etcdStep struct {
 
 // These are the values of etcdStep.Type.
 const (
-	rangeStep  = "range-operation"
-	putKeyStep = "put-operation"
-	deleteStep = "delete-operation"
+	rangeStepType  = "range-operation"
+	putStepType    = "put-operation"
+	deleteStepType = "delete-operation"
 )
 
 type etcdResponse struct {
@@ -114,7 +114,7 @@ const minHashedLength = 20
 
 // canonicalText returns the value in the form in which values are compared: the value itself, or "hash N" if it is
 // long.
-func (v etcdValue) text() *string {
+func (v etcdValue) canonicalText() *string {
 	if v.Hash == 0 && len(v.Value) >= minHashedLength {
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(v.Value)) // cannot fail
@@ -231,8 +231,8 @@ func dropZeros(v any) (zero bool) {
 
 func (o *etcdOp) validate() error {
 	for _, field := range []struct {
-		name  string
-		there bool
+		name    string
+		present bool
 	}{
 		{"ClientId", o.ClientID != nil},
 		{"Input", o.Input != nil},
@@ -240,7 +240,7 @@ func (o *etcdOp) validate() error {
 		{"Output", o.Output != nil},
 		{"Return", o.Return != nil},
 	} {
-		if !field.there {
+		if !field.present {
 			return fmt.Errorf("%s is missing", field.name)
 		}
 	}
@@ -262,8 +262,8 @@ func (o *etcdOp) validate() error {
 			return errors.New("a txn without its Txn, or without a result for each operation")
 		}
 		for _, s := range o.steps() {
-			if s.Type != rangeStep && s.Type != putKeyStep && s.Type != deleteStep {
-				return fmt.Errorf("the Type is %q: want %s, %s or %s", s.Type, rangeStep, putKeyStep, deleteStep)
+			if s.Type != rangeStepType && s.Type != putStepType && s.Type != deleteStepType {
+				return fmt.Errorf("the Type is %q: want %s, %s or %s", s.Type, rangeStepType, putStepType, deleteStepType)
 			}
 		}
 	case "leaseRevoke":
@@ -291,7 +291,7 @@ func (o *etcdOp) steps() []etcdStep {
 	case o.wasRejected():
 		return nil
 	case o.Input.Type == "range":
-		return []etcdStep{{Type: rangeStep, Range: *o.Input.Range}}
+		return []etcdStep{{Type: rangeStepType, Range: *o.Input.Range}}
 	case o.Input.Type != "txn":
 		return nil
 	case !o.hasResponse():

@@ -8,59 +8,59 @@ import (
 	"brownout/checker"
 )
 
-// An etcdReport builds a report of etcd's robustness tests with only the fields that the reader needs.
-type etcdReport struct {
+// An etcdReportBuilder builds a report of etcd's robustness tests with only the fields that the reader needs.
+type etcdReportBuilder struct {
 	strings.Builder
 	now int
 }
 
-func (r *etcdReport) op(client int, input, output string) *etcdReport {
+func (r *etcdReportBuilder) addOp(client int, input, output string) *etcdReportBuilder {
 	r.now += 10
 	fmt.Fprintf(r, "{\n  \"ClientId\": %d,\n  \"Input\": {%s},\n  \"Call\": %d,\n  \"Output\": {%s},\n  \"Return\": %d\n}\n", client, input, r.now, output, r.now+5)
 	return r
 }
 
-const putStep = `{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q}}}`
+const putStepFormat = `{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q}}}`
 
-func (r *etcdReport) put(key, value string, rev int) *etcdReport {
-	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+func (r *etcdReportBuilder) put(key, value string, rev int) *etcdReportBuilder {
+	return r.addOp(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStepFormat, key, value)+`]}`,
 		fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
 }
 
-func (r *etcdReport) timedOutPut(key, value string) *etcdReport {
-	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`,
+func (r *etcdReportBuilder) timedOutPut(key, value string) *etcdReportBuilder {
+	return r.addOp(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStepFormat, key, value)+`]}`,
 		`"Error":"timed out"`)
 }
 
-func (r *etcdReport) del(key string, deleted int) *etcdReport {
-	return r.op(2, fmt.Sprintf(`"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"delete-operation","Delete":{"Key":%q}}]}`, key), fmt.Sprintf(`"Txn":{"Results":[{"Deleted":%d}]},"Revision":9`, deleted))
+func (r *etcdReportBuilder) del(key string, deleted int) *etcdReportBuilder {
+	return r.addOp(2, fmt.Sprintf(`"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"delete-operation","Delete":{"Key":%q}}]}`, key), fmt.Sprintf(`"Txn":{"Results":[{"Deleted":%d}]},"Revision":9`, deleted))
 }
 
-func (r *etcdReport) cas(key string, rev int, value string, swapped bool) *etcdReport {
+func (r *etcdReportBuilder) cas(key string, rev int, value string, swapped bool) *etcdReportBuilder {
 	results := "{}"
 	if !swapped {
 		results = ""
 	}
-	return r.op(2, fmt.Sprintf(`"Type":"txn","Txn":{"Conditions":[{"Key":%q,"ExpectedRevision":%d}],"OperationsOnSuccess":[`+putStep+`]}`, key, rev, key, value),
+	return r.addOp(2, fmt.Sprintf(`"Type":"txn","Txn":{"Conditions":[{"Key":%q,"ExpectedRevision":%d}],"OperationsOnSuccess":[`+putStepFormat+`]}`, key, rev, key, value),
 		fmt.Sprintf(`"Txn":{"Failure":%v,"Results":[%s]},"Revision":%d`, !swapped, results, rev+1))
 }
 
 // read appends a range request. found lists the returned keys as triples of key, value and revision.
-func (r *etcdReport) read(request string, found ...any) *etcdReport {
+func (r *etcdReportBuilder) read(request string, found ...any) *etcdReportBuilder {
 	var kvs []string
 	for i := 0; i < len(found); i += 3 {
 		kvs = append(kvs, fmt.Sprintf(`{"Key":%q,"Value":{"Value":%q},"ModRevision":%d}`, found[i:i+3]...))
 	}
-	return r.op(3, `"Type":"range","Range":{`+request+`}`,
+	return r.addOp(3, `"Type":"range","Range":{`+request+`}`,
 		fmt.Sprintf(`"Range":{"KVs":[%s],"Count":%d},"Revision":9`, strings.Join(kvs, ","), len(kvs)))
 }
 
-func TestEtcdReports(t *testing.T) {
-	start := func() *etcdReport { return new(etcdReport) }
+func TestEtcdReportIsCheckedForLinearizabilityOrRejectedIfMalformed(t *testing.T) {
+	start := func() *etcdReportBuilder { return new(etcdReportBuilder) }
 	const a, all = `"Start":"a"`, `"Start":"a","End":"z"`
 	for _, tt := range []struct {
 		name string
-		in   *etcdReport
+		in   *etcdReportBuilder
 		want checker.Verdict
 	}{
 		{"a read of what was put", start().put("a", "1", 2).read(a, "a", "1", 2), linearizable},
@@ -72,7 +72,7 @@ func TestEtcdReports(t *testing.T) {
 		{"or come later", start().timedOutPut("a", "1").read(a).read(a, "a", "1", 2), linearizable},
 		{"a list of all", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), linearizable},
 		{"a list that lacks a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), notLinearizable},
-		{"a list of only some", start().put("a", "1", 2).put("b", "2", 3).op(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
+		{"a list of only some", start().put("a", "1", 2).put("b", "2", 3).addOp(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
 			`"Range":{"KVs":[{"Key":"a","Value":{"Value":"1"},"ModRevision":2}],"Count":2}`), linearizable},
 		{"a delete", start().put("a", "1", 2).del("a", 1).read(a), linearizable},
 		{"a delete that is not seen", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), notLinearizable},
@@ -85,7 +85,7 @@ func TestEtcdReports(t *testing.T) {
 		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
 		{
 			"a transaction of two puts, one lost",
-			start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep+","+putStep, "a", "1", "b",
+			start().addOp(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStepFormat+","+putStepFormat, "a", "1", "b",
 				"2")+`]}`, `"Txn":{"Results":[{},{}]},"Revision":2`).
 				read(all, "a", "1", 2), notLinearizable,
 		},
@@ -106,10 +106,10 @@ func TestEtcdReports(t *testing.T) {
 		line int
 		want string
 	}{
-		{"the end of no lease", start().put("a", "1", 2).op(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
+		{"the end of no lease", start().put("a", "1", 2).addOp(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
 		{"what other clients wrote, without them", start().read(a).read(a, "a", "1", 2).String(), 8, "the files of all clients"},
-		{"another request", start().op(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
-		{"no answer", start().op(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},
+		{"another request", start().addOp(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
+		{"no answer", start().addOp(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},
 		{"no time", strings.Replace(start().put("a", "1", 2).String(), `"Call"`, `"call2"`, 1), 1, "Call is missing"},
 		{"back in time", strings.Replace(start().put("a", "1", 2).String(), `"Call": 10`, `"Call": 99`, 1), 1, "Call 99, Return 15"},
 		{"a torn file", start().put("a", "1", 2).String() + `{"ClientId": 1, "In`, 8, "ends in the middle"},

@@ -10,12 +10,12 @@ import (
 
 // An event is the invocation or the completion of an operation.
 type event struct {
-	line int
-	time *int64
-	proc string
+	line    int
+	time    *int64
+	process string
 	// "invoke", "ok", "fail", "info", or "mismatch" for a compare-and-swap that found an unexpected value
 	typ            string
-	f              string // the event's :f, as written in the file
+	function       string // the event's :f, as written in the file
 	op             history.Op
 	unconstrained  bool  // whether the completion reveals nothing about the state, so that the operation is dropped
 	version        int64 // the version that was written or read; 0 if the event has none
@@ -23,8 +23,8 @@ type event struct {
 	ignoredNilRead bool  // whether the event is a read of nil, in a history that ignores such reads
 }
 
-// A builder pairs invocations with completions and adds the resulting operations to a History.
-type builder struct {
+// A historyBuilder pairs invocations with completions and adds the resulting operations to a History.
+type historyBuilder struct {
 	h               *History
 	openOps         map[string]int    // by process: the index in h.Ops of its operation in flight
 	openFunctions   map[string]string // by process: the :f of its operation in flight
@@ -39,15 +39,15 @@ type builder struct {
 	sawFirstEvent bool    // set once the first event has determined h.Untimed
 }
 
-func newBuilder(h *History) *builder {
-	return &builder{
+func newHistoryBuilder(h *History) *historyBuilder {
+	return &historyBuilder{
 		h: h, openOps: map[string]int{}, openFunctions: map[string]string{},
 		clientNumbers: map[string]int{}, lastTime: -1,
 	}
 }
 
 // addInitialState records the state before the first event as a write by the special client -1.
-func (b *builder) addInitialState(init *string) error {
+func (b *historyBuilder) addInitialState(init *string) error {
 	var v string
 	switch {
 	case init != nil && *init == "nil" && b.h.Model != Mutex:
@@ -64,14 +64,14 @@ func (b *builder) addInitialState(init *string) error {
 	default:
 		return nil
 	}
-	b.add(history.Op{
+	b.addOp(history.Op{
 		Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1,
 		Error: "the initial state",
 	}, 0)
 	return nil
 }
 
-func (b *builder) add(op history.Op, line int) {
+func (b *historyBuilder) addOp(op history.Op, line int) {
 	op.ID = int64(line)
 	if n := len(b.h.Ops); n > 0 { // keep IDs unique if several operations share a line
 		op.ID = max(op.ID, b.h.Ops[n-1].ID+1)
@@ -86,35 +86,35 @@ func (b *builder) add(op history.Op, line int) {
 }
 
 // addEvent opens an operation if e is an invocation, and finishes the operation if e is a completion.
-func (b *builder) addEvent(e *event) error {
+func (b *historyBuilder) addEvent(e *event) error {
 	t, err := b.eventTime(e)
 	if err != nil {
 		return err
 	}
-	i, open := b.openOps[e.proc]
+	i, open := b.openOps[e.process]
 	if e.typ == "invoke" {
 		if open {
-			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.proc, e.f,
+			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.process, e.function,
 				b.h.Lines[i])
 		}
-		e.op.Client = b.clientOf(e.proc)
+		e.op.Client = b.clientNumber(e.process)
 		e.op.Outcome = history.Unknown
 		e.op.Call = t
 		e.op.Return = t
-		b.openOps[e.proc] = len(b.h.Ops)
-		b.openFunctions[e.proc] = e.f
-		b.add(e.op, e.line)
+		b.openOps[e.process] = len(b.h.Ops)
+		b.openFunctions[e.process] = e.function
+		b.addOp(e.op, e.line)
 		return nil
 	}
 	if !open {
-		return e.errorf("process %s completes a %s that it did not invoke", e.proc, e.f)
+		return e.errorf("process %s completes a %s that it did not invoke", e.process, e.function)
 	}
 	op := &b.h.Ops[i]
-	if b.openFunctions[e.proc] != e.f {
-		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i],
-			b.openFunctions[e.proc])
+	if b.openFunctions[e.process] != e.function {
+		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.process, e.function, b.h.Lines[i],
+			b.openFunctions[e.process])
 	}
-	delete(b.openOps, e.proc)
+	delete(b.openOps, e.process)
 	op.Return = t
 	switch e.typ {
 	case "ok", "mismatch":
@@ -146,7 +146,7 @@ func (b *builder) addEvent(e *event) error {
 		op.Outcome = history.Fail
 	default: // the outcome is unknown, so the process's later operations need a new client number
 		b.renumberedCount++
-		b.clientNumbers[e.proc] = -1 - b.renumberedCount
+		b.clientNumbers[e.process] = -1 - b.renumberedCount
 	}
 	return nil
 }
@@ -154,13 +154,13 @@ func (b *builder) addEvent(e *event) error {
 // checkMatchesInvocation returns an error if the completion e does not match op, which was invoked on the given line.
 func (e *event) checkMatchesInvocation(op *history.Op, line int) error {
 	if op.Kind != e.op.Kind || op.Key != e.op.Key {
-		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc,
+		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.process,
 			e.op.Kind, e.op.Key, line, op.Kind, op.Key)
 	}
 	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
 		if (op.Kind != history.Get && (v.asked == nil) != (v.done == nil)) ||
 			(v.asked != nil && v.done != nil && *v.asked != *v.done) {
-			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind,
+			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.process, op.Kind,
 				stringOrNil(v.done), line, stringOrNil(v.asked))
 		}
 	}
@@ -179,7 +179,7 @@ func stringOrNil(s *string) string {
 // The order in the file is the order of the events, whatever their times are. Clocks may be coarse, may always read 0,
 // or may be read before an event gets its place in the history, as Jepsen did until 2020. Each event is therefore
 // placed at least 1 ns after the previous one.
-func (b *builder) eventTime(e *event) (int64, error) {
+func (b *historyBuilder) eventTime(e *event) (int64, error) {
 	if !b.sawFirstEvent {
 		b.sawFirstEvent = true
 		b.h.Untimed = e.time == nil
@@ -200,7 +200,7 @@ func (b *builder) eventTime(e *event) (int64, error) {
 // clientNumber returns the client number of a process. This is normally the process number, so that explanations match
 // the file. A process that continued after an operation with an unknown outcome gets a temporary number below -1, which
 // finish replaces with a number that no process has.
-func (b *builder) clientOf(proc string) int {
+func (b *historyBuilder) clientNumber(proc string) int {
 	if n, ok := b.clientNumbers[proc]; ok {
 		return n
 	}
@@ -216,9 +216,9 @@ func (b *builder) clientOf(proc string) int {
 }
 
 // finish removes the operations that do not constrain the state, and assigns the final client numbers.
-func (b *builder) finish() {
+func (b *historyBuilder) finish() {
 	if b.h.hasVersions {
-		b.useVersions()
+		b.applyVersions()
 	}
 	n := 0
 	for i := range b.h.Ops {

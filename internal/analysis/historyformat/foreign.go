@@ -149,9 +149,9 @@ type History struct {
 	wasWrite map[int64]bool
 	// opNames holds, by operation ID, the display names of operations that are part of a larger request or whose client
 	// was renumbered.
-	names          map[int64]string
+	opNames        map[int64]string
 	ignoreNilReads bool           // whether reads that return nil are dropped as revealing nothing about the state
-	places         history.Places // gives the line numbers when Lines is empty
+	linePositions  history.Places // gives the line numbers when Lines is empty
 }
 
 // Line returns the line number in the file of the operation with index i.
@@ -159,15 +159,15 @@ func (h *History) Line(i int) int {
 	if i < len(h.Lines) {
 		return h.Lines[i]
 	}
-	return h.places.Line(i)
+	return h.linePositions.Line(i)
 }
 
 // Name returns the name of an operation and its client, in the terms that the file uses.
 func (h *History) Name(o *history.Op) string {
-	if name, ok := h.names[o.ID]; ok {
+	if name, ok := h.opNames[o.ID]; ok {
 		return name
 	}
-	w := h.words()
+	w := h.terminology()
 	if write, ok := h.wasWrite[o.ID]; ok { // use the kind in the file, which useVersions may have changed
 		kind := history.CAS
 		if write {
@@ -180,9 +180,9 @@ func (h *History) Name(o *history.Op) string {
 
 // Value formats a value in the file's syntax. whole is true if v is the entire content of a key, and false if it is a
 // written value.
-func (h *History) Value(v *string, whole bool) string { return h.words().Value(v, whole) }
+func (h *History) Value(v *string, whole bool) string { return h.terminology().Value(v, whole) }
 
-func (h *History) words() Words { return Words{h.Format, h.Model} }
+func (h *History) terminology() Words { return Words{h.Format, h.Model} }
 
 // Read reads a history. Malformed input returns a [*history.LineError]. It is faster if r has a Size method, as
 // [bytes.Reader] does.
@@ -206,13 +206,13 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		}
 	}
 	if opt.Format == Brownout || opt.Format == Etcd {
-		head, err := peek(br)
+		head, err := peekHead(br)
 		if err != nil {
 			return History{}, err
 		}
 		head = bytes.TrimLeft(head, " \t\r\n")
 		if isJSONList(head) || (opt.Format == Brownout && !isOneObjectPerLine(head)) {
-			br = bufio.NewReaderSize(&flattener{br: br}, br.Size())
+			br = bufio.NewReaderSize(&jsonFlattener{br: br}, br.Size())
 			size = 0
 		}
 	}
@@ -238,7 +238,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	if err != nil {
 		return History{}, err
 	}
-	b := newBuilder(&h)
+	b := newHistoryBuilder(&h)
 	jepsen := &jepsenReader{b: b, opt: opt}
 	switch opt.Format {
 	case Etcd:
@@ -246,10 +246,10 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 			err = readEtcd(br, b)
 		}
 	case JepsenLog:
-		err = jepsen.read(logRecords(br))
+		err = jepsen.read(readLogEvents(br))
 	default:
-		head, _ := peek(br) // a read error is ignored here, because it recurs when the file is parsed
-		err = jepsen.read(ednRecords(br, isJSON(head), &jepsen.scanner))
+		head, _ := peekHead(br) // a read error is ignored here, because it recurs when the file is parsed
+		err = jepsen.read(readEDNEvents(br, isJSON(head), &jepsen.scanner))
 	}
 	if err != nil {
 		return History{}, err
@@ -298,7 +298,7 @@ func parseName[T ~string](s string, all []T, what string) (T, error) {
 
 // detectFormat infers the format from the beginning of the file without consuming any input.
 func detectFormat(br *bufio.Reader) (Format, error) {
-	head, err := peek(br)
+	head, err := peekHead(br)
 	if err != nil {
 		return "", err
 	}
@@ -311,7 +311,7 @@ func detectFormat(br *bufio.Reader) (Format, error) {
 		_, rest, _ = bytes.Cut(rest, []byte("\n"))
 	}
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
-	var form logForm
+	var form logLineStyle
 	bareOp, _ := form.parseOperation(string(line))
 	_, byLogger := cutLoggerPrefix(string(head))
 	json := isJSON(rest)
@@ -323,14 +323,14 @@ func detectFormat(br *bufio.Reader) (Format, error) {
 		return Brownout, nil // an empty file is an empty history in every format
 	case json && bytes.Contains(line, []byte(`"logger_name"`)):
 		return JepsenLog, nil
-	case json && jepsenField().Match(head):
+	case json && jepsenFieldPattern().Match(head):
 		if isKVLog(head) {
 			return KVLog, nil
 		}
 		return JepsenJSON, nil
-	case json && etcdField().Match(head):
+	case json && etcdFieldPattern().Match(head):
 		return Etcd, nil
-	case json && etcdWatchField().Match(head):
+	case json && etcdWatchFieldPattern().Match(head):
 		return "", errors.New("these are the watches of an etcd robustness report, which are not judged: " +
 			"pass the report's directory")
 	case json:
@@ -340,7 +340,7 @@ func detectFormat(br *bufio.Reader) (Format, error) {
 			return KVLog, nil
 		}
 		return EDN, nil
-	case bareOp != nil || byLogger || bytes.Contains(line, []byte("jepsen.")) || logLevel().Match(line):
+	case bareOp != nil || byLogger || bytes.Contains(line, []byte("jepsen.")) || logLevelPattern().Match(line):
 		return JepsenLog, nil
 	}
 	return "", &history.LineError{
@@ -360,8 +360,8 @@ func isJSON(head []byte) bool {
 // isKVLog reports whether an EDN history has string keys and values, as porcupine's key-value logs do.
 func isKVLog(head []byte) bool {
 	sawOp := false
-	for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(head)), isJSON(head), nil) {
-		d, ok := r.value.(dict)
+	for r, err := range readEDNEvents(bufio.NewReader(bytes.NewReader(head)), isJSON(head), nil) {
+		d, ok := r.value.(ednMap)
 		if err != nil || !ok { // the error is reported when the file is parsed
 			break
 		}
@@ -379,14 +379,14 @@ func isKVLog(head []byte) bool {
 	return sawOp
 }
 
-var logLevel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
+var logLevelPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
 
 // etcdFieldPattern matches a field that every object of an etcd report has. It cannot match a history in brownout's own
 // format, where quotes inside strings are escaped.
-var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientI[dD]"\s*:`) })
+var etcdFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientI[dD]"\s*:`) })
 
-// etcdWatchField matches a field that every object in the watch.json of an etcd report has.
-var etcdWatchField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
+// etcdWatchFieldPattern matches a field that every object in the watch.json of an etcd report has.
+var etcdWatchFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
 
 // abbreviate truncates b to 40 bytes for use in an error message.
 func abbreviate(b []byte) string {
@@ -420,9 +420,9 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 	}
 	var err error
 	if take != nil {
-		h.places, err = history.Each(r, size, func(op *history.Op) { checkKind(op); take(op) })
+		h.linePositions, err = history.Each(r, size, func(op *history.Op) { checkKind(op); take(op) })
 	} else {
-		h.Ops, h.places, err = history.ReadAny(r, size)
+		h.Ops, h.linePositions, err = history.ReadAny(r, size)
 		for i := range h.Ops {
 			checkKind(&h.Ops[i])
 		}

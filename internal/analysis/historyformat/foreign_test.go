@@ -27,7 +27,7 @@ func checkLinearizability(t *testing.T, h History) checker.Verdict {
 
 const linearizable, notLinearizable = checker.OK, checker.Illegal
 
-func TestVerdictsForEachFormatAndModel(t *testing.T) {
+func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.T) {
 	init := func(s string) *string { return &s }
 	for _, tt := range []struct {
 		name, in string
@@ -168,10 +168,10 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 			linearizable,
 		},
 		{"mutex: held twice", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{Model: Mutex}, EDN, notLinearizable},
-		{"jepsen: nil is a value", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: a failed cas is a mismatch", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: which an unknown write may explain", logLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, linearizable},
-		{"jepsen: a read that timed out is dropped", logLines("0 :invoke :read nil", "0 :fail :read :timed-out", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, linearizable},
+		{"jepsen: nil is a value", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, notLinearizable},
+		{"jepsen: a failed cas is a mismatch", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, notLinearizable},
+		{"jepsen: which an unknown write may explain", jepsenLogLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a read that timed out is dropped", jepsenLogLines("0 :invoke :read nil", "0 :fail :read :timed-out", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, linearizable},
 		{"jepsen: dates, threads, other lines", "2020-01-01 00:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:read\tnil\nINFO  jepsen.core - Starting\nINFO  jepsen.util - :nemesis\t:info\t:start\tnil\nINFO  jepsen.util - 0 :ok :read 3\n", Options{}, JepsenLog, notLinearizable},
 		{"kv-log: absent reads as empty", `{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" + `{:process 0, :type :ok, :f :get, :key "1", :value ""}`, Options{}, KVLog, linearizable},
 		{"kv-log: an append", `{:process 0, :type :invoke, :f :append, :key "1", :value "x"}` + "\n" + `{:process 0, :type :ok, :f :append, :key "1", :value "x"}` + "\n" +
@@ -224,9 +224,9 @@ func TestVerdictsForEachFormatAndModel(t *testing.T) {
 			Options{},
 			EDN, notLinearizable,
 		},
-		{"jepsen: a failed cas with an error just did not happen", logLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
-		{"jepsen: a time-out says nothing", logLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
-		{"jepsen: many keys", logLines("0 :invoke :write [7 3]", "0 :ok :write [7 3]", "1 :invoke :read [8 nil]", "1 :ok :read [8 3]"), Options{}, JepsenLog, notLinearizable},
+		{"jepsen: a failed cas with an error just did not happen", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a time-out says nothing", jepsenLogLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
+		{"jepsen: many keys", jepsenLogLines("0 :invoke :write [7 3]", "0 :ok :write [7 3]", "1 :invoke :read [8 nil]", "1 :ok :read [8 3]"), Options{}, JepsenLog, notLinearizable},
 		{
 			"jepsen: the console of today",
 			"INFO [2025-03-02 10:00:00,101] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t3\nINFO [2025-03-02 10:00:00,104] jepsen worker 0 - jepsen.util 0\t:ok\t:write\t3\n" +
@@ -283,7 +283,7 @@ func versionedHistory(ask1, done1, ask2, done2, found string) string {
 	return b.String()
 }
 
-func logLines(lines ...string) string {
+func jepsenLogLines(lines ...string) string {
 	var b strings.Builder
 	for _, l := range lines {
 		b.WriteString("INFO  jepsen.util - " + strings.ReplaceAll(l, " :", "\t:") + "\n")
@@ -320,14 +320,14 @@ func TestReadReportsLineOfMalformedInput(t *testing.T) {
 			"Knossos' registers of many keys", "{:process 1 :type :invoke :f :read :value [[:read :x nil]]}", 1,
 			"not supported; use Elle",
 		},
-		{"transactions in a log", logLines("0 :invoke :txn [[:r 5 nil]]"), 1, "not supported; use Elle"},
+		{"transactions in a log", jepsenLogLines("0 :invoke :txn [[:r 5 nil]]"), 1, "not supported; use Elle"},
 		{"many locks", "{:process 1 :type :invoke :f :acquire :value [1 nil]}", 1, "only one lock"},
 		{"a lock with a key", "{:process 1 :type :invoke :f :acquire :key 1}", 1, "a mutex has no keys"},
 		{"a function of none", "{:process 1 :type :invoke :f :jump}", 1, ":jump"},
 		{"a type of none", "{:process 1 :type :later :f :read}", 1, ":later"},
 		{"no process", invoke + "{:type :invoke :f :read}", 2, ":process is missing"},
 		{"a process of another name", strings.ReplaceAll(invoke+done, ":process 1", ":process :a"), 1, "want a number, or :nemesis"},
-		{"a log's process of another name", logLines(":a :invoke :read nil"), 1, "want a number, or :nemesis"},
+		{"a log's process of another name", jepsenLogLines(":a :invoke :read nil"), 1, "want a number, or :nemesis"},
 		{"no map", invoke + "17", 2, "not an event"},
 		{"an open map", invoke + "{:process 1 ", 2, "the middle of this event"},
 		{"half a character", writeThenRead(`"\uD83D"`, "1"), 1, "unpaired surrogate"},
@@ -346,10 +346,10 @@ func TestReadReportsLineOfMalformedInput(t *testing.T) {
 			"a log without operations", "INFO  jepsen.core - Starting\nwhat\n", 1,
 			"use history.edn from the same directory",
 		},
-		{"a log of two tests", logLines("0 :invoke :read nil") + "INFO jepsen.core - Run complete, writing\n" + logLines("0 :invoke :read nil"), 3, "a second test begins"},
-		{"a torn line of a log", logLines("0 :invoke :read nil", "0 :ok"), 2, "not a Jepsen log line"},
-		{"a log's return without call", logLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not invoke"},
-		{"a log's value", logLines("0 :invoke :write x"), 1, "want a number"},
+		{"a log of two tests", jepsenLogLines("0 :invoke :read nil") + "INFO jepsen.core - Run complete, writing\n" + jepsenLogLines("0 :invoke :read nil"), 3, "a second test begins"},
+		{"a torn line of a log", jepsenLogLines("0 :invoke :read nil", "0 :ok"), 2, "not a Jepsen log line"},
+		{"a log's return without call", jepsenLogLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not invoke"},
+		{"a log's value", jepsenLogLines("0 :invoke :write x"), 1, "want a number"},
 		{"brownout: back in time", `{"op":1,"client":1,"key":"k","kind":"get","result":"v","outcome":"ok","due_ns":1,"call_ns":3,"return_ns":2,"node":"n1"}` + "\n", 1, "before call_ns"},
 		{"brownout: torn", `{"op":1,"client":1,"key":"k","kind":"get"`, 1, "truncated in this line"},
 	} {
@@ -385,12 +385,12 @@ func TestReadRejectsIncompatibleOptions(t *testing.T) {
 
 // For any input, Read returns either a valid history or an error.
 func FuzzRead(f *testing.F) {
-	f.Add([]byte(logLines("0 :invoke :cas [1 2]", "0 :fail :cas [1 2]")), "")
+	f.Add([]byte(jepsenLogLines("0 :invoke :cas [1 2]", "0 :fail :cas [1 2]")), "")
 	f.Add([]byte(`[{:process 1 :type :invoke :f :read :value nil :time 1} #_x {:process 1 :type :ok :f :read :value #a "\u0041"}]`), "kv")
 	f.Add([]byte(`{:process 0, :type :invoke, :f :append, :key "1", :value "x"}`), "append-list")
 	f.Add([]byte("0\t:invoke\t:write\t[7 3]\n0\t:info\t:write\t[7 3]\t:timeout\n0\t:invoke\t:read\t[7 nil]\n"), "")
 	f.Add([]byte(versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[2 1]")), "")
-	f.Add([]byte(new(etcdReport).put("a", "1", 2).cas("a", 2, "2", true).read(`"Start":"a","End":"z"`, "a", "2",
+	f.Add([]byte(new(etcdReportBuilder).put("a", "1", 2).cas("a", 2, "2", true).read(`"Start":"a","End":"z"`, "a", "2",
 		3).String()), "")
 	f.Fuzz(func(t *testing.T, in []byte, model string) {
 		h, err := Read(bytes.NewReader(in), Options{Model: Model(model)})
@@ -414,7 +414,7 @@ func TestIgnoredNilReadsAreCounted(t *testing.T) {
 	}
 }
 
-func TestClientNumbersMatchProcessNumbers(t *testing.T) {
+func TestJepsenProcessNumbersAreKeptAsClientNumbers(t *testing.T) {
 	call := func(process int, end string) string {
 		return fmt.Sprintf("{:process %d :type :invoke :f :read} {:process %d :type :%s :f :read :value 0}\n", process,
 			process, end)
@@ -475,14 +475,14 @@ func TestReadDetectsBinaryHistory(t *testing.T) {
 }
 
 func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
-	for _, in := range []string{writeThenRead(`"é😀"`, `"é😀"`), logLines("0 :invoke :write 1", "0 :ok :write 1")} {
+	for _, in := range []string{writeThenRead(`"é😀"`, `"é😀"`), jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1")} {
 		for name, text := range map[string]string{
 			"a byte order mark": "\ufeff" + in,
 			"\\r\\n":            strings.ReplaceAll(in, "\n", "\r\n"),
-			"UTF-16":            utf16Of(in, binary.LittleEndian),
-			"UTF-16, as Java":   utf16Of(in, binary.BigEndian),
+			"UTF-16":            encodeUTF16(in, binary.LittleEndian),
+			"UTF-16, as Java":   encodeUTF16(in, binary.BigEndian),
 			"gzip":              gzipped(in),
-			"UTF-16 in gzip":    gzipped(utf16Of(in, binary.LittleEndian)),
+			"UTF-16 in gzip":    gzipped(encodeUTF16(in, binary.LittleEndian)),
 		} {
 			h, err := Read(strings.NewReader(text), Options{})
 			if err != nil || checkLinearizability(t, h) != linearizable {
@@ -490,14 +490,14 @@ func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
 			}
 		}
 	}
-	_, err := Read(strings.NewReader(strings.ReplaceAll(logLines("0 :invoke :write 1", "0 :ok :write 1"), "\n", "\r")),
+	_, err := Read(strings.NewReader(strings.ReplaceAll(jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1"), "\n", "\r")),
 		Options{})
 	if err == nil || !strings.Contains(err.Error(), `the lines end in \r alone`) {
 		t.Errorf("lines that end in \\r: %v", err)
 	}
 }
 
-func utf16Of(s string, order binary.AppendByteOrder) string {
+func encodeUTF16(s string, order binary.AppendByteOrder) string {
 	b := order.AppendUint16(nil, 0xfeff)
 	for _, c := range utf16.Encode([]rune(s)) {
 		b = order.AppendUint16(b, c)

@@ -5,10 +5,10 @@ import "slices"
 // guessModel infers two things from the first events of a file: the model, unless the user chose one, and whether
 // values have versions. The first unambiguous invocation by a client decides. Lists and mutexes are recognized by their
 // function names, and the default is cas-register.
-func (h *History) guessModel(first []record) {
+func (h *History) guessModel(first []rawEvent) {
 	h.modelGuessed = h.Model == ""
 	for _, r := range first {
-		d, _ := r.value.(dict)
+		d, _ := r.value.(ednMap)
 		if _, client := d[":process"].(int64); !client || d[":type"] != keyword(":invoke") {
 			continue
 		}
@@ -31,17 +31,17 @@ func (h *History) guessModel(first []record) {
 	h.hasVersions = h.hasVersions && (h.Model == KV || h.Model == CASRegister)
 }
 
-func isRead(d dict) bool {
+func isRead(d ednMap) bool {
 	return slices.Contains([]any{keyword(":read"), keyword(":r"), keyword(":get")}, d[":f"])
 }
 
-func isWrite(d dict) bool {
+func isWrite(d ednMap) bool {
 	return slices.Contains([]any{keyword(":write"), keyword(":w"), keyword(":put"), keyword(":cas")}, d[":f"])
 }
 
 // isKeyAndString reports whether an operation's value is [key string]. Such a string may be appended either to another
 // string or to a list.
-func isKeyAndString(d dict) bool {
+func isKeyAndString(d ednMap) bool {
 	pair, _ := d[":value"].([]any)
 	if len(pair) != 2 {
 		return false
@@ -51,7 +51,7 @@ func isKeyAndString(d dict) bool {
 }
 
 // modelOf returns the model that a client's event belongs to, or "" if the event fits several models.
-func (h *History) modelOf(d dict) Model {
+func (h *History) modelOf(d ednMap) Model {
 	switch d[":f"] {
 	case keyword(":acquire"), keyword(":lock"), keyword(":release"), keyword(":unlock"):
 		return Mutex
@@ -78,7 +78,7 @@ func (h *History) modelOf(d dict) Model {
 
 // hasVersion reports whether an invocation has the value [nil value], for which the completion has [version value], as
 // in Jepsen's test of etcd's registers.
-func hasVersion(d dict) bool {
+func hasVersion(d ednMap) bool {
 	v := d[":value"]
 	pair, _ := v.([]any)
 	if len(pair) == 2 && pair[0] != nil {

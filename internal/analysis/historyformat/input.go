@@ -55,8 +55,8 @@ func startsWith(br *bufio.Reader, prefix string) bool {
 	return string(head) == prefix
 }
 
-// peek returns the beginning of a file without consuming it.
-func peek(br *bufio.Reader) ([]byte, error) {
+// peekHead returns the beginning of a file without consuming it.
+func peekHead(br *bufio.Reader) ([]byte, error) {
 	head, err := br.Peek(br.Size())
 	if err != nil && err != io.EOF && !errors.Is(err, bufio.ErrBufferFull) {
 		return nil, fmt.Errorf("read: %w", err)
@@ -66,7 +66,7 @@ func peek(br *bufio.Reader) ([]byte, error) {
 
 // rejectCROnly returns an error for a file with bare \r line endings, which would be read as a single line.
 func rejectCROnly(br *bufio.Reader) error {
-	head, err := peek(br)
+	head, err := peekHead(br)
 	if err == nil && !history.IsSpool(head) && !bytes.Contains(head, []byte("\n")) &&
 		bytes.Contains(bytes.TrimRight(head, "\r"), []byte("\r")) {
 		err = errors.New(`the lines end in \r alone: want \n or \r\n`)

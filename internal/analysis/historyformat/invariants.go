@@ -13,7 +13,7 @@ import (
 )
 
 // checkInvariant checks the invariant of a bank, set or counter history.
-func (c *collector) checkInvariant() (checker.Finding, error) {
+func (c *opCollector) checkInvariant() (checker.Finding, error) {
 	if c.h.Model == Bank {
 		return c.checkBank()
 	}
@@ -31,7 +31,7 @@ func (c *collector) checkInvariant() (checker.Finding, error) {
 
 // looksLikeCounter reports whether the history is of a counter and not of a set. It is a counter if the first read
 // result is a number or, if there is no read result, if some number is added twice.
-func (c *collector) looksLikeCounter() (repeated bool) {
+func (c *opCollector) looksLikeCounter() (repeated bool) {
 	added := map[int64]bool{}
 	for _, op := range c.ops {
 		if op.isRead() && op.result != nil {
@@ -47,7 +47,7 @@ func (c *collector) looksLikeCounter() (repeated bool) {
 }
 
 func (op *collectedOp) isRead() bool {
-	return slices.Contains([]string{"read", "r", "get", "final-read"}, op.f)
+	return slices.Contains([]string{"read", "r", "get", "final-read"}, op.function)
 }
 
 func (op *collectedOp) badResultError(want string) error {
@@ -57,7 +57,7 @@ func (op *collectedOp) badResultError(want string) error {
 
 // splitKeys returns the key of each operation and strips it from the operation's value, if reads are invoked with [key
 // nil] as in jepsen.independent. Otherwise all keys are empty.
-func (c *collector) splitKeys() ([]string, error) {
+func (c *opCollector) splitKeys() ([]string, error) {
 	keys := make([]string, len(c.ops))
 	keyed := slices.ContainsFunc(c.ops, func(op *collectedOp) bool {
 		pair, _ := op.value.([]any)
@@ -91,7 +91,7 @@ func (c *collector) splitKeys() ([]string, error) {
 	return keys, nil
 }
 
-func (c *collector) checkBank() (f checker.Finding, err error) {
+func (c *opCollector) checkBank() (f checker.Finding, err error) {
 	opt := invariant.BankOptions{Negative: c.opt.NegativeBalances}
 	if init := c.opt.Init; init != nil && *init != "nil" {
 		total, err := strconv.ParseInt(*init, 10, 64)
@@ -103,11 +103,11 @@ func (c *collector) checkBank() (f checker.Finding, err error) {
 	var ops []invariant.BankOp
 	for _, op := range c.ops {
 		b := invariant.BankOp{Op: op.Op, Read: op.isRead()}
-		if !b.Read && op.f != "transfer" {
-			return f, op.errorf(":f :%s: model bank needs :transfer or :read", op.f)
+		if !b.Read && op.function != "transfer" {
+			return f, op.errorf(":f :%s: model bank needs :transfer or :read", op.function)
 		}
 		if b.Read && op.Outcome == history.OK {
-			if b.Accounts, err = op.accounts(); err != nil {
+			if b.Accounts, err = op.parseAccounts(); err != nil {
 				return f, err
 			}
 		}
@@ -116,12 +116,12 @@ func (c *collector) checkBank() (f checker.Finding, err error) {
 	return invariant.Bank(ops, opt), nil
 }
 
-// accounts parses the result of a read, which is a map or a list of balances.
-func (op *collectedOp) accounts() (all []invariant.Account, _ error) {
+// parseAccounts parses the result of a read, which is a map or a list of balances.
+func (op *collectedOp) parseAccounts() (all []invariant.Account, _ error) {
 	const want = "a map of accounts to integer balances"
-	balances, _ := op.result.(dict)
+	balances, _ := op.result.(ednMap)
 	if list, ok := op.result.([]any); ok {
-		balances = dict{}
+		balances = ednMap{}
 		for i, v := range list {
 			balances[strconv.Itoa(i)] = v
 		}
@@ -139,19 +139,19 @@ func (op *collectedOp) accounts() (all []invariant.Account, _ error) {
 	return all, nil
 }
 
-func (c *collector) checkSet(keys []string) (f checker.Finding, _ error) {
+func (c *opCollector) checkSet(keys []string) (f checker.Finding, _ error) {
 	var ops []invariant.SetOp
 	for i, op := range c.ops {
 		s := invariant.SetOp{Op: op.Op, Key: keys[i], Read: op.isRead()}
 		elements, ok := op.result.([]any)
 		if !ok {
-			elements, ok = op.result.(set)
+			elements, ok = op.result.(ednSet)
 		}
 		switch {
-		case op.f == "add" && op.value != nil:
+		case op.function == "add" && op.value != nil:
 			elements = []any{op.value}
 		case !s.Read:
-			return f, op.errorf(":f :%s: model set needs :add with a value, or :read", op.f)
+			return f, op.errorf(":f :%s: model set needs :add with a value, or :read", op.function)
 		case !ok && op.result != nil:
 			return f, op.badResultError("a set or a list")
 		}
@@ -162,7 +162,7 @@ func (c *collector) checkSet(keys []string) (f checker.Finding, _ error) {
 	return invariant.Set(ops), nil
 }
 
-func (c *collector) checkCounter(keys []string) (f checker.Finding, _ error) {
+func (c *opCollector) checkCounter(keys []string) (f checker.Finding, _ error) {
 	var ops []invariant.CounterOp
 	for i, op := range c.ops {
 		n, ok := op.value.(int64)
@@ -172,15 +172,15 @@ func (c *collector) checkCounter(keys []string) (f checker.Finding, _ error) {
 			if !ok && op.result != nil {
 				return f, op.badResultError("a counter's integer")
 			}
-		case workloadByFunction[op.f] == "counter" && (ok || op.value == nil):
+		case workloadByFunction[op.function] == "counter" && (ok || op.value == nil):
 			if !ok {
 				n = 1
 			}
-			if strings.HasPrefix(op.f, "dec") {
+			if strings.HasPrefix(op.function, "dec") {
 				n = min(n, -n)
 			}
-		case op.f != "add" || !ok:
-			return f, op.errorf(":f :%s: model counter needs :add with an integer, or :read", op.f)
+		case op.function != "add" || !ok:
+			return f, op.errorf(":f :%s: model counter needs :add with an integer, or :read", op.function)
 		}
 		ops = append(ops, invariant.CounterOp{Op: op.Op, Key: keys[i], Read: op.isRead(), Value: n})
 	}

@@ -13,8 +13,8 @@ import (
 // JSON.
 type testOp [3]string
 
-// syntaxes holds, for each syntax of Jepsen's histories, a function that formats one event.
-var syntaxes = map[string]func(process int, typ, f, value string) string{
+// eventFormatters holds, for each syntax of Jepsen's histories, a function that formats one event.
+var eventFormatters = map[string]func(process int, typ, f, value string) string{
 	"edn": func(p int, typ, f, v string) string {
 		return fmt.Sprintf("{:process %d, :type :%s, :f :%s, :value %s}", p, typ, f, jsonToEDN(v))
 	},
@@ -36,13 +36,13 @@ var jsonToEDN = strings.NewReplacer("null", "nil", `":`, `" `, `"r"`, ":r", `"w"
 func formatHistory(syntax string, ops []testOp) string {
 	var b strings.Builder
 	for i, e := range ops {
-		fmt.Fprintln(&b, syntaxes[syntax](i, "invoke", e[0], e[1]))
-		fmt.Fprintln(&b, syntaxes[syntax](i, "ok", e[0], e[2]))
+		fmt.Fprintln(&b, eventFormatters[syntax](i, "invoke", e[0], e[1]))
+		fmt.Fprintln(&b, eventFormatters[syntax](i, "ok", e[0], e[2]))
 	}
 	return b.String()
 }
 
-func TestEverySyntaxGivesTheSameVerdict(t *testing.T) {
+func TestEDNJSONAndLogHistoriesGiveTheSameVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   []testOp
@@ -56,7 +56,7 @@ func TestEverySyntaxGivesTheSameVerdict(t *testing.T) {
 		{"a list", []testOp{{"append", "1", "1"}, {"append", "2", "2"}, {"read", "null", "[1,2]"}}, linearizable},
 		{"a mutex", []testOp{{"acquire", "null", "null"}, {"acquire", "null", "null"}}, notLinearizable},
 	} {
-		for syntax := range syntaxes {
+		for syntax := range eventFormatters {
 			h, err := Read(strings.NewReader(formatHistory(syntax, tt.in)), Options{})
 			if err != nil {
 				t.Errorf("%s as %s: %v", tt.name, syntax, err)
@@ -67,7 +67,7 @@ func TestEverySyntaxGivesTheSameVerdict(t *testing.T) {
 	}
 }
 
-func TestOtherWorkloadsAreNotJudgedAsRegisters(t *testing.T) {
+func TestNonRegisterWorkloadsAreNotCheckedAsRegisters(t *testing.T) {
 	same := func(f, v string) testOp { return testOp{f, v, v} }
 	for _, tt := range []struct {
 		name string
@@ -86,7 +86,7 @@ func TestOtherWorkloadsAreNotJudgedAsRegisters(t *testing.T) {
 		{"kafka", []testOp{same("txn", `[["send",1,2],["poll"]]`)}},
 		{"causal", []testOp{same("write", "1"), {"read-init", "null", "0"}}},
 	} {
-		for syntax := range syntaxes {
+		for syntax := range eventFormatters {
 			for _, model := range append([]Model{""}, KV, CASRegister, Mutex) {
 				h, err := Read(strings.NewReader(formatHistory(syntax, tt.in)), Options{Model: model})
 				if model == "" && h.Own != nil && string(h.Model) == tt.name {

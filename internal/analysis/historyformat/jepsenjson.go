@@ -12,7 +12,7 @@ import (
 
 // jepsenFieldPattern matches a field that every Jepsen event has. It cannot match a history in brownout's own format,
 // where quotes inside strings are escaped.
-var jepsenField = sync.OnceValue(func() *regexp.Regexp {
+var jepsenFieldPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`":?type"\s*:\s*":?(?:invoke|ok|fail|info)"|":?process"\s*:`)
 })
 
@@ -39,13 +39,13 @@ func (r *ednReader) parseJSONAtom(w string) (any, error) {
 	return symbol(w), nil
 }
 
-// asEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses keywords.
-func asEDN(v any) any {
-	object, ok := v.(dict)
+// jsonEventToEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses keywords.
+func jsonEventToEDN(v any) any {
+	object, ok := v.(ednMap)
 	if !ok {
 		return v
 	}
-	d := dict{}
+	d := ednMap{}
 	for _, name := range []string{"process", "type", "f", "value", "key", "time"} {
 		v, ok := object[`"`+name+`"`]
 		if !ok {
@@ -55,8 +55,8 @@ func asEDN(v any) any {
 			continue
 		}
 		if s, text := v.(ednString); text &&
-			(name == "type" || name == "f" || (name == "process" && nameOf(s) == "nemesis")) {
-			v = keyword(":" + nameOf(s))
+			(name == "type" || name == "f" || (name == "process" && keywordName(s) == "nemesis")) {
+			v = keyword(":" + keywordName(s))
 		}
 		d[":"+name] = v
 	}

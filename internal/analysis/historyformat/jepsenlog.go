@@ -24,20 +24,20 @@ import (
 // history.txt has only operations, with no prefix before the process. With --logging-json, each line is a JSON object
 // whose "message" holds the operation.
 
-// loggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and jepsen.util before
+// operationLoggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and jepsen.util before
 // that.
-var loggers = []string{"jepsen.print", "jepsen.util"}
+var operationLoggers = []string{"jepsen.print", "jepsen.util"}
 
 // runCompleteMessage is the message that Jepsen logs after the last operation of a test.
 const runCompleteMessage = "Run complete"
 
-// logRecords yields the operations of a log.
-func logRecords(r io.Reader) records {
-	return recordsOf(func(yield func(record) bool) error { return readLog(r, yield) })
+// readLogEvents yields the operations of a log.
+func readLogEvents(r io.Reader) rawEventSeq {
+	return newRawEventSeq(func(yield func(rawEvent) bool) error { return readLog(r, yield) })
 }
 
-func readLog(r io.Reader, yield func(record) bool) error {
-	var form logForm
+func readLog(r io.Reader, yield func(rawEvent) bool) error {
+	var form logLineStyle
 	sawText := false
 	sawOperation := false
 	completedLine := 0
@@ -46,7 +46,7 @@ func readLog(r io.Reader, yield func(record) bool) error {
 			return err
 		}
 		sawText = sawText || len(bytes.TrimSpace(line.Text)) > 0
-		d, err := form.parseOperation(logText(line.Text))
+		d, err := form.parseOperation(plainLogText(line.Text))
 		if err != nil {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
@@ -63,7 +63,7 @@ func readLog(r io.Reader, yield func(record) bool) error {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		sawOperation = true
-		if !yield(record{line.Number, d}) {
+		if !yield(rawEvent{line.Number, d}) {
 			return nil
 		}
 	}
@@ -74,8 +74,8 @@ func readLog(r io.Reader, yield func(record) bool) error {
 	return nil
 }
 
-// logText returns a log line as plain text, converting it if the log is in JSON.
-func logText(line []byte) string {
+// plainLogText returns a log line as plain text, converting it if the log is in JSON.
+func plainLogText(line []byte) string {
 	var entry struct {
 		Logger  string `json:"logger_name"`
 		Message string `json:"message"`
@@ -88,18 +88,18 @@ func logText(line []byte) string {
 
 // A logLineStyle is the way in which a log writes operations: with or without a logger prefix. The first operation
 // determines the style. Lines in the other style only repeat operations, and are skipped.
-type logForm int
+type logLineStyle int
 
 const (
-	unknownForm logForm = iota
-	loggerForm          // operations follow the name of one of the loggers
-	bareForm            // operations have no prefix, as in history.txt
+	unknownLineStyle  logLineStyle = iota
+	loggerPrefixStyle              // operations follow the name of one of the loggers
+	noPrefixStyle                  // operations have no prefix, as in history.txt
 )
 
 // cutLoggerPrefix returns the message of a line that one of the loggers wrote.
 func cutLoggerPrefix(line string) (message string, ok bool) {
 	at := len(line)
-	for _, logger := range loggers {
+	for _, logger := range operationLoggers {
 		if i := strings.Index(line, logger); i >= 0 && i < at {
 			at, message, ok = i, strings.TrimLeft(line[i+len(logger):], " \t"), true
 		}
@@ -111,13 +111,13 @@ func cutLoggerPrefix(line string) (message string, ok bool) {
 }
 
 // parseOperation parses a log line. It returns nil if the line holds no operation.
-func (form *logForm) parseOperation(line string) (dict, error) {
-	lineForm := bareForm
-	if message, ok := cutLoggerPrefix(line); ok && *form != bareForm {
-		lineForm = loggerForm
+func (form *logLineStyle) parseOperation(line string) (ednMap, error) {
+	lineForm := noPrefixStyle
+	if message, ok := cutLoggerPrefix(line); ok && *form != noPrefixStyle {
+		lineForm = loggerPrefixStyle
 		line = message
 	}
-	if *form != unknownForm && *form != lineForm {
+	if *form != unknownLineStyle && *form != lineForm {
 		return nil, nil
 	}
 	process, rest := cutWord(line)
@@ -128,16 +128,16 @@ func (form *logForm) parseOperation(line string) (dict, error) {
 		return nil, nil
 	}
 	// A log begins with the test's options, one per line. A line such as " :workload :register" is not an operation.
-	if lineForm == bareForm && *form == unknownForm &&
+	if lineForm == noPrefixStyle && *form == unknownLineStyle &&
 		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
 		return nil, nil
 	}
-	d := dict{":process": keyword(process), ":type": keyword(typ)}
+	d := ednMap{":process": keyword(process), ":type": keyword(typ)}
 	if err == nil {
 		d[":process"] = number
 	}
 	*form = lineForm
-	if d[":process"] == nemesis {
+	if d[":process"] == nemesisProcess {
 		d[":f"] = nil
 		return d, nil
 	}
@@ -150,7 +150,7 @@ func (form *logForm) parseOperation(line string) (dict, error) {
 }
 
 // parseLogValue parses the value at the start of text into d[":value"]. Any text after the value becomes d[":error"].
-func parseLogValue(d dict, text string) error {
+func parseLogValue(d ednMap, text string) error {
 	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
 	v, err := r.readValue()
 	if needsValue := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {

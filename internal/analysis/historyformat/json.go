@@ -11,7 +11,7 @@ import (
 
 // A jsonFlattener is a reader that puts each JSON object on one line, whether the input is a list, has several objects
 // on a line, or is pretty-printed. It pads with blank lines so that errors keep the file's line numbers.
-type flattener struct {
+type jsonFlattener struct {
 	br  *bufio.Reader
 	out []byte
 	err error
@@ -36,7 +36,7 @@ func isOneObjectPerLine(begin []byte) bool {
 
 func isJSONList(begin []byte) bool { return bytes.HasPrefix(begin, []byte("[")) }
 
-func (f *flattener) Read(b []byte) (int, error) {
+func (f *jsonFlattener) Read(b []byte) (int, error) {
 	for len(f.out) == 0 && f.err == nil {
 		f.out = f.out[:0]
 		for f.br.Buffered() > 0 || len(f.out) == 0 {
@@ -62,7 +62,7 @@ func (f *flattener) Read(b []byte) (int, error) {
 	return 0, f.err
 }
 
-func (f *flattener) addByte(c byte) {
+func (f *jsonFlattener) addByte(c byte) {
 	if c == '\n' {
 		f.lines++
 	}
@@ -95,7 +95,7 @@ func (f *flattener) addByte(c byte) {
 }
 
 // addByteOutsideObject processes a byte that is outside of any object.
-func (f *flattener) addByteOutsideObject(c byte) {
+func (f *jsonFlattener) addByteOutsideObject(c byte) {
 	switch {
 	case c == '\n':
 		f.lineHasText = false

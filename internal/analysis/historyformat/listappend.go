@@ -10,21 +10,21 @@ import (
 	"brownout/checker/txn"
 )
 
-// A listAppend passes Jepsen's transactions to the transaction checker. The checker accepts only integer elements, so
+// A listAppendChecker passes Jepsen's transactions to the transaction checker. The checker accepts only integer elements, so
 // other elements are encoded as integers below minLiteralElement.
-type listAppend struct {
+type listAppendChecker struct {
 	*txn.Checker
 	// codes maps the EDN text of each encoded element to its integer, and texts lists those texts in the order of their
 	// integers.
-	numbers map[string]int64
-	texts   []string
+	codes map[string]int64
+	texts []string
 }
 
 // minLiteralElement is the lowest integer element that is passed to the checker unchanged.
 const minLiteralElement = math.MinInt64 / 2
 
-func newListAppend(level txn.Level, noRealTime bool) *listAppend {
-	l := &listAppend{numbers: map[string]int64{}}
+func newListAppendChecker(level txn.Level, noRealTime bool) *listAppendChecker {
+	l := &listAppendChecker{codes: map[string]int64{}}
 	levels := []txn.Level{cmp.Or(level, txn.Serializable)}
 	l.Checker = txn.New(txn.Options{Levels: levels, NoRealTime: noRealTime, Value: l.formatElement})
 	return l
@@ -38,19 +38,19 @@ func CheckOfTransactions(c *txn.Checker) *OwnCheck {
 	}}
 }
 
-func (l *listAppend) encodeElement(v any) int64 {
+func (l *listAppendChecker) encodeElement(v any) int64 {
 	if n, ok := v.(int64); ok && n >= minLiteralElement {
 		return n
 	}
 	text := formatEDN(v)
-	if l.numbers[text] == 0 {
-		l.numbers[text] = math.MinInt64 + int64(len(l.texts))
+	if l.codes[text] == 0 {
+		l.codes[text] = math.MinInt64 + int64(len(l.texts))
 		l.texts = append(l.texts, text)
 	}
-	return l.numbers[text]
+	return l.codes[text]
 }
 
-func (l *listAppend) formatElement(n int64) string {
+func (l *listAppendChecker) formatElement(n int64) string {
 	if n >= minLiteralElement {
 		return strconv.FormatInt(n, 10)
 	}
@@ -58,10 +58,10 @@ func (l *listAppend) formatElement(n int64) string {
 }
 
 // readSteps reads a value such as [[:append 5 1] [:r 5 [1]]]. An operation without a value, such as :init, has no steps.
-func (l *listAppend) readSteps(h *clientEvent, value any) error {
+func (l *listAppendChecker) readSteps(h *clientEvent, value any) error {
 	const want = "want [:append key value] or [:r key list]"
 	steps, ok := value.([]any)
-	if !ok && (value != nil || h.f == "txn") {
+	if !ok && (value != nil || h.function == "txn") {
 		return h.errorf(":value %s is not a list of steps: %s", abbreviate([]byte(formatEDN(value))), want)
 	}
 	for _, v := range steps {
@@ -73,7 +73,7 @@ func (l *listAppend) readSteps(h *clientEvent, value any) error {
 			return h.errorf("step %s: %s", abbreviate([]byte(formatEDN(v))), want)
 		}
 		step := txn.Step{Key: formatKey(parts[1], true)}
-		switch f := nameOf(parts[0]); {
+		switch f := keywordName(parts[0]); {
 		case f == "append" && parts[2] != nil:
 			step.Append = true
 			step.Value = l.encodeElement(parts[2])
@@ -92,6 +92,6 @@ func (l *listAppend) readSteps(h *clientEvent, value any) error {
 	return nil
 }
 
-func sameRequest(a, b txn.Step) bool {
+func isSameStepRequest(a, b txn.Step) bool {
 	return a.Key == b.Key && a.Append == b.Append && a.Value == b.Value
 }

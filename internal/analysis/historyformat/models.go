@@ -80,13 +80,13 @@ func (e *event) parseRegisterOp(h *History, f string, v any) error {
 		e.op.Kind = history.Append
 		e.op.Value = formatValue(v)
 	default:
-		return e.unknownFunction(f, ":read, :write or :cas")
+		return e.unknownFunctionError(f, ":read, :write or :cas")
 	}
 	return nil
 }
 
-// unknownFunction returns the error for a function that the model does not have.
-func (e *event) unknownFunction(f, want string) error {
+// unknownFunctionError returns the error for a function that the model does not have.
+func (e *event) unknownFunctionError(f, want string) error {
 	return e.errorf(":f %s: want %s; brownout does not model the workload of this history", f, want)
 }
 
@@ -137,7 +137,7 @@ func (e *event) parseAppendListOp(f string, v any) error {
 			e.op.Result = &s
 		}
 	default:
-		return e.unknownFunction(f, ":append or :read")
+		return e.unknownFunctionError(f, ":append or :read")
 	}
 	return nil
 }

@@ -18,21 +18,21 @@ type txnScanner struct {
 	// values is the backing array of the lists that the current event's steps read.
 	values []int64
 	// fieldNames holds the names of the current event's fields so far, to detect duplicates.
-	fields [][]byte
+	fieldNames [][]byte
 }
 
-// next consumes the reader's next event and returns it, or consumes nothing and returns nil.
-func (s *txnScanner) next(r *ednReader) *clientEvent {
+// scanEvent consumes the reader's next event and returns it, or consumes nothing and returns nil.
+func (s *txnScanner) scanEvent(r *ednReader) *clientEvent {
 	if s == nil || !s.enabled {
 		return nil
 	}
 	s.text, _ = r.br.Peek(r.br.Buffered()) // cannot fail, because it peeks only at buffered bytes
 	s.pos = 0
-	s.json = r.json
-	s.event = clientEvent{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
+	s.json = r.isJSON
+	s.event = clientEvent{time: -1, process: -1, function: "txn", steps: s.event.steps[:0]}
 	s.values = s.values[:0]
-	s.fields = s.fields[:0]
-	if !s.skip('{') || !s.readItemsUntil('}', s.field) || s.event.process < 0 || s.event.typ == "" ||
+	s.fieldNames = s.fieldNames[:0]
+	if !s.consume('{') || !s.readItemsUntil('}', s.readField) || s.event.process < 0 || s.event.typ == "" ||
 		len(s.event.steps) == 0 {
 		return nil
 	}
@@ -43,25 +43,25 @@ func (s *txnScanner) next(r *ednReader) *clientEvent {
 
 // readField reads one field of an event, with its value, into s.event. It reports whether the field is one that the
 // scanner supports.
-func (s *txnScanner) field() (ok bool) {
-	name := s.name()
-	if name == nil || slices.ContainsFunc(s.fields, func(seen []byte) bool { return bytes.Equal(seen, name) }) {
+func (s *txnScanner) readField() (ok bool) {
+	name := s.readName()
+	if name == nil || slices.ContainsFunc(s.fieldNames, func(seen []byte) bool { return bytes.Equal(seen, name) }) {
 		return false
 	}
-	s.fields = append(s.fields, name)
+	s.fieldNames = append(s.fieldNames, name)
 	switch string(name) {
 	case "process":
-		s.event.process, ok = s.number()
+		s.event.process, ok = s.readNumber()
 	case "time":
-		s.event.time, ok = s.number()
+		s.event.time, ok = s.readNumber()
 	case "f":
-		ok = string(s.name()) == "txn"
+		ok = string(s.readName()) == "txn"
 	case "type":
-		s.event.typ, ok = eventTypes[string(s.name())]
+		s.event.typ, ok = eventTypes[string(s.readName())]
 	case "value":
-		ok = s.skip('[') && s.readItemsUntil(']', s.step)
+		ok = s.consume('[') && s.readItemsUntil(']', s.readStep)
 	default:
-		ok = s.atom() || (s.skip('[') && s.readItemsUntil(']', s.atom))
+		ok = s.skipAtom() || (s.consume('[') && s.readItemsUntil(']', s.skipAtom))
 	}
 	return ok
 }
@@ -69,53 +69,53 @@ func (s *txnScanner) field() (ok bool) {
 var eventTypes = map[string]string{"invoke": "invoke", "ok": "ok", "fail": "fail", "info": "info"}
 
 // readStep reads one step of a transaction, such as [:append 5 1], and reports whether it succeeded.
-func (s *txnScanner) step() (ok bool) {
-	if !s.skip('[') {
+func (s *txnScanner) readStep() (ok bool) {
+	if !s.consume('[') {
 		return false
 	}
-	f := s.name()
-	step := txn.Step{Key: s.key(), Append: string(f) == "append"}
+	f := s.readName()
+	step := txn.Step{Key: s.readKey(), Append: string(f) == "append"}
 	if step.Append {
-		step.Value, ok = s.number()
+		step.Value, ok = s.readNumber()
 	} else if string(f) == "r" {
 		from := len(s.values)
-		ok = s.null() || (s.skip('[') && s.readItemsUntil(']', s.element))
+		ok = s.consumeNil() || (s.consume('[') && s.readItemsUntil(']', s.readElement))
 		step.List = s.values[from:]
 	}
 	s.event.steps = append(s.event.steps, step)
-	return ok && step.Key != "" && s.skip(']')
+	return ok && step.Key != "" && s.consume(']')
 }
 
-// key reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
-func (s *txnScanner) key() string {
+// readKey reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
+func (s *txnScanner) readKey() string {
 	quoted := s.peek() == '"'
 	from := s.pos
 	if quoted {
-		if text := s.quoted(); text != nil {
+		if text := s.readQuotedString(); text != nil {
 			return formatKey(ednString(text), true)
 		}
-	} else if _, ok := s.number(); ok || s.name() != nil {
+	} else if _, ok := s.readNumber(); ok || s.readName() != nil {
 		return string(s.text[from:s.pos])
 	}
 	return ""
 }
 
 // readElement reads one integer of a list into s.values, and reports whether it succeeded.
-func (s *txnScanner) element() bool {
-	n, ok := s.number()
+func (s *txnScanner) readElement() bool {
+	n, ok := s.readNumber()
 	s.values = append(s.values, n)
 	return ok
 }
 
 // skipAtom skips a number, string, keyword or nil, and reports whether there was one.
-func (s *txnScanner) atom() bool {
-	_, ok := s.number()
-	return ok || s.quoted() != nil || s.name() != nil || s.null()
+func (s *txnScanner) skipAtom() bool {
+	_, ok := s.readNumber()
+	return ok || s.readQuotedString() != nil || s.readName() != nil || s.consumeNil()
 }
 
 // readItemsUntil calls item until it reaches the closing bracket end. It reports whether all calls succeeded.
 func (s *txnScanner) readItemsUntil(end byte, item func() bool) bool {
-	for !s.skip(end) {
+	for !s.consume(end) {
 		if !item() {
 			return false
 		}
@@ -136,7 +136,7 @@ func (s *txnScanner) peek() byte {
 func isSeparator(c byte) bool { return c == ' ' || c == ',' || c == '\n' || c == '\r' || c == '\t' }
 
 // consume skips the next byte if it is c, and reports whether it was.
-func (s *txnScanner) skip(c byte) bool {
+func (s *txnScanner) consume(c byte) bool {
 	if s.peek() != c {
 		return false
 	}
@@ -155,7 +155,7 @@ func (s *txnScanner) endTokenAt(end int) bool {
 }
 
 // readNumber reads a non-negative integer of up to 18 digits without a leading zero.
-func (s *txnScanner) number() (n int64, ok bool) {
+func (s *txnScanner) readNumber() (n int64, ok bool) {
 	first := s.peek()
 	end := s.pos
 	for ; end < len(s.text) && s.text[end]-'0' < 10; end++ {
@@ -166,7 +166,7 @@ func (s *txnScanner) number() (n int64, ok bool) {
 }
 
 // consumeNil skips the next token if it is nil, or null in JSON, and reports whether it was.
-func (s *txnScanner) null() bool {
+func (s *txnScanner) consumeNil() bool {
 	word := "nil"
 	if s.json {
 		word = "null"
@@ -174,10 +174,10 @@ func (s *txnScanner) null() bool {
 	return s.peek() == 'n' && bytes.HasPrefix(s.text[s.pos:], []byte(word)) && s.endTokenAt(s.pos+len(word))
 }
 
-// name reads an EDN keyword or, in JSON, the equivalent string.
-func (s *txnScanner) name() []byte {
+// readName reads an EDN keyword or, in JSON, the equivalent string.
+func (s *txnScanner) readName() []byte {
 	if s.json {
-		return s.quoted()
+		return s.readQuotedString()
 	}
 	if s.peek() != ':' {
 		return nil
@@ -193,8 +193,8 @@ func (s *txnScanner) name() []byte {
 	return s.text[from:end]
 }
 
-// quoted reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for anything else.
-func (s *txnScanner) quoted() []byte {
+// readQuotedString reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for anything else.
+func (s *txnScanner) readQuotedString() []byte {
 	if s.peek() != '"' {
 		return nil
 	}

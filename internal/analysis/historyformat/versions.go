@@ -12,7 +12,7 @@ import (
 
 // applyVersions makes each version a part of its value, and turns the write of a version into a compare-and-swap from
 // the previous version. It does so only for keys where it is certain which value was written with which version.
-func (b *builder) useVersions() {
+func (b *historyBuilder) applyVersions() {
 	keys := map[string][]int{}
 	for i := range b.h.Ops {
 		if o := &b.h.Ops[i]; o.Client != -1 {
@@ -22,29 +22,29 @@ func (b *builder) useVersions() {
 	b.h.wasWrite = map[int64]bool{}
 	for _, ops := range keys {
 		v := keyVersions{
-			b: b, ops: ops, values: map[int64]string{}, acknowledged: map[int64]bool{},
+			b: b, opIndexes: ops, values: map[int64]string{}, acknowledged: map[int64]bool{},
 			unknownWrites: map[string][]int{}, assignedVersion: map[int]int64{},
 		}
-		if v.collect() && v.assignUnknownWrites() {
-			v.rewrite()
+		if v.collectVersions() && v.assignUnknownWrites() {
+			v.rewriteOps()
 		}
 	}
 }
 
 // A keyVersions holds what is known about the versions of one key.
 type keyVersions struct {
-	b               *builder
-	ops             []int
+	b               *historyBuilder
+	opIndexes       []int
 	values          map[int64]string // the value of each known version
 	acknowledged    map[int64]bool   // the versions that an acknowledged write created
 	unknownWrites   map[string][]int // by value: the indexes of the writes with an unknown outcome
 	assignedVersion map[int]int64    // by operation index: the version that a write with an unknown outcome may have created
 }
 
-// collect records the versions and values that the responses reveal. It reports false if a response lacks its version
+// collectVersions records the versions and values that the responses reveal. It reports false if a response lacks its version
 // or if the key is deleted.
-func (v *keyVersions) collect() bool {
-	for _, i := range v.ops {
+func (v *keyVersions) collectVersions() bool {
+	for _, i := range v.opIndexes {
 		o := &v.b.h.Ops[i]
 		n := v.b.opVersions[i]
 		switch {
@@ -88,12 +88,12 @@ func (v *keyVersions) assignUnknownWrites() bool {
 }
 
 // rewriteOps changes the operations of the key as described for applyVersions.
-func (v *keyVersions) rewrite() {
+func (v *keyVersions) rewriteOps() {
 	name := func(value string, n int64) *string {
 		s := fmt.Sprintf("%s (version %d)", value, n)
 		return &s
 	}
-	for _, i := range v.ops {
+	for _, i := range v.opIndexes {
 		o := &v.b.h.Ops[i]
 		n := v.b.opVersions[i]
 		switch {

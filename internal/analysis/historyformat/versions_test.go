@@ -11,7 +11,7 @@ import (
 
 // The history of a correct register must pass the check after its versions are applied, even with few distinct values
 // and many writes of unknown outcome.
-func TestCorrectVersionedRegisterAlwaysPasses(t *testing.T) {
+func TestHistoryOfCorrectVersionedRegisterIsAlwaysLinearizable(t *testing.T) {
 	type event struct {
 		at   int
 		text string
@@ -23,7 +23,7 @@ func TestCorrectVersionedRegisterAlwaysPasses(t *testing.T) {
 		process := []int{0, 1, 2, 3, 4}
 		for i := range 40 {
 			at, slot := 100*i, i%5
-			say := func(at int, typ, f, v string) {
+			addEvent := func(at int, typ, f, v string) {
 				events = append(events, event{at, fmt.Sprintf("{:process %d :type :%s :f :%s :value [7 %s]}", process[slot], typ, f, v)})
 			}
 			call, end := at-rng.IntN(200), at+1+rng.IntN(200)
@@ -50,11 +50,11 @@ func TestCorrectVersionedRegisterAlwaysPasses(t *testing.T) {
 			if version == 0 && f == "read" {
 				answer = "[nil nil]"
 			}
-			say(call, "invoke", f, asked)
+			addEvent(call, "invoke", f, asked)
 			if unknown {
 				done, answer = "info", asked
 			}
-			say(end, done, f, answer)
+			addEvent(end, done, f, answer)
 			if unknown {
 				process[slot] += 5
 			}

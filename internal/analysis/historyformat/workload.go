@@ -16,33 +16,33 @@ type workloadDetector struct {
 
 	txnLine, addLine int // the lines of the first read-write transaction and of the first :add; 0 if there is none
 	// the name of the workload that the read-write transactions indicate, and the :f of those transactions
-	txnName, txnF string
-	readNumber    bool        // whether any read returned a number
-	writtenShape  shape       // the combined shape of all values that clients sent
-	readShapes    []readShape // the first read of each distinct shape
+	txnWorkload, txnFunction string
+	anyReadIsNumber          bool               // whether any read returned a number
+	writtenShape             valueShape         // the combined shape of all values that clients sent
+	readShapes               []firstReadOfShape // the first read of each distinct shape
 }
 
 // A valueShape describes which collections a value contains, and how deeply they are nested.
-type shape struct {
-	depth      int // the nesting depth of collections; an empty list does not count, because it may stand for nil
-	sets, maps bool
+type valueShape struct {
+	depth            int // the nesting depth of collections; an empty list does not count, because it may stand for nil
+	hasSets, hasMaps bool
 }
 
 // A firstReadOfShape is the first read that returned a value of a given [valueShape].
-type readShape struct {
-	shape
+type firstReadOfShape struct {
+	valueShape
 	line  int
 	value any
 }
 
-func shapeOf(v any) (s shape) {
+func shapeOf(v any) (s valueShape) {
 	switch v := v.(type) {
-	case set:
+	case ednSet:
 		s.depth = 1
-		s.sets = true
-	case dict:
+		s.hasSets = true
+	case ednMap:
 		s.depth = 1
-		s.maps = true
+		s.hasMaps = true
 	case []any:
 		for _, x := range v {
 			below := shapeOf(x)
@@ -53,8 +53,8 @@ func shapeOf(v any) (s shape) {
 	return s
 }
 
-func (s shape) union(o shape) shape {
-	return shape{max(s.depth, o.depth), s.sets || o.sets, s.maps || o.maps}
+func (s valueShape) union(o valueShape) valueShape {
+	return valueShape{max(s.depth, o.depth), s.hasSets || o.hasSets, s.hasMaps || o.hasMaps}
 }
 
 // workloadByFunction maps each function that only one Jepsen workload uses to the name of that workload.
@@ -68,17 +68,17 @@ var workloadByFunction = map[string]string{
 	"broadcast": "broadcast", "echo": "echo",
 }
 
-const useElleFormat = "transactions (:f %s) without appends are not supported; use Elle"
+const useElleMessageFormat = "transactions (:f %s) without appends are not supported; use Elle"
 
 // observe processes the next event. It reports whether the workload has been identified for certain.
-func (w *workloadDetector) observe(r record) bool {
-	d, _ := r.value.(dict)
-	if d == nil || d[":process"] == nemesis {
+func (w *workloadDetector) observe(r rawEvent) bool {
+	d, _ := r.value.(ednMap)
+	if d == nil || d[":process"] == nemesisProcess {
 		return false
 	}
-	f := nameOf(d[":f"])
+	f := keywordName(d[":f"])
 	value := d[":value"]
-	steps := stepsOf(value)
+	steps := txnStepFunctions(value)
 	switch {
 	case workloadByFunction[f] != "":
 		w.identifiedErr = unsupportedWorkloadError(r.line, workloadByFunction[f], ":f :"+f+": "+supportedFunctionsHint)
@@ -89,14 +89,14 @@ func (w *workloadDetector) observe(r record) bool {
 	case f == "txn" || steps != nil:
 		if w.txnLine == 0 {
 			w.txnLine = r.line
-			w.txnF = ":txn"
-			w.txnName = "transaction"
+			w.txnFunction = ":txn"
+			w.txnWorkload = "transaction"
 		}
 		if f == "read" || f == "write" {
-			w.txnF = ":" + f
-			w.txnName = "long-fork or multi-register"
+			w.txnFunction = ":" + f
+			w.txnWorkload = "long-fork or multi-register"
 		} else if slices.Contains(steps, "w") || slices.Contains(steps, "write") {
-			w.txnName = "rw-register"
+			w.txnWorkload = "rw-register"
 		}
 	case f == "add":
 		if w.addLine == 0 {
@@ -120,36 +120,36 @@ func (w *workloadDetector) observeRead(line int, value any) {
 		last = pair[1] // strip the key from [key value]
 	}
 	_, number := last.(int64)
-	w.readNumber = w.readNumber || number
+	w.anyReadIsNumber = w.anyReadIsNumber || number
 	s := shapeOf(value)
-	if !slices.ContainsFunc(w.readShapes, func(r readShape) bool { return r.shape == s }) {
-		w.readShapes = append(w.readShapes, readShape{s, line, value})
+	if !slices.ContainsFunc(w.readShapes, func(r firstReadOfShape) bool { return r.valueShape == s }) {
+		w.readShapes = append(w.readShapes, firstReadOfShape{s, line, value})
 	}
 }
 
 // supportedFunctionsHint is the part of an error message that lists the functions of the supported models.
 const supportedFunctionsHint = "want :read, :write or :cas of registers, :append of lists, or :acquire and :release of a mutex"
 
-// err returns an error that names the unsupported workload, or nil if the history may fit model m.
-func (w *workloadDetector) err(m Model) error {
-	i := slices.IndexFunc(w.readShapes, func(r readShape) bool { return r.depth > w.writtenShape.depth })
+// unsupportedError returns an error that names the unsupported workload, or nil if the history may fit model m.
+func (w *workloadDetector) unsupportedError(m Model) error {
+	i := slices.IndexFunc(w.readShapes, func(r firstReadOfShape) bool { return r.depth > w.writtenShape.depth })
 	switch {
 	case w.identifiedErr != nil:
 		return w.identifiedErr
 	case w.txnLine > 0:
-		return unsupportedWorkloadError(w.txnLine, w.txnName, fmt.Sprintf(useElleFormat, w.txnF))
-	case w.addLine > 0 && w.readNumber:
+		return unsupportedWorkloadError(w.txnLine, w.txnWorkload, fmt.Sprintf(useElleMessageFormat, w.txnFunction))
+	case w.addLine > 0 && w.anyReadIsNumber:
 		return unsupportedWorkloadError(w.addLine, "counter", ":f :add: "+supportedFunctionsHint)
 	case w.addLine > 0 && i >= 0:
 		return unsupportedWorkloadError(w.addLine, "set", ":f :add: "+supportedFunctionsHint)
 	case w.addLine > 0:
 		return unsupportedWorkloadError(w.addLine, "set or counter", ":f :add: "+supportedFunctionsHint)
-	case i < 0 || (m == AppendList && !w.readShapes[i].sets && !w.readShapes[i].maps):
+	case i < 0 || (m == AppendList && !w.readShapes[i].hasSets && !w.readShapes[i].hasMaps):
 		return nil
 	}
 	r := w.readShapes[i]
 	name := "set"
-	if r.maps {
+	if r.hasMaps {
 		name = "bank"
 	}
 	why := fmt.Sprintf("a read returns %s, and no operation writes such a collection",
@@ -159,7 +159,7 @@ func (w *workloadDetector) err(m Model) error {
 
 func unsupportedWorkloadError(line int, name, why string) error {
 	err := fmt.Errorf("this is a history of a %s workload, which brownout does not model: %s", name, why)
-	if Model(name).hasOwnCheck() {
+	if Model(name).hasDedicatedCheck() {
 		err = fmt.Errorf("this is a history of a %s workload: use --model %[1]s", name)
 	} else if Model(name).IsWorkload() {
 		err = fmt.Errorf("this is a history of a %s workload from Jepsen, which brownout does not model: "+
@@ -168,16 +168,16 @@ func unsupportedWorkloadError(line int, name, why string) error {
 	return &history.LineError{Line: line, Err: err}
 }
 
-// stepsOf returns the function of each step of a transaction such as [[:append 5 1] [:r 5 nil]]. It returns nil if v is
+// txnStepFunctions returns the function of each step of a transaction such as [[:append 5 1] [:r 5 nil]]. It returns nil if v is
 // not a transaction.
-func stepsOf(v any) (functions []string) {
+func txnStepFunctions(v any) (functions []string) {
 	steps, _ := v.([]any)
 	for _, step := range steps {
 		step, _ := step.([]any)
 		if len(step) == 0 {
 			return nil
 		}
-		f := nameOf(step[0])
+		f := keywordName(step[0])
 		keyed := len(step) == 3 && slices.Contains([]string{"r", "w", "read", "write", "append", "send"}, f)
 		if !keyed && f != "poll" {
 			return nil
@@ -187,8 +187,8 @@ func stepsOf(v any) (functions []string) {
 	return functions
 }
 
-// nameOf returns the name of a keyword, or of the equivalent JSON string, without the leading colon.
-func nameOf(v any) string {
+// keywordName returns the name of a keyword, or of the equivalent JSON string, without the leading colon.
+func keywordName(v any) string {
 	switch v := v.(type) {
 	case keyword:
 		return string(v[1:])
