@@ -20,9 +20,9 @@ func TestLossDetectorFlagsEventsThatMayLoseWrites(t *testing.T) {
 		before, event   run.EventType
 		want            bool
 	}{
-		{"exit", false, false, run.Note, run.NodeExited, true},
-		{"only node is back", false, false, run.NodeExited, run.NodeReady, false},
-		{"replica is back", true, true, run.NodeExited, run.NodeReady, true},
+		{"node exits", false, false, run.Note, run.NodeExited, true},
+		{"the only node is ready again", false, false, run.NodeExited, run.NodeReady, false},
+		{"a replica is ready again", true, true, run.NodeExited, run.NodeReady, true},
 		{"failover", true, true, run.Note, run.LeaderChanged, true},
 		{"heal without a failover", true, true, run.Note, run.FaultHealed, false},
 		{"heal after a failover", true, true, run.LeaderChanged, run.FaultHealed, true},

@@ -17,11 +17,11 @@ func TestReplicaStateHashesAreComparedOnlyAtTheSameLogIndex(t *testing.T) {
 		answers       []answer
 		equal, differ bool
 	}{
-		{"no answers", nil, false, false},
-		{"all at one index", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 5, "a"}}, true, false},
-		{"two and two, at different times", []answer{{0, 5, "a"}, {2, 4, "z"}, {1, 5, "a"}, {2, 9, "b"}, {1, 9, "b"}}, true, false},
-		{"one is always behind", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 3, "y"}, {2, 3, "y"}}, false, false},
-		{"one differs from an earlier answer", []answer{{0, 5, "a"}, {1, 5, "a"}, {0, 6, "b"}, {2, 5, "x"}}, false, true},
+		{"no node reported a digest", nil, false, false},
+		{"all nodes equal at the same index", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 5, "a"}}, true, false},
+		{"pairs of nodes equal at different indexes", []answer{{0, 5, "a"}, {2, 4, "z"}, {1, 5, "a"}, {2, 9, "b"}, {1, 9, "b"}}, true, false},
+		{"one node never reaches a common index", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 3, "y"}, {2, 3, "y"}}, false, false},
+		{"one node differs from an earlier digest at the same index", []answer{{0, 5, "a"}, {1, 5, "a"}, {0, 6, "b"}, {2, 5, "x"}}, false, true},
 		{"shards are not mixed up", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ab"}}, true, false},
 		{"one shard differs", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ax"}}, false, true},
 	} {

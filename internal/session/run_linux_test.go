@@ -32,12 +32,12 @@ func TestDiskConfigUsesFaultInjectingFileSystemOnlyWhenNeeded(t *testing.T) {
 		kept   bool
 		want   string
 	}{
-		{name: "says how long its fsyncs take", target: syncingTarget{}, fault: "net.delay", want: cluster.DiskPlain},
-		{name: "does not", target: plainTarget{}, fault: "net.delay", want: cluster.DiskAny},
-		{name: "its disk gets slow", target: syncingTarget{}, fault: "disk.delay", want: slowFS},
-		{name: "somebody may slow it down later", target: syncingTarget{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
-		{name: "the scenario wants ours", target: syncingTarget{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
-		{name: "the scenario wants the host's", target: plainTarget{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
+		{name: "store reports its fsync latency", target: syncingTarget{}, fault: "net.delay", want: cluster.DiskPlain},
+		{name: "store does not report its fsync latency", target: plainTarget{}, fault: "net.delay", want: cluster.DiskAny},
+		{name: "plan has a disk fault", target: syncingTarget{}, fault: "disk.delay", want: slowFS},
+		{name: "cluster is kept running, so a user may add a disk fault", target: syncingTarget{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
+		{name: "scenario requests slowfs", target: syncingTarget{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
+		{name: "scenario requests the plain disk", target: plainTarget{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
 	} {
 		s := session{
 			config: cluster.Config{Groups: []cluster.Group{{Target: tt.target}}},

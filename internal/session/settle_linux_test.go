@@ -22,7 +22,7 @@ func TestRemainingWaitSubtractsTimeThatNodeHasSpentStarting(t *testing.T) {
 		counts                   bool
 	}{
 		{"a recent restart gets the whole wait", 15 * time.Second, 10 * time.Second, 0, false},
-		{"an expired limit leaves a last look", 15 * time.Second, 30 * time.Second, minFinalWait, true},
+		{"an expired limit still leaves the minimum wait", 15 * time.Second, 30 * time.Second, minFinalWait, true},
 		{"a longer start timeout is honoured", 2 * time.Minute, 30 * time.Second, 90 * time.Second, true},
 	} {
 		if rest, ok := remainingWait(tt.limit, tt.undisturbed); ok != tt.counts || (ok && rest != tt.rest) {

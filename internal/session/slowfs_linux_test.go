@@ -17,7 +17,7 @@ func TestKVServerRunsOnFUSEWhenItsOwnFsyncMetricsAreInsufficient(t *testing.T) {
 		{name: "a kill", fault: "process.kill", plain: true},
 		{name: "a pause", fault: "process.pause"},
 		{name: "no WAL", fault: "net.delay", log: "bolt"},
-		{name: "a series of slowfs", fault: "net.delay", expect: "max(disk.waiting) < 1"},
+		{name: "an expectation on a slowfs metric", fault: "net.delay", expect: "max(disk.waiting) < 1"},
 		{name: "a comparison", fault: "net.delay", pair: &Pair{}},
 	} {
 		s := session{
