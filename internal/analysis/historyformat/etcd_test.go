@@ -63,26 +63,26 @@ func TestEtcdReportIsCheckedForLinearizabilityOrRejectedIfMalformed(t *testing.T
 		in   *etcdReportBuilder
 		want checker.Verdict
 	}{
-		{"a read of what was put", start().put("a", "1", 2).read(a, "a", "1", 2), linearizable},
+		{"a read returns the value that was put", start().put("a", "1", 2).read(a, "a", "1", 2), linearizable},
 		{"a stale read", start().put("a", "1", 2).put("a", "2", 3).read(a, "a", "1", 2), notLinearizable},
 		{"a value that no client wrote", start().put("a", "1", 2).read(a, "a", "7", 2), notLinearizable},
 		{"a lost key", start().put("a", "1", 2).read(a), notLinearizable},
-		{"a read of the past is left out", start().put("a", "1", 2).put("a", "2", 3).read(a+`,"Revision":2`, "a", "1", 2), linearizable},
-		{"a put that timed out may be there", start().timedOutPut("a", "1").put("b", "2", 3).read(a, "a", "1", 2), linearizable},
-		{"or come later", start().timedOutPut("a", "1").read(a).read(a, "a", "1", 2), linearizable},
-		{"a list of all", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), linearizable},
-		{"a list that lacks a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), notLinearizable},
-		{"a list of only some", start().put("a", "1", 2).put("b", "2", 3).addOp(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
+		{"a read of an old revision is not checked", start().put("a", "1", 2).put("a", "2", 3).read(a+`,"Revision":2`, "a", "1", 2), linearizable},
+		{"a timed-out put may take effect", start().timedOutPut("a", "1").put("b", "2", 3).read(a, "a", "1", 2), linearizable},
+		{"a timed-out put may take effect after a later read", start().timedOutPut("a", "1").read(a).read(a, "a", "1", 2), linearizable},
+		{"a range returns all keys", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), linearizable},
+		{"a range misses a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), notLinearizable},
+		{"a range is truncated by its limit", start().put("a", "1", 2).put("b", "2", 3).addOp(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
 			`"Range":{"KVs":[{"Key":"a","Value":{"Value":"1"},"ModRevision":2}],"Count":2}`), linearizable},
 		{"a delete", start().put("a", "1", 2).del("a", 1).read(a), linearizable},
-		{"a delete that is not seen", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), notLinearizable},
-		{"a delete of what is there, which found nothing", start().put("a", "1", 2).del("a", 0), notLinearizable},
-		{"a swap", start().put("a", "1", 2).cas("a", 2, "2", true).read(a, "a", "2", 3), linearizable},
-		{"a swap of an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", true), notLinearizable},
-		{"a refused swap", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", false).read(a, "a", "3", 3), linearizable},
-		{"a refused match", start().put("a", "1", 2).cas("a", 2, "2", false), notLinearizable},
-		{"a refused match of a value written twice", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), linearizable},
-		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
+		{"a read returns a deleted key", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), notLinearizable},
+		{"a delete of an existing key reports nothing deleted", start().put("a", "1", 2).del("a", 0), notLinearizable},
+		{"compare-and-swap succeeds on the current revision", start().put("a", "1", 2).cas("a", 2, "2", true).read(a, "a", "2", 3), linearizable},
+		{"compare-and-swap succeeds on an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", true), notLinearizable},
+		{"compare-and-swap fails on an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", false).read(a, "a", "3", 3), linearizable},
+		{"compare-and-swap fails on the current revision", start().put("a", "1", 2).cas("a", 2, "2", false), notLinearizable},
+		{"compare-and-swap fails after the same value was rewritten", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), linearizable},
+		{"compare-and-swap expecting no key succeeds on an existing key", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
 		{
 			"a transaction of two puts, one lost",
 			start().addOp(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStepFormat+","+putStepFormat, "a", "1", "b",
@@ -106,14 +106,14 @@ func TestEtcdReportIsCheckedForLinearizabilityOrRejectedIfMalformed(t *testing.T
 		line int
 		want string
 	}{
-		{"the end of no lease", start().put("a", "1", 2).addOp(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
-		{"what other clients wrote, without them", start().read(a).read(a, "a", "1", 2).String(), 8, "the files of all clients"},
-		{"another request", start().addOp(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
-		{"no answer", start().addOp(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},
+		{"revocation without a lease ID", start().put("a", "1", 2).addOp(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
+		{"one client's file reads another client's write", start().read(a).read(a, "a", "1", 2).String(), 8, "the files of all clients"},
+		{"unsupported request type", start().addOp(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
+		{"range without a response", start().addOp(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},
 		{"no time", strings.Replace(start().put("a", "1", 2).String(), `"Call"`, `"call2"`, 1), 1, "Call is missing"},
-		{"back in time", strings.Replace(start().put("a", "1", 2).String(), `"Call": 10`, `"Call": 99`, 1), 1, "Call 99, Return 15"},
-		{"a torn file", start().put("a", "1", 2).String() + `{"ClientId": 1, "In`, 8, "ends in the middle"},
-		{"no JSON", start().put("a", "1", 2).String() + "{\n]", 9, "invalid character"},
+		{"return time before call time", strings.Replace(start().put("a", "1", 2).String(), `"Call": 10`, `"Call": 99`, 1), 1, "Call 99, Return 15"},
+		{"truncated file", start().put("a", "1", 2).String() + `{"ClientId": 1, "In`, 8, "ends in the middle"},
+		{"invalid JSON", start().put("a", "1", 2).String() + "{\n]", 9, "invalid character"},
 	} {
 		_, err := Read(strings.NewReader(tt.in), Options{})
 		if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("line %d: ", tt.line)) ||

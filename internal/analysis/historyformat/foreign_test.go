@@ -36,9 +36,9 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 		want     checker.Verdict
 	}{
 		{"knossos: a register starts as 0", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}`, Options{}, EDN, linearizable},
-		{"knossos: and as nothing else", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{}, EDN, notLinearizable},
-		{"knossos: unless it is said", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{Init: init("1")}, EDN, linearizable},
-		{"knossos: a start of nil", `{:process 1 :type :invoke :f :cas :value [nil 2]} {:process 1 :type :ok :f :cas :value [nil 2]}`, Options{Init: init("nil")}, EDN, linearizable},
+		{"knossos: first read returns a value other than 0", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{}, EDN, notLinearizable},
+		{"knossos: initial value is set by an option", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{Init: init("1")}, EDN, linearizable},
+		{"knossos: initial value is nil", `{:process 1 :type :invoke :f :cas :value [nil 2]} {:process 1 :type :ok :f :cas :value [nil 2]}`, Options{Init: init("nil")}, EDN, linearizable},
 		{
 			"knossos: a read of nil constrains nothing",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1}
@@ -47,7 +47,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			EDN,
 			linearizable,
 		},
-		{"knossos: a failed cas did not happen, it is no mismatch", `({:process 1, :type :invoke, :f :cas, :value [0 1]} {:process 1, :type :fail, :f :cas, :value [0 1]})`, Options{}, EDN, linearizable},
+		{"knossos: a failed cas does not imply a value mismatch", `({:process 1, :type :invoke, :f :cas, :value [0 1]} {:process 1, :type :fail, :f :cas, :value [0 1]})`, Options{}, EDN, linearizable},
 		{
 			"knossos: a failed write is not read",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :fail :f :write :value 1}
@@ -57,7 +57,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			notLinearizable,
 		},
 		{
-			"knossos: info may happen later",
+			"knossos: a write with unknown outcome may take effect later",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value :timed-out}
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 1}]`,
@@ -66,7 +66,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			linearizable,
 		},
 		{
-			"knossos: but not be undone",
+			"knossos: a write with unknown outcome cannot be undone once read",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :info :f :write :value nil, :error "x;y)"}
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 1} ; a comment ]
 			{:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}]`,
@@ -82,7 +82,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			Options{},
 			EDN, linearizable,
 		},
-		{"edn: and their tag", `{:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :fail :f :cas :value [7 [1 2]]}
+		{"edn: tagged jepsen.independent tuples", `{:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :fail :f :cas :value [7 [1 2]]}
 			{:process 2 :type :invoke :f :read :value #jepsen.independent.Tuple[7 nil]} {:process 2 :type :ok :f :read :value #jepsen.independent.Tuple[7 2]}`, Options{}, EDN, notLinearizable},
 		{
 			"edn: many keys, and no read",
@@ -92,7 +92,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			EDN, linearizable,
 		},
 		{
-			"edn: many keys, named",
+			"edn: keys given by :key",
 			`{:process 1 :type :invoke :f :write :key :a :value 1} {:process 1 :type :ok :f :write :key :a :value 1}
 			{:process 1 :type :invoke :f :write :key :b :value 2} {:process 1 :type :ok :f :write :key :b :value 2}
 			{:process 1 :type :invoke :f :read :key :a} {:process 1 :type :ok :f :read :key :a :value 1}`,
@@ -100,20 +100,20 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			EDN, linearizable,
 		},
 		{
-			"edn: a list by its words",
+			"edn: list model is inferred from :append",
 			`{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
 			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1]}`,
 			Options{},
 			EDN,
 			linearizable,
 		},
-		{"edn: a mutex by its words", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{}, EDN, notLinearizable},
-		{"edn: a mutex by how it is left", `{:process 1 :type :invoke :f :release} {:process 1 :type :ok :f :release}`, Options{}, EDN, notLinearizable},
-		{"edn: what the nemesis does is of no model", `{:process :nemesis :type :info :f :kill :value [:n1 nil]} {:process :nemesis :type :info :f :lock :value [:n1 ["n2"]]}` + writeThenRead("1", "1"), Options{}, EDN, linearizable},
-		{"edn: all on one line are in order", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1} {:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}]`, Options{}, EDN, notLinearizable},
-		{"edn: the order counts where times are equal", `{:process 1 :type :invoke :f :write :value 1 :time 5} {:process 1 :type :ok :f :write :value 1 :time 7} {:process 2 :type :invoke :f :read :time 7} {:process 2 :type :ok :f :read :value 0 :time 9}`, Options{}, EDN, notLinearizable},
-		{"edn: and of those who overlap it says nothing", `{:process 1 :type :invoke :f :write :value 1 :time 0} {:process 2 :type :invoke :f :read :time 0} {:process 1 :type :ok :f :write :value 1 :time 0} {:process 2 :type :ok :f :read :value 0 :time 0}`, Options{}, EDN, linearizable},
-		{"edn: tags, sets, what is skipped, the nemesis", `#jepsen.history.Op{:process 1 :type :invoke :f :read :x #{1 2} #_#_ :y "z"} {:process :nemesis :type :info :f :kill} {:process 1 :type :ok :f :read :value 0 :e \newline}`, Options{}, EDN, linearizable},
+		{"edn: mutex model is inferred from :acquire", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{}, EDN, notLinearizable},
+		{"edn: mutex model is inferred from :release", `{:process 1 :type :invoke :f :release} {:process 1 :type :ok :f :release}`, Options{}, EDN, notLinearizable},
+		{"edn: nemesis events do not affect the inferred model", `{:process :nemesis :type :info :f :kill :value [:n1 nil]} {:process :nemesis :type :info :f :lock :value [:n1 ["n2"]]}` + writeThenRead("1", "1"), Options{}, EDN, linearizable},
+		{"edn: events on one line keep their order", `[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1} {:process 2 :type :invoke :f :read} {:process 2 :type :ok :f :read :value 0}]`, Options{}, EDN, notLinearizable},
+		{"edn: file order decides between equal times", `{:process 1 :type :invoke :f :write :value 1 :time 5} {:process 1 :type :ok :f :write :value 1 :time 7} {:process 2 :type :invoke :f :read :time 7} {:process 2 :type :ok :f :read :value 0 :time 9}`, Options{}, EDN, notLinearizable},
+		{"edn: overlapping operations with equal times stay concurrent", `{:process 1 :type :invoke :f :write :value 1 :time 0} {:process 2 :type :invoke :f :read :time 0} {:process 1 :type :ok :f :write :value 1 :time 0} {:process 2 :type :ok :f :read :value 0 :time 0}`, Options{}, EDN, linearizable},
+		{"edn: tags, sets, discarded values and nemesis events", `#jepsen.history.Op{:process 1 :type :invoke :f :read :x #{1 2} #_#_ :y "z"} {:process :nemesis :type :info :f :kill} {:process 1 :type :ok :f :read :value 0 :e \newline}`, Options{}, EDN, linearizable},
 		{
 			"edn: keys of a map of registers",
 			`{:process 1 :type :invoke :f :write :value ["a" 1]} {:process 1 :type :ok :f :write :value ["a" 1]}
@@ -121,22 +121,22 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			Options{Model: KV},
 			EDN, notLinearizable,
 		},
-		{"edn: maps differ by what is in them", writeThenRead(`{:a 1, :b {:c 2}}`, `{:a 1, :b {:c 3}}`), Options{}, EDN, notLinearizable},
+		{"edn: maps with different contents are not equal", writeThenRead(`{:a 1, :b {:c 2}}`, `{:a 1, :b {:c 3}}`), Options{}, EDN, notLinearizable},
 		{"edn: maps have no order", writeThenRead(`{:a 1, :b 2}`, `{:b 2, :a 1}`), Options{}, EDN, linearizable},
 		{"edn: sets have no order", writeThenRead(`#{1 2}`, `#{2 1}`), Options{}, EDN, linearizable},
-		{"edn: a set is no list", writeThenRead(`#{1 2}`, `[1 2]`), Options{Model: CASRegister}, EDN, notLinearizable},
-		{"edn: a list is a vector", writeThenRead(`(1 2)`, `[1 2]`), Options{Model: CASRegister}, EDN, linearizable},
-		{"edn: characters of two halves", writeThenRead(`"\uD83D\uDE00"`, `"\uD83D\uDE01"`), Options{}, EDN, notLinearizable},
-		{"edn: an escape is what it stands for", writeThenRead(`"\uD83D\uDE00"`, `"😀"`), Options{}, EDN, linearizable},
+		{"edn: a set does not equal a list", writeThenRead(`#{1 2}`, `[1 2]`), Options{Model: CASRegister}, EDN, notLinearizable},
+		{"edn: a list equals a vector", writeThenRead(`(1 2)`, `[1 2]`), Options{Model: CASRegister}, EDN, linearizable},
+		{"edn: different surrogate pairs are not equal", writeThenRead(`"\uD83D\uDE00"`, `"\uD83D\uDE01"`), Options{}, EDN, notLinearizable},
+		{"edn: an escaped character equals the literal character", writeThenRead(`"\uD83D\uDE00"`, `"😀"`), Options{}, EDN, linearizable},
 		{"edn: integers beyond 64 bits", writeThenRead(`99999999999999999999N`, `+99999999999999999999`), Options{}, EDN, linearizable},
 		{
-			"edn: a string is no number, as a key",
+			"edn: a string key differs from a number key",
 			`{:process 1 :type :invoke :f :write :value ["1" 5]} {:process 1 :type :ok :f :write :value ["1" 5]}
 			{:process 1 :type :invoke :f :read :value [1 nil]} {:process 1 :type :ok :f :read :value [1 5]}`,
 			Options{Model: KV},
 			EDN, notLinearizable,
 		},
-		{"edn: packed", gzipped(writeThenRead("1", "2")), Options{}, EDN, notLinearizable},
+		{"edn: gzipped input", gzipped(writeThenRead("1", "2")), Options{}, EDN, notLinearizable},
 		{"edn: a byte order mark", "\ufeff" + writeThenRead("1", "1"), Options{}, EDN, linearizable},
 		{
 			"append-list", `{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
@@ -146,7 +146,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			EDN, linearizable,
 		},
 		{
-			"append-list: one is lost",
+			"append-list: an element is lost",
 			`{:process 1 :type :invoke :f :append :value 1} {:process 1 :type :ok :f :append :value 1}
 			{:process 1 :type :invoke :f :append :value 2} {:process 1 :type :ok :f :append :value 2}
 			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [2]}`,
@@ -154,7 +154,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			EDN, notLinearizable,
 		},
 		{
-			"append-list: 1 2 is not 12",
+			"append-list: elements 1 and 2 differ from element 12",
 			`{:process 1 :type :invoke :f :append :value 12} {:process 1 :type :ok :f :append :value 12}
 			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value [1 2]}`,
 			Options{Model: AppendList},
@@ -170,47 +170,47 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 		{"mutex: held twice", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{Model: Mutex}, EDN, notLinearizable},
 		{"jepsen: nil is a value", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, notLinearizable},
 		{"jepsen: a failed cas is a mismatch", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: which an unknown write may explain", jepsenLogLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a write with unknown outcome may explain a failed cas", jepsenLogLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, linearizable},
 		{"jepsen: a read that timed out is dropped", jepsenLogLines("0 :invoke :read nil", "0 :fail :read :timed-out", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, linearizable},
-		{"jepsen: dates, threads, other lines", "2020-01-01 00:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:read\tnil\nINFO  jepsen.core - Starting\nINFO  jepsen.util - :nemesis\t:info\t:start\tnil\nINFO  jepsen.util - 0 :ok :read 3\n", Options{}, JepsenLog, notLinearizable},
+		{"jepsen: log with dates, thread names and unrelated lines", "2020-01-01 00:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:read\tnil\nINFO  jepsen.core - Starting\nINFO  jepsen.util - :nemesis\t:info\t:start\tnil\nINFO  jepsen.util - 0 :ok :read 3\n", Options{}, JepsenLog, notLinearizable},
 		{"kv-log: absent reads as empty", `{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" + `{:process 0, :type :ok, :f :get, :key "1", :value ""}`, Options{}, KVLog, linearizable},
 		{"kv-log: an append", `{:process 0, :type :invoke, :f :append, :key "1", :value "x"}` + "\n" + `{:process 0, :type :ok, :f :append, :key "1", :value "x"}` + "\n" +
 			`{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" +
 			`{:process 0, :type :ok, :f :get, :key "1", :value "y"}`, Options{}, KVLog, notLinearizable},
 		{
-			"edn: a time that goes back is that of the one before",
+			"edn: times that go backwards are accepted",
 			`{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 1 :type :invoke :f :read :time 1900}
 			{:process 0 :type :ok :f :write :value 1 :time 3000} {:process 1 :type :ok :f :read :value 1 :time 2999}`,
 			Options{},
 			EDN, linearizable,
 		},
 		{
-			"edn: and its order still counts",
+			"edn: file order overrides times that go backwards",
 			`{:process 0 :type :invoke :f :write :value 1 :time 2000} {:process 0 :type :ok :f :write :value 1 :time 3000}
 			{:process 1 :type :invoke :f :read :time 1900} {:process 1 :type :ok :f :read :value 0 :time 1950}`,
 			Options{},
 			EDN, notLinearizable,
 		},
-		{"kv-log: a time that goes back", `{:process 0, :type :invoke, :f :put, :key "1", :value "x", :time 9}` + "\n" + `{:process 0, :type :ok, :f :put, :key "1", :value "x", :time 7}`, Options{}, KVLog, linearizable},
+		{"kv-log: times that go backwards are accepted", `{:process 0, :type :invoke, :f :put, :key "1", :value "x", :time 9}` + "\n" + `{:process 0, :type :ok, :f :put, :key "1", :value "x", :time 7}`, Options{}, KVLog, linearizable},
 		{"edn: nil is the absent key", writeThenReadKey("1", "nil"), Options{}, EDN, notLinearizable},
 		{"edn: nil counts if the register starts as nil", writeThenRead("1", "nil"), Options{Init: init("nil")}, EDN, notLinearizable},
-		{"edn: and so it does by key", writeThenReadKey("1", "nil"), Options{Model: KV, Init: init("nil")}, EDN, notLinearizable},
+		{"edn: a read of nil counts for keyed registers", writeThenReadKey("1", "nil"), Options{Model: KV, Init: init("nil")}, EDN, notLinearizable},
 		{"append-list: nil is the empty list", strings.ReplaceAll(writeThenRead("1", "nil"), ":write", ":append"), Options{Model: AppendList}, EDN, notLinearizable},
 		{"edn: versions with their values", writeThenRead("[nil 1]", "[1 1]"), Options{}, EDN, linearizable},
-		{"edn: of many keys", writeThenReadKey("[nil 1]", "[1 2]"), Options{Model: KV}, EDN, notLinearizable},
+		{"edn: versioned values with keys", writeThenReadKey("[nil 1]", "[1 2]"), Options{Model: KV}, EDN, notLinearizable},
 		{"edn: an old version of the same value", versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[1 1]"), Options{}, EDN, notLinearizable},
-		{"edn: the new one", versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[2 1]"), Options{}, EDN, linearizable},
+		{"edn: a read returns the newest version of the same value", versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[2 1]", "[2 1]"), Options{}, EDN, linearizable},
 		{"edn: two writes of one version", versionedHistory("[nil 1]", "[1 1]", "[nil 2]", "[1 2]", "[1 2]"), Options{}, EDN, notLinearizable},
-		{"edn: versions that go back", versionedHistory("[nil 1]", "[2 1]", "[nil 2]", "[1 2]", "[2 1]"), Options{}, EDN, notLinearizable},
+		{"edn: versions decrease", versionedHistory("[nil 1]", "[2 1]", "[nil 2]", "[1 2]", "[2 1]"), Options{}, EDN, notLinearizable},
 		{
-			"edn: a version that a write without an answer made",
+			"edn: stale read of a version created by a write with unknown outcome",
 			`{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
 				versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[2 3]"),
 			Options{},
 			EDN, notLinearizable,
 		},
 		{
-			"edn: and was found in time",
+			"edn: newest version is read after a write with unknown outcome",
 			`{:process 1 :type :invoke :f :write :value [7 [nil 3]]} {:process 1 :type :info :f :write :value [7 [nil 3]]}` +
 				versionedHistory("[nil 1]", "[1 1]", "[nil 1]", "[3 1]", "[3 1]"),
 			Options{},
@@ -224,11 +224,11 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			Options{},
 			EDN, notLinearizable,
 		},
-		{"jepsen: a failed cas with an error just did not happen", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
-		{"jepsen: a time-out says nothing", jepsenLogLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a cas that failed with an error has no effect", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a timed-out write may take effect", jepsenLogLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
 		{"jepsen: many keys", jepsenLogLines("0 :invoke :write [7 3]", "0 :ok :write [7 3]", "1 :invoke :read [8 nil]", "1 :ok :read [8 3]"), Options{}, JepsenLog, notLinearizable},
 		{
-			"jepsen: the console of today",
+			"jepsen: console output with a stack trace and a repeated line",
 			"INFO [2025-03-02 10:00:00,101] jepsen worker 0 - jepsen.util 0\t:invoke\t:write\t3\nINFO [2025-03-02 10:00:00,104] jepsen worker 0 - jepsen.util 0\t:ok\t:write\t3\n" +
 				"java.net.ConnectException: Connection refused\n\tat java.net.Socket.connect(Socket.java:1)\nINFO [x] jepsen node n1 - jepsen.util :nemesis\t:info\t:kill\t{:n1 1}\n0\t:ok\t:write\t3\n",
 			Options{},
@@ -237,9 +237,9 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 		{"jepsen: history.txt", "0\t:invoke\t:write\t3\n0\t:ok\t:write\t3\n:nemesis\t:info\t:kill\tnil\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t4\n", Options{}, JepsenLog, notLinearizable},
 		{"brownout: a list", "[" + jsonGet("") + ",\n" + strings.Replace(jsonGet("v"), `1,"client":1`, `2,"client":2`, 1) + "]", Options{}, Brownout, notLinearizable},
 		{"brownout: objects over several lines", strings.ReplaceAll(jsonGet("v"), ",", ",\n"), Options{}, Brownout, notLinearizable},
-		{"edn: many lists", strings.ReplaceAll(writeThenReadKey("1", "[]"), ":write", ":append"), Options{}, EDN, notLinearizable},
-		{"edn: and one of them", strings.ReplaceAll(writeThenReadKey("1", "[1]"), ":write", ":append"), Options{}, EDN, linearizable},
-		{"edn: an answer that does not repeat the question", `{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write} {:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}`, Options{}, EDN, notLinearizable},
+		{"edn: keyed list loses an element", strings.ReplaceAll(writeThenReadKey("1", "[]"), ":write", ":append"), Options{}, EDN, notLinearizable},
+		{"edn: keyed list returns its element", strings.ReplaceAll(writeThenReadKey("1", "[1]"), ":write", ":append"), Options{}, EDN, linearizable},
+		{"edn: completion omits the value of its invocation", `{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write} {:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}`, Options{}, EDN, notLinearizable},
 		{"edn: a register with a key and a number", `{:process 1 :type :invoke :f :put :key "a" :value 1} {:process 1 :type :ok :f :put :key "a" :value 1} {:process 1 :type :invoke :f :get :key "a"} {:process 1 :type :ok :f :get :key "a" :value 1}`, Options{}, EDN, linearizable},
 		{"brownout", `{"op":1,"client":1,"key":"k","kind":"get","result":"v","outcome":"ok","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}` + "\n", Options{}, Brownout, notLinearizable},
 	} {
@@ -298,18 +298,18 @@ func TestReadReportsLineOfMalformedInput(t *testing.T) {
 		line     int
 		want     string
 	}{
-		{"an end without a beginning", done, 1, "did not invoke"},
+		{"completion without an invocation", done, 1, "did not invoke"},
 		{"two open operations", invoke + invoke, 2, "while its operation of line 1 is in flight"},
-		{"two ends", invoke + done + done, 3, "did not invoke"},
+		{"two completions of one invocation", invoke + done + done, 3, "did not invoke"},
 		{
-			"the answer to another question", invoke + strings.Replace(done, "1}", "2}", 1), 2,
+			"completion with a different value", invoke + strings.Replace(done, "1}", "2}", 1), 2,
 			"line 1 invoked it with 1",
 		},
-		{"the end of another function", invoke + strings.Replace(done, ":write", ":read", 1), 2, "is a :write"},
-		{"times at times", strings.Replace(invoke, "}", " :time 9}", 1) + done, 2, "have a :time"},
+		{"completion with a different function", invoke + strings.Replace(done, ":write", ":read", 1), 2, "is a :write"},
+		{"only some events have a time", strings.Replace(invoke, "}", " :time 9}", 1) + done, 2, "have a :time"},
 		{"no time", strings.Replace(invoke, "}", ` :time "x"}`, 1), 1, ":time"},
-		{"a list, of whatever", writeThenRead("1", "1") + writeThenRead("1", "[]"), 8, "choose --model"},
-		{"writes to many keys, or of lists", writeThenRead("[7 1]", "[7 1]"), 1, "choose --model"},
+		{"ambiguous list value", writeThenRead("1", "1") + writeThenRead("1", "[]"), 8, "choose --model"},
+		{"pair that may be a key and value or a list", writeThenRead("[7 1]", "[7 1]"), 1, "choose --model"},
 		{"lists as values of many keys", writeThenRead("[7 [1 2]]", "[7 [1 1]]"), 1, "the value is a list"},
 		{"a value without its version", writeThenRead("[nil 1]", "1"), 4, "want [version value]"},
 		{
@@ -323,35 +323,35 @@ func TestReadReportsLineOfMalformedInput(t *testing.T) {
 		{"transactions in a log", jepsenLogLines("0 :invoke :txn [[:r 5 nil]]"), 1, "not supported; use Elle"},
 		{"many locks", "{:process 1 :type :invoke :f :acquire :value [1 nil]}", 1, "only one lock"},
 		{"a lock with a key", "{:process 1 :type :invoke :f :acquire :key 1}", 1, "a mutex has no keys"},
-		{"a function of none", "{:process 1 :type :invoke :f :jump}", 1, ":jump"},
-		{"a type of none", "{:process 1 :type :later :f :read}", 1, ":later"},
+		{"unknown function", "{:process 1 :type :invoke :f :jump}", 1, ":jump"},
+		{"unknown event type", "{:process 1 :type :later :f :read}", 1, ":later"},
 		{"no process", invoke + "{:type :invoke :f :read}", 2, ":process is missing"},
-		{"a process of another name", strings.ReplaceAll(invoke+done, ":process 1", ":process :a"), 1, "want a number, or :nemesis"},
-		{"a log's process of another name", jepsenLogLines(":a :invoke :read nil"), 1, "want a number, or :nemesis"},
-		{"no map", invoke + "17", 2, "not an event"},
-		{"an open map", invoke + "{:process 1 ", 2, "the middle of this event"},
-		{"half a character", writeThenRead(`"\uD83D"`, "1"), 1, "unpaired surrogate"},
-		{"an open list", "[" + invoke, 2, "opened on line 1 is not closed"},
-		{"more after the list", "[" + invoke + "] {}", 2, "after the end"},
+		{"non-numeric process", strings.ReplaceAll(invoke+done, ":process 1", ":process :a"), 1, "want a number, or :nemesis"},
+		{"non-numeric process in a log", jepsenLogLines(":a :invoke :read nil"), 1, "want a number, or :nemesis"},
+		{"event is not a map", invoke + "17", 2, "not an event"},
+		{"unclosed map", invoke + "{:process 1 ", 2, "the middle of this event"},
+		{"unpaired surrogate escape", writeThenRead(`"\uD83D"`, "1"), 1, "unpaired surrogate"},
+		{"unclosed list", "[" + invoke, 2, "opened on line 1 is not closed"},
+		{"text after the list of events", "[" + invoke + "] {}", 2, "after the end"},
 		{"a wrong bracket", invoke + "{:process 1 ]", 2, "closes what line 2"},
-		{"an odd map", invoke + "{:process}", 2, "without a value"},
-		{"an open string", invoke + `{:process "`, 2, "middle of this event"},
-		{"too deep", invoke + strings.Repeat("[", 100), 2, "nested"},
-		{"a list in JSON", "\n[\n  {\"op\": 1}\n]", 3, "\"client\" is missing"},
-		{"an open list in JSON", "[\n" + jsonGet("v") + "\n", 2, "ends before the list is closed"},
-		{"JSON on several lines", "{\n  \"op\": 1\n}", 1, "\"client\" is missing"},
-		{"of no format", "hello\n", 1, "is not the start of a known history format"},
-		{"of no format, after blank lines", "\n\n; x\n<xml>\n", 4, "is not the start of a known history format"},
+		{"map key without a value", invoke + "{:process}", 2, "without a value"},
+		{"unclosed string", invoke + `{:process "`, 2, "middle of this event"},
+		{"nesting is too deep", invoke + strings.Repeat("[", 100), 2, "nested"},
+		{"missing field in a JSON list", "\n[\n  {\"op\": 1}\n]", 3, "\"client\" is missing"},
+		{"unclosed JSON list", "[\n" + jsonGet("v") + "\n", 2, "ends before the list is closed"},
+		{"missing field in multi-line JSON", "{\n  \"op\": 1\n}", 1, "\"client\" is missing"},
+		{"unknown format", "hello\n", 1, "is not the start of a known history format"},
+		{"unknown format after blank lines", "\n\n; x\n<xml>\n", 4, "is not the start of a known history format"},
 		{
 			"a log without operations", "INFO  jepsen.core - Starting\nwhat\n", 1,
 			"use history.edn from the same directory",
 		},
 		{"a log of two tests", jepsenLogLines("0 :invoke :read nil") + "INFO jepsen.core - Run complete, writing\n" + jepsenLogLines("0 :invoke :read nil"), 3, "a second test begins"},
-		{"a torn line of a log", jepsenLogLines("0 :invoke :read nil", "0 :ok"), 2, "not a Jepsen log line"},
-		{"a log's return without call", jepsenLogLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not invoke"},
-		{"a log's value", jepsenLogLines("0 :invoke :write x"), 1, "want a number"},
-		{"brownout: back in time", `{"op":1,"client":1,"key":"k","kind":"get","result":"v","outcome":"ok","due_ns":1,"call_ns":3,"return_ns":2,"node":"n1"}` + "\n", 1, "before call_ns"},
-		{"brownout: torn", `{"op":1,"client":1,"key":"k","kind":"get"`, 1, "truncated in this line"},
+		{"truncated log line", jepsenLogLines("0 :invoke :read nil", "0 :ok"), 2, "not a Jepsen log line"},
+		{"completion without an invocation in a log", jepsenLogLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not invoke"},
+		{"invalid value in a log", jepsenLogLines("0 :invoke :write x"), 1, "want a number"},
+		{"brownout: return time before call time", `{"op":1,"client":1,"key":"k","kind":"get","result":"v","outcome":"ok","due_ns":1,"call_ns":3,"return_ns":2,"node":"n1"}` + "\n", 1, "before call_ns"},
+		{"brownout: truncated line", `{"op":1,"client":1,"key":"k","kind":"get"`, 1, "truncated in this line"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := Read(strings.NewReader(tt.in), Options{})
@@ -480,7 +480,7 @@ func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
 			"a byte order mark": "\ufeff" + in,
 			"\\r\\n":            strings.ReplaceAll(in, "\n", "\r\n"),
 			"UTF-16":            encodeUTF16(in, binary.LittleEndian),
-			"UTF-16, as Java":   encodeUTF16(in, binary.BigEndian),
+			"big-endian UTF-16": encodeUTF16(in, binary.BigEndian),
 			"gzip":              gzipped(in),
 			"UTF-16 in gzip":    gzipped(encodeUTF16(in, binary.LittleEndian)),
 		} {

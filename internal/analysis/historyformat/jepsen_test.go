@@ -117,9 +117,9 @@ func TestReadSkipsTextAroundEvents(t *testing.T) {
 		"a list": "[" + strings.Join(events, ",") + "]",
 		"indentation": "[\n" +
 			strings.NewReplacer("{", "{\n  ", `,"`, ",\n  \"").Replace(strings.Join(events, ",\n")) + "]",
-		"the nemesis": `{"process":"nemesis","type":"info","f":"start","value":"a\/b"}` +
+		"nemesis events": `{"process":"nemesis","type":"info","f":"start","value":"a\/b"}` +
 			formatHistory("json", stale),
-		"1.0 for 1": strings.Replace(formatHistory("json", stale), "[7,1]", "[7.0,1e0]", 1),
+		"integers written as floats": strings.Replace(formatHistory("json", stale), "[7,1]", "[7.0,1e0]", 1),
 		"Clojure's objects": `{:process :nemesis :type :info :f :x :value [#"\d\"" #'a/b #:a{:b 1}]}` +
 			formatHistory("edn", stale),
 	} {
