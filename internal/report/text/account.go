@@ -12,7 +12,7 @@ import (
 
 // printLatencyBreakdown prints how the mean latency of the requests in accounts[0] divides into parts, such as disk and
 // network time. If there is a second element, it covers a reference period, and its times are printed for comparison.
-func printRequestTime(b *printer, accounts []run.Account) {
+func printLatencyBreakdown(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {
 		return
@@ -26,20 +26,20 @@ func printRequestTime(b *printer, accounts []run.Account) {
 	}
 	b.printf("\nMean time of %s, %s to %s, %s\n",
 		cmp.Or(a.Of, "requests"), At(a.Start), At(a.End), source)
-	printAccountParts(b, a.Parts, accounts[1:])
+	printBreakdownRows(b, a.Parts, accounts[1:])
 	if len(accounts) > 1 {
 		b.printf("  reference: %s to %s\n", At(accounts[1].Start), At(accounts[1].End))
 	}
 	if len(a.SlowParts) > 0 {
 		b.printf("\nMean time of the slowest %s %%, which took %s or more\n",
 			quantity.Digits(100*a.SlowShare), quantity.Time(int64(a.SlowFrom)))
-		printAccountParts(b, a.SlowParts, nil)
+		printBreakdownRows(b, a.SlowParts, nil)
 	}
 }
 
 // printBreakdownRows prints a row for each part of a latency breakdown, with the part's time in the reference period if
 // there is one. Parts below 0.5 % of the latency are omitted.
-func printAccountParts(b *printer, parts []run.Part, reference []run.Account) {
+func printBreakdownRows(b *printer, parts []run.Part, reference []run.Account) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p run.Part) bool { return p.Share < 0.005 })
 	where := func(p run.Part) string { return strings.TrimSuffix(p.Node+" to "+p.Peer, " to ") }
 	width := 12
@@ -128,8 +128,8 @@ func printThreadTime(b *printer, a run.Account) {
 	}
 }
 
-// maxLinks is the maximum number of links that printLinks lists.
-const maxLinks = 6
+// maxListedLinks is the maximum number of links that printLinks lists.
+const maxListedLinks = 6
 
 // printLinks prints the RTT, queueing delay and packet loss of the worst links, ordered by loss and then by delay.
 func printLinks(b *printer, a run.Account) {
@@ -139,7 +139,7 @@ func printLinks(b *printer, a run.Account) {
 	all := slices.SortedStableFunc(slices.Values(a.Links), func(x, y run.LinkAccount) int {
 		return cmp.Or(cmp.Compare(y.Loss, x.Loss), cmp.Compare(y.Delay+y.Queue, x.Delay+x.Queue))
 	})
-	shown := all[:min(len(all), maxLinks)]
+	shown := all[:min(len(all), maxListedLinks)]
 	width := 0
 	for _, l := range shown {
 		width = max(width, len(l.Node+" to "+l.Peer))
@@ -149,7 +149,7 @@ func printLinks(b *printer, a run.Account) {
 		b.printf("  %-*s %8s %8s %6.1f %%\n",
 			width, l.Node+" to "+l.Peer, quantity.Time(int64(l.Delay)), quantity.Time(int64(l.Queue)), 100*l.Loss)
 	}
-	if more := len(all) - maxLinks; more > 0 {
+	if more := len(all) - maxListedLinks; more > 0 {
 		b.printf("  and %d faster ones\n", more)
 	}
 }

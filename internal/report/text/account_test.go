@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDiagnosisWithoutSlowdownShowsBottleneck(t *testing.T) {
+func TestDiagnosisShowsBottleneckEvenWithoutSlowdown(t *testing.T) {
 	d := run.Diagnosis{
 		Answer: run.None, Text: "no period was slower than the rest",
 		Bottleneck: &run.Bottleneck{

@@ -16,7 +16,7 @@ func printActions(b *printer, r run.Result) {
 	}
 	b.WriteString("\nActions\n")
 	for _, a := range r.Actions {
-		b.printf("  %s  %s\n", b.withMark(string(a.Verified), a.ID), Acted(a))
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), Acted(a))
 		b.printf("      %s\n", ActionOutcome(a))
 		if impact := ActionImpact(a); impact != "" {
 			b.printf("      client impact: %s\n", impact)
@@ -83,7 +83,7 @@ func actionVerdict(a run.Action) run.Verdict {
 }
 
 // describePlannedOperations returns a line for each of the given operator actions or mitigations of a plan.
-func plannedOperations(all []plan.Fix) (lines []string) {
+func describePlannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
 		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
 			joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))

@@ -13,11 +13,11 @@ import (
 
 // adviseOnFault returns a remedy for the fault that made a run inconclusive. It chooses the remedy from the cause that
 // the fault's probe recorded, or else from the probe's measurement. It returns "" if neither suggests a remedy.
-func faultAdvice(r run.Result) string {
+func adviseOnFault(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
 		case run.FaultNotFired:
-			return neverTriggered(f) || (f.Remedy != "" && !Injected(f))
+			return wasNeverTriggered(f) || (f.Remedy != "" && !Injected(f))
 		case run.FaultNotSeen:
 			return f.Bit == run.BitNo
 		case run.FaultUnmeasured:
@@ -32,7 +32,7 @@ func faultAdvice(r run.Result) string {
 	}
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
 	if r.Reason == run.FaultNotFired {
-		if !neverTriggered(f) {
+		if !wasNeverTriggered(f) {
 			return fmt.Sprintf("change %s: %s", f.ID, f.Remedy)
 		}
 		return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
@@ -43,7 +43,7 @@ func faultAdvice(r run.Result) string {
 		return adviseLongerFault(f)
 	case run.NotCalled:
 		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
-			adviseExercisingFault(f, r.Target))
+			adviseUsingAffectedOperations(f, r.Target))
 	case run.NotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
 	case run.OutsideDisk:
@@ -77,7 +77,7 @@ func faultAdvice(r run.Result) string {
 }
 
 // wasNeverTriggered reports whether a fault waited for a triggering event that never occurred.
-func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
+func wasNeverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
 
 // hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
 func hostWasBusy(host run.Noise) bool {
@@ -109,8 +109,8 @@ func adviseLongerFault(f run.Fault) string {
 	return head + "set for: " + quantity.Duration(needs)
 }
 
-// adviseExercisingFault returns advice on how to make the store perform the operations that fault f affects.
-func adviseExercisingFault(f run.Fault, t run.Target) string {
+// adviseUsingAffectedOperations returns advice on how to make the store perform the operations that fault f affects.
+func adviseUsingAffectedOperations(f run.Fault, t run.Target) string {
 	for _, setting := range []string{"sync_interval", "appendfsync"} { // NATS and Redis sync on a timer by default
 		if current := t.Config[setting]; current != "" && current != "always" && f.Requested["op"] == "fsync" {
 			return "set target.config." + setting + ": always"

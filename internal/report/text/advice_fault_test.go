@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFaultAdviceDependsOnProbeMeasurement(t *testing.T) {
+func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}
 	for _, tt := range []struct {

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestNextRepeatsTheRemedyOfARefusedFault(t *testing.T) {
+func TestAdviceRepeatsRemedyOfFaultThatCouldNotBeInjected(t *testing.T) {
 	const why = "not applied: n1 uses 10.5 MiB, so use 13 MiB or more; a lower limit would kill the node"
 	r := run.Result{
 		Verdict: run.Inconclusive, Reason: run.FaultNotFired, Why: "fault f1 was never injected: " + why,

@@ -7,7 +7,7 @@ import (
 )
 
 // An inconclusive run gets the advice for its reason.
-func TestNextReturnsAdviceForEachReason(t *testing.T) {
+func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	for r := range adviceByReason {
 		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
 			t.Errorf("%s: %s", r, next)

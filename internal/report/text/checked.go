@@ -24,12 +24,12 @@ func Mark(verdict string) string {
 // Word returns the label that reports print for a verdict.
 func Word(verdict string) string {
 	if verdict == run.NotChecked {
-		return notChecked
+		return notCheckedLabel
 	}
 	return verdict
 }
 
-const notChecked = "not checked"
+const notCheckedLabel = "not checked"
 
 // Effect returns the label that states whether a probe verified that a fault or a fix took effect.
 func Effect(b run.Bit) string {
@@ -61,7 +61,7 @@ func Checked(r run.Result) run.Result {
 		}
 	}
 	idle := !Measured(r)
-	r.Consistency = checkedHistory(r.Consistency)
+	r.Consistency = markHistoryIfUnchecked(r.Consistency)
 	if n := r.Consistency.Counts; n != (run.Counts{}) { // results of the earliest versions have no operation counts
 		c := &r.Consistency
 		markUnchecked(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
@@ -85,7 +85,7 @@ func Checked(r run.Result) run.Result {
 
 // markHistoryIfUnchecked is like [Checked] for the consistency result alone. An "ok" verdict has a reason (Why) only if
 // the history proves nothing, so such a verdict becomes [run.NotChecked].
-func checkedHistory(c run.Consistency) run.Consistency {
+func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
 		c.Verdict = run.NotChecked
 		c.Why = cmp.Or(c.Why, "the history is empty")
@@ -107,7 +107,7 @@ func Unchecked(r run.Result) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return notChecked + ": " + strings.Join(names, ", ")
+	return notCheckedLabel + ": " + strings.Join(names, ", ")
 }
 
 // Notes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.

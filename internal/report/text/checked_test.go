@@ -21,7 +21,7 @@ func renderAllFormats(t *testing.T, r run.Result) map[string]string {
 	return map[string]string{"text": text.String(), "md": md.String(), "junit": junit.String(), "github": github.String()}
 }
 
-func TestRunWithoutChecksShowsNoPassMark(t *testing.T) {
+func TestChecksWithoutDataAreNotShownAsPassed(t *testing.T) {
 	// Stored results can have "ok" for a check that had no data, so test that value too.
 	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} {
 		all := renderAllFormats(t, run.Result{
@@ -54,7 +54,7 @@ func TestRunWithoutChecksShowsNoPassMark(t *testing.T) {
 	}
 }
 
-func TestUncheckedNamesOnlySkippedChecks(t *testing.T) {
+func TestNotCheckedNoteNamesOnlySkippedChecks(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Result)
@@ -77,7 +77,7 @@ func TestUncheckedNamesOnlySkippedChecks(t *testing.T) {
 	}
 }
 
-func TestWarningsAndGuaranteeArePrintedWithVerdict(t *testing.T) {
+func TestWarningsAndStoreGuaranteeArePrintedNextToVerdict(t *testing.T) {
 	r := passingResult()
 	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
 	for format, text := range renderAllFormats(t, r) {

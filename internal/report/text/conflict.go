@@ -38,17 +38,17 @@ func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text
 // describeStaleRead describes a read that returned an older value than an earlier acknowledged write had set. It
 // returns "" for any other kind of conflict.
 func describeStaleRead(v run.Conflict) string {
-	core, err := decodeCoreOps(&v)
+	conflictOps, err := decodeConflictOps(&v)
 	if err != nil || v.Overtaken == nil {
 		return ""
 	}
 	var ops [2]*hist.Op
 	for i, id := range []int64{v.Overtaken.Op, v.Overtaken.Write} {
-		k := slices.IndexFunc(core, func(o hist.Op) bool { return o.ID == id })
+		k := slices.IndexFunc(conflictOps, func(o hist.Op) bool { return o.ID == id })
 		if k < 0 {
 			return ""
 		}
-		ops[i] = &core[k]
+		ops[i] = &conflictOps[k]
 	}
 	read, write := ops[0], ops[1]
 	if read.Kind != hist.Get || write.Return > read.Call {

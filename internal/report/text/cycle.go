@@ -77,7 +77,7 @@ func strongestLevelNote(c run.Check) string {
 
 // isolationRow returns the row for an isolation-level check. If the check's first violation is a short cycle, the row
 // has a note for each dependency in it.
-func (s *screen) isolationRow(c run.Check) verdictRow {
+func (s *shortReport) isolationRow(c run.Check) verdictRow {
 	const maxEdges = 6
 	evidence := fmt.Sprint(c.Evidence.N, " ", c.Evidence.Unit)
 	if len(c.Violations) == 0 {

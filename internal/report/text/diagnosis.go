@@ -16,8 +16,8 @@ func Why(d run.Diagnosis) string {
 		return ""
 	}
 	text := d.Text
-	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notChecked) {
-		return strings.TrimSuffix(notChecked+": "+text, ": ")
+	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notCheckedLabel) {
+		return strings.TrimSuffix(notCheckedLabel+": "+text, ": ")
 	}
 	slow := 0
 	for _, t := range d.Slow {
@@ -51,7 +51,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		}
 		b.printf("%s to %s  %s\n", At(t.Start), At(t.End), t.Text)
 		for _, s := range t.Suspects {
-			printSuspect(b, t, s)
+			printSuspectedCause(b, t, s)
 		}
 		if len(t.Felt) > 0 {
 			b.WriteString("  client impact\n")
@@ -78,7 +78,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		printEvidence(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
 	}
 	if len(d.Accounts) > 0 {
-		printRequestTime(b, d.Accounts)
+		printLatencyBreakdown(b, d.Accounts)
 		printCallGraph(b, d.Graph)
 		printThreadTime(b, d.Accounts[0])
 		printLinks(b, d.Accounts[0])
@@ -96,7 +96,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 }
 
 // printSuspectedCause prints one suspected cause of the slowdown t, with its evidence and remedy.
-func printSuspect(b *printer, t run.SlowTime, s run.Suspect) {
+func printSuspectedCause(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" && s.Role != s.Node {
 		role = " (" + s.Role + ")"

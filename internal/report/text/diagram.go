@@ -47,11 +47,11 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 	if d.Cycle != nil {
 		return d, nil
 	}
-	core, err := decodeCoreOps(&v)
+	conflictOps, err := decodeConflictOps(&v)
 	for _, s := range v.Steps {
 		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
 	}
-	for _, o := range core {
+	for _, o := range conflictOps {
 		if o.Client < 0 { // this entry is the key's initial value, which has no time and so gets no row
 			d.Proof = append(d.Proof, "the initial value is "+formatValue(terms, o.Value, true))
 			continue
@@ -70,18 +70,18 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 	slices.SortStableFunc(d.Rows, func(a, b DiagramBar) int { return cmp.Compare(a.start, b.start) })
 	from := d.Rows[0].start
 	to := slices.MaxFunc(d.Rows, func(a, b DiagramBar) int { return cmp.Compare(a.end, b.end) }).end
-	format := timeFormat(&v, d.Rows)
+	format := chooseTimeFormat(&v, d.Rows)
 	d.From = format(from)
 	d.To = format(to)
 	for i := range d.Rows {
 		d.Rows[i].Time = format(d.Rows[i].start)
-		d.Rows[i].place(from, to)
+		d.Rows[i].setPosition(from, to)
 	}
 	for _, f := range faults {
 		if f.End > f.Start && f.Start <= to && f.End >= from {
 			band := DiagramBar{Text: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f)), start: f.Start, end: f.End}
 			band.Time = At(f.Start) + " to " + At(f.End)
-			band.place(from, to)
+			band.setPosition(from, to)
 			d.Faults = append(d.Faults, band)
 		}
 	}
@@ -94,7 +94,7 @@ func describeOp(terms historyformat.Words, o *hist.Op) string {
 }
 
 // chooseTimeFormat returns the shortest time format in which the different start times of rows look different.
-func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
+func chooseTimeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 	for _, format := range []func(int64) string{At, quantity.At} {
 		distinct := !v.Untimed
 		for i := 1; i < len(rows); i++ {
@@ -109,7 +109,7 @@ func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 }
 
 // setPosition sets the bar's Left and Width for a timeline that spans the given times.
-func (b *DiagramBar) place(from, to int64) {
+func (b *DiagramBar) setPosition(from, to int64) {
 	const minWidth = 1
 	percent := func(t int64) float64 {
 		return math.Round(400*float64(min(max(t, from), to)-from)/float64(max(to-from, 1))) / 4

@@ -16,7 +16,7 @@ func printFixes(b *printer, r run.Result) {
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.withMark(string(f.TookHold), f.ID), Fixed(r, f))
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
@@ -30,7 +30,7 @@ func Fixed(r run.Result, f run.Fix) string {
 		switch {
 		case fault.ID != f.Fault:
 		case f.Kind == "limit.raise":
-			_, value, _ := strings.Cut(paramsOrNothing(f.Requested), " ") // drop the parameter's name
+			_, value, _ := strings.Cut(formatParamsOrNothing(f.Requested), " ") // drop the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
 			what = fault.Kind + " healed"
@@ -40,7 +40,7 @@ func Fixed(r run.Result, f run.Fix) string {
 	case f.Kind == "load.thin":
 		what = fmt.Sprintf("load reduced to %v %%", f.Requested["to"])
 	case f.Fault == "" && len(f.Requested) > 0:
-		what += " " + paramsOrNothing(f.Requested)
+		what += " " + formatParamsOrNothing(f.Requested)
 	}
 	if len(f.Nodes) > 0 {
 		what += " on " + strings.Join(f.Nodes, ", ")
@@ -55,7 +55,7 @@ func Fixed(r run.Result, f run.Fix) string {
 	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
 		return what
 	}
-	return what + ": " + formatFixMetric(f) + ", " + formatRegained(f)
+	return what + ": " + formatFixMetric(f) + ", " + formatRestoredShare(f)
 }
 
 // formatFixMetric formats the client metric that a fault degraded, with three values: at the baseline, before the
@@ -75,7 +75,7 @@ func formatFixMetric(f run.Fix) string {
 }
 
 // formatRestoredShare returns a phrase that states how much of the lost performance the mitigation f restored.
-func formatRegained(f run.Fix) string {
+func formatRestoredShare(f run.Fix) string {
 	switch {
 	case f.Regained == nil:
 		return "client impact too small to measure the improvement"
@@ -104,7 +104,7 @@ func printFixesMarkdown(b *printer, r run.Result) {
 		}
 		about := f.Why
 		if f.TookHold == run.BitYes && f.Fixed != nil {
-			about = formatRegained(f)
+			about = formatRestoredShare(f)
 		}
 		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
 			Mark(string(f.TookHold)), f.TookHold,

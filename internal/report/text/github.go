@@ -90,10 +90,10 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 
 // StepSummary writes a GitHub Actions step summary of several runs. existingBytes is the summary's current size, which
 // matters because GitHub drops a summary that is too long.
-func StepSummary(w io.Writer, all []Outcome, before int64) error {
+func StepSummary(w io.Writer, all []Outcome, existingBytes int64) error {
 	const minUsefulBytes = 1000 // less space than this cannot hold a useful summary
-	if available := maxSummaryBytes - before; available > minUsefulBytes {
-		return summaryOfAll(w, all, int(available))
+	if available := maxSummaryBytes - existingBytes; available > minUsefulBytes {
+		return writeCombinedSummary(w, all, int(available))
 	}
 	return nil
 }

@@ -9,13 +9,13 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGitHubAnnotations(t *testing.T) {
+func TestGitHubAnnotationsMarkFailuresAsErrorsAndInconclusiveRunsAsWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	root, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	here := filepath.Base(must(filepath.Abs(".")))
+	here := filepath.Base(mustString(filepath.Abs(".")))
 	result := func(v run.Verdict, all ...run.Expectation) Outcome {
 		return Outcome{Scenario: "s", File: "a.yaml", Result: run.Result{Schema: run.ResultSchema, Verdict: v, Why: "why", Expectations: all}}
 	}
@@ -49,14 +49,14 @@ func TestGitHubAnnotations(t *testing.T) {
 	}
 }
 
-func must(s string, err error) string {
+func mustString(s string, err error) string {
 	if err != nil {
 		panic(err)
 	}
 	return s
 }
 
-func TestStepSummaryStaysWithinSizeLimit(t *testing.T) {
+func TestGitHubStepSummaryStaysWithinSizeLimit(t *testing.T) {
 	all := []Outcome{{Scenario: "a", Result: passingResult()}, {Scenario: "b", Again: true, Result: sampleResults["inconclusive"]}, {Scenario: "b", Result: sampleResults["fail"]}}
 	for _, tt := range []struct {
 		before     int64

@@ -58,9 +58,9 @@ type junitProblem struct {
 // it may not be the one that failed.
 func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, newJUnitSuite(r)) }
 
-// className returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
+// junitClassName returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
 // one directory have different names.
-func className(scenario string, number int) string {
+func junitClassName(scenario string, number int) string {
 	scenario = escape.Line(scenario)
 	if number > 1 {
 		return fmt.Sprintf("brownout.%s.%d", scenario, number)
@@ -73,7 +73,7 @@ const verdictSkipped run.Verdict = run.NotChecked
 
 func newJUnitSuite(r run.Result) junitSuite {
 	r = Checked(r)
-	class := className(r.Scenario, r.Number)
+	class := junitClassName(r.Scenario, r.Number)
 	s := junitSuite{Name: class}
 	out := Notes(r)
 	for _, line := range RecoveryLines(r.Recovery) {
@@ -98,7 +98,7 @@ func newJUnitSuite(r run.Result) junitSuite {
 		switch v {
 		case run.Pass:
 		case verdictSkipped:
-			c.Skipped = &junitSkip{strings.TrimSuffix(notChecked+": "+p.Message, ": ")}
+			c.Skipped = &junitSkip{strings.TrimSuffix(notCheckedLabel+": "+p.Message, ": ")}
 			s.Skipped++
 		case run.Inconclusive:
 			c.Error = p
@@ -121,7 +121,7 @@ func newJUnitSuite(r run.Result) junitSuite {
 	for _, l := range r.Durability.Lost {
 		lost = append(lost, l.Text)
 	}
-	if c, d := r.Consistency, r.Durability; !workloadChecksOnly(r) {
+	if c, d := r.Consistency, r.Durability; !hasOnlyWorkloadChecks(r) {
 		add("history: linearizable", historyCheckVerdict(c.Verdict), c.Verdict, c.Why, strings.Join(conflicts, "\n"))
 		add("history: no acknowledged write is lost", historyCheckVerdict(d.Verdict), d.Verdict, d.Why,
 			strings.Join(lost, "\n"))
@@ -139,7 +139,7 @@ func newJUnitSuite(r run.Result) junitSuite {
 			message = "not injected. " + f.Why
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
-			fmt.Sprintf("requested %s\nmeasured %s", paramsOrNothing(f.Requested), paramsOrNothing(f.Measured)))
+			fmt.Sprintf("requested %s\nmeasured %s", formatParamsOrNothing(f.Requested), formatParamsOrNothing(f.Measured)))
 	}
 	for _, x := range r.Resources {
 		add("resource: "+ResourceName(x), passIfVerified(x.Verified), "resource", x.Why, "")

@@ -11,7 +11,7 @@ import (
 )
 
 // describePlannedLoad returns a line for each scheduled change of the load in a plan. A repeated change is listed once.
-func plannedLoad(p *plan.Plan) (lines []string) {
+func describePlannedLoad(p *plan.Plan) (lines []string) {
 	for _, e := range p.Load.Entries {
 		if e.ID == plan.EntryID(e.ID) {
 			lines = append(lines, fmt.Sprintf("%s  at %s for %s  %s",
@@ -23,7 +23,7 @@ func plannedLoad(p *plan.Plan) (lines []string) {
 }
 
 // describePlannedRepeat describes how often a plan repeats its timeline. It returns nil if the plan does not repeat.
-func plannedRepeat(p *plan.Plan) []string {
+func describePlannedRepeat(p *plan.Plan) []string {
 	if p.Repeat == nil {
 		return nil
 	}
@@ -43,9 +43,9 @@ func printLoadEntries(b *printer, r run.Result) {
 			b.printf("  %s  not started\n      requested %s; %s\n", e.Label(), e.Requested, e.Why)
 			return
 		}
-		b.printf("  %s %s for %s: %s\n", e.Label(), formatAt(e.Start), Duration(e.End-e.Start), e.Requested)
+		b.printf("  %s %s for %s: %s\n", e.Label(), formatWithAtPrefix(e.Start), Duration(e.End-e.Start), e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.withMark(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
+			b.withVerdictSymbol(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
 				r.Phases))
 		b.printf("      %s\n", LoadMeasured(e))
 	})
@@ -81,13 +81,13 @@ func printLoadEntriesMarkdown(b *printer, entries []run.LoadEntry, phases []run.
 type repetition struct {
 	id, label         string
 	verified, started bool
-	recovery          int64 // recovery time in ns; -1 if the store never recovered
+	recoveryNS        int64 // recovery time in ns; -1 if the store never recovered
 }
 
 // printWithRepetitions prints each element of all, such as a fault, by calling show. After the last repetition of a
 // repeated element, it prints a line that summarizes all of its repetitions.
 func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repetition, show func(T)) {
-	for _, group := range groupByEntry(all, func(e T) string { return toRepetition(e).id }) {
+	for _, group := range groupRepetitions(all, func(e T) string { return toRepetition(e).id }) {
 		var recoveries []int64
 		var verified, started int
 		for _, e := range group {
@@ -95,8 +95,8 @@ func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repet
 			if r.started {
 				started++
 			}
-			if r.started && r.recovery >= 0 {
-				recoveries = append(recoveries, r.recovery)
+			if r.started && r.recoveryNS >= 0 {
+				recoveries = append(recoveries, r.recoveryNS)
 			}
 			if r.verified {
 				verified++
@@ -124,7 +124,7 @@ func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repet
 			return fmt.Sprintf("%d %s", n, what)
 		}
 		b.printf("  %s, all repetitions: %s\n", toRepetition(group[0]).label,
-			b.withMark(string(mark), joinNonEmpty("; ",
+			b.withVerdictSymbol(string(mark), joinNonEmpty("; ",
 				fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
 				count(started-len(recoveries), "without recovery"))))
 	}

@@ -132,7 +132,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 		case o.hasResult():
 			xml.Suites = append(xml.Suites, newJUnitSuite(o.Result))
 		default:
-			class := className(o.Scenario, o.Number)
+			class := junitClassName(o.Scenario, o.Number)
 			p := &junitProblem{Message: escape.Visible(o.fullReason()), Type: o.status()}
 			xml.Suites = append(xml.Suites, junitSuite{
 				Name: class, Tests: 1, Errors: 1, Time: "0",
@@ -144,7 +144,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 }
 
 // writeCombinedSummary writes one Markdown page for several runs, truncated to maxBytes.
-func summaryOfAll(w io.Writer, all []Outcome, maxBytes int) error {
+func writeCombinedSummary(w io.Writer, all []Outcome, maxBytes int) error {
 	var tally strings.Builder
 	if err := Tally(&tally, all); err != nil {
 		return err
@@ -192,7 +192,7 @@ func Folder(folder string, all []Outcome) error {
 	}
 	all = append(earlier, all...)
 	var junit, page bytes.Buffer
-	if err := errors.Join(JUnitOfAll(&junit, all), summaryOfAll(&page, all, maxSummaryBytes)); err != nil {
+	if err := errors.Join(JUnitOfAll(&junit, all), writeCombinedSummary(&page, all, maxSummaryBytes)); err != nil {
 		return err
 	}
 	return errors.Join(

@@ -80,7 +80,7 @@ func countJUnitCases(t *testing.T, files ...string) map[string]int {
 	return out
 }
 
-func TestTally(t *testing.T) {
+func TestRunListCountsRunsPerVerdictAndShowsEachReason(t *testing.T) {
 	missed := sampleResults["fail"]
 	all := []Outcome{
 		{Scenario: "a", Dir: "runs/a", Seed: 1, Result: passingResult()},

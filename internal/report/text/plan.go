@@ -24,19 +24,19 @@ type Command struct {
 // Plan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
 func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b := t.newPrinter()
-	b.field("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
+	b.printField("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
 	if p.Description != "" {
-		b.field("", "%s", shorten(p.Description, 200))
+		b.printField("", "%s", shorten(p.Description, 200))
 	}
 	if len(p.Tags) > 0 {
-		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
+		b.printField("", "tags: %s", strings.Join(p.Tags, ", "))
 	}
 	printPlanCluster(b, p)
 	printPlanResources(b, p)
 	userDefined := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
-	b.list("Commands", commandLines(commands, t.Details || userDefined))
+	b.printList("Commands", formatNodeCommands(commands, t.Details || userDefined))
 	printPlanSetup(b, p.Target, commands)
-	b.list("Load", append(loadLines(p.Load), plannedLoad(p)...))
+	b.printList("Load", append(describePlanLoad(p.Load), describePlannedLoad(p)...))
 	var phases []string
 	var total, baselineEnd time.Duration
 	for _, ph := range p.Phases {
@@ -48,11 +48,11 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
 		}
 	}
-	b.field("Phases", "%s", strings.Join(phases, " → "))
+	b.printField("Phases", "%s", strings.Join(phases, " → "))
 	var faults, expect []string
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
-			faults = append(faults, plannedFault(f, baselineEnd)+isolationNote(f, p.Target))
+			faults = append(faults, describePlannedFault(f, baselineEnd)+networkIsolationNote(f, p.Target))
 		}
 	}
 	for _, e := range p.Expect {
@@ -64,27 +64,27 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	if expect == nil {
 		expect = []string{"only the checks that every run makes"}
 	}
-	b.list("Faults", faults)
-	b.list("Actions", plannedOperations(p.Actions))
-	b.list("Fixes", plannedOperations(p.Fixes))
-	b.list("Repeat", plannedRepeat(p))
-	b.list("Expect", expect)
-	b.list("Checks", checkLines(p.Checks))
+	b.printList("Faults", faults)
+	b.printList("Actions", describePlannedOperations(p.Actions))
+	b.printList("Fixes", describePlannedOperations(p.Fixes))
+	b.printList("Repeat", describePlannedRepeat(p))
+	b.printList("Expect", expect)
+	b.printList("Checks", describePlannedChecks(p.Checks))
 	plus := "cluster start and checks"
 	if p.HasTriggers() {
 		plus = "the wait for triggers, " + plus
 	}
-	b.field("Duration", "%s, plus %s", quantity.Duration(total), plus)
-	b.field("Disk", "%s", p.Space())
+	b.printField("Duration", "%s, plus %s", quantity.Duration(total), plus)
+	b.printField("Disk", "%s", p.Space())
 	return b.writeWrapped(w)
 }
 
 func printPlanCluster(b *printer, p *plan.Plan) {
 	t := p.Target
-	b.field("Cluster", "%s of %s%s", pluralize(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
+	b.printField("Cluster", "%s of %s%s", pluralize(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
 	printPlanGroups(b, t)
 	if t.Downstream != nil {
-		b.field("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
+		b.printField("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
 	}
 	n := p.Network.WithProfile()
 	if network := joinNonEmpty(", ", n.Profile,
@@ -92,13 +92,13 @@ func printPlanCluster(b *printer, p *plan.Plan) {
 		labelIfNonZero("rate ", n.Rate, quantity.BitRate), labelIfNonZero("queue ", n.Queue, quantity.Size),
 		withLabel("congestion control ", n.Congestion), labelIfNonZero("MTU ", int64(n.MTU), quantity.Count),
 	); network != "" {
-		b.field("Network", "%s", network)
+		b.printField("Network", "%s", network)
 	}
 }
 
-// commandLines returns one line per distinct command, with the nodes that run it. Unless full is set, it
+// formatNodeCommands returns one line per distinct command, with the nodes that run it. Unless full is set, it
 // shortens long commands.
-func commandLines(commands []Command, full bool) (lines []string) {
+func formatNodeCommands(commands []Command, full bool) (lines []string) {
 	const maxLen = 115
 	var order []string
 	nodes := map[string][]string{}
@@ -124,22 +124,22 @@ func commandLines(commands []Command, full bool) (lines []string) {
 	return lines
 }
 
-var shellSafe = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+var shellSafePattern = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
 
 // ShellWords joins arguments into a command line, quoted for a POSIX shell.
 func ShellWords(argv ...string) string {
 	words := slices.Clone(argv)
 	for i, a := range words {
-		if !shellSafe.MatchString(a) {
+		if !shellSafePattern.MatchString(a) {
 			words[i] = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
 		}
 	}
 	return strings.Join(words, " ")
 }
 
-func loadLines(l plan.Load) []string {
+func describePlanLoad(l plan.Load) []string {
 	if l.Tool != nil {
-		return toolLines(l.Tool)
+		return describePlannedTool(l.Tool)
 	}
 	rate := "open loop at " + quantity.PerSecond(l.Rate)
 	switch {
@@ -171,11 +171,11 @@ func loadLines(l plan.Load) []string {
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
 			strings.Join(mix, ", "), pluralize(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
-	}, requestLines(l.HTTP)...)
+	}, describeHTTPRequests(l.HTTP)...)
 }
 
-// requestLines describes the requests of an HTTP load, which may be nil.
-func requestLines(h *plan.HTTPLoad) (lines []string) {
+// describeHTTPRequests describes the requests of an HTTP load, which may be nil.
+func describeHTTPRequests(h *plan.HTTPLoad) (lines []string) {
 	if h == nil {
 		return nil
 	}
@@ -193,7 +193,7 @@ func requestLines(h *plan.HTTPLoad) (lines []string) {
 // networkIsolationNote returns a note that lists the node groups to which a fault that isolates a node cuts the links,
 // or "" if no note is needed. It names groups instead of nodes, because a fault may select its node by role, and roles
 // are known only at run time.
-func isolationNote(f plan.Fault, t plan.Target) string {
+func networkIsolationNote(f plan.Fault, t plan.Target) string {
 	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
 		return ""
 	}
@@ -204,8 +204,8 @@ func isolationNote(f plan.Fault, t plan.Target) string {
 	return "; cuts the links to every other node of " + strings.Join(names, ", ")
 }
 
-// plannedFault describes a planned fault in one line. baselineEnd is the time at which the baseline phase ends.
-func plannedFault(f plan.Fault, baselineEnd time.Duration) string {
+// describePlannedFault describes a planned fault in one line. baselineEnd is the time at which the baseline phase ends.
+func describePlannedFault(f plan.Fault, baselineEnd time.Duration) string {
 	when := "at " + quantity.Duration(f.Start) + " " + formatBaselineOffset(f.Start-baselineEnd)
 	if f.When != nil {
 		when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))

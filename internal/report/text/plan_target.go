@@ -27,25 +27,25 @@ func printPlanGroups(b *printer, t plan.Target) {
 		} else if own := layout.InGroup(g.Name); own != nil {
 			role = withLabel("replica set ", own[0].Set)
 		}
-		b.field("", "group %s: %s", g.Name, joinNonEmpty("; ", nodes, g.Kind, role,
+		b.printField("", "group %s: %s", g.Name, joinNonEmpty("; ", nodes, g.Kind, role,
 			withLabel("after ", strings.Join(after, " and ")),
 			labelIfNonZero("start timeout ", g.StartTimeout, quantity.Duration), describeRestart(g.Restart),
 			formatSettings(g.Config), describeProgram(t.Of(g).Program, g.Serves), describeScrape(t.ScrapeOf(g))))
 	}
 	if sets := layout.Sets(); len(sets) > 1 {
-		b.field("", "roles, quorums and the built-in clients default to the replica set %s", sets[0])
+		b.printField("", "roles, quorums and the built-in clients default to the replica set %s", sets[0])
 	}
 	if len(t.Groups) == 0 && t.Program != nil {
-		b.field("", "%s", describeProgram(t.Program, true))
+		b.printField("", "%s", describeProgram(t.Program, true))
 	}
 	if len(t.Groups) == 0 && t.Metrics != nil {
-		b.field("", "%s", describeScrape(t.Metrics))
+		b.printField("", "%s", describeScrape(t.Metrics))
 	}
 	if facts := describeDeployment(t); facts != "" {
-		b.field("", "%s", facts)
+		b.printField("", "%s", facts)
 	}
 	if t.StartTimeout > 0 {
-		b.field("", "start timeout %s", joinNonEmpty(" ", quantity.Duration(t.StartTimeout),
+		b.printField("", "start timeout %s", joinNonEmpty(" ", quantity.Duration(t.StartTimeout),
 			labelIfNonZero("and, for health checks, ", t.HealthAllowance(), quantity.Duration)))
 	}
 }
@@ -102,7 +102,7 @@ func printPlanSetup(b *printer, t plan.Target, commands []Command) {
 			inits = append(inits, Command{Node: c.Node, Argv: c.Init})
 		}
 	}
-	b.list("Init", commandLines(inits, true))
+	b.printList("Init", formatNodeCommands(inits, true))
 	var steps []string
 	for _, s := range t.Setup {
 		line := cmp.Or(s.On, "first replica") + ": " + ShellWords(s.Command...)
@@ -111,5 +111,5 @@ func printPlanSetup(b *printer, t plan.Target, commands []Command) {
 		}
 		steps = append(steps, line)
 	}
-	b.list("Setup", steps)
+	b.printList("Setup", steps)
 }

@@ -22,25 +22,25 @@ type printer struct {
 func newMarkdownPrinter() *printer { return &printer{escape: escape.Markdown} }
 
 // escapedText is text that has already been escaped for the printer's format.
-type escaped string
+type escapedText string
 
-// printf appends formatted text. It escapes every string argument that is not of type [escaped].
+// printf appends formatted text. It escapes every string argument that is not of type [escapedText].
 func (p *printer) printf(format string, args ...any) {
 	safe := make([]any, len(args))
 	for i, a := range args {
 		safe[i] = a
-		if _, done := a.(escaped); !done && reflect.ValueOf(a).Kind() == reflect.String {
+		if _, done := a.(escapedText); !done && reflect.ValueOf(a).Kind() == reflect.String {
 			safe[i] = p.escape(fmt.Sprint(a))
 		}
 	}
 	fmt.Fprintf(&p.Buffer, format, safe...)
 }
 
-// labelWidth is the width of the label column of [printer.field].
+// labelWidth is the width of the label column of [printer.printField].
 const labelWidth = 11
 
 // printField writes a line with a label, which may be empty to continue the previous field.
-func (p *printer) field(label, format string, args ...any) {
+func (p *printer) printField(label, format string, args ...any) {
 	start := p.Len()
 	p.printf("%-*s"+format, append([]any{labelWidth, label}, args...)...)
 	line := Wrap(p.String()[start:], p.Width, labelWidth+2)
@@ -48,31 +48,31 @@ func (p *printer) field(label, format string, args ...any) {
 	p.WriteString(line + "\n")
 }
 
-// verbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is empty.
-func (p *printer) verbatimField(label, text string) {
+// printVerbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is empty.
+func (p *printer) printVerbatimField(label, text string) {
 	if text != "" {
 		p.printf("%-*s%s\n", labelWidth, label, text)
 	}
 }
 
 // printList writes a label followed by one line per item. It writes nothing if there are no items.
-func (p *printer) list(label string, items []string) {
+func (p *printer) printList(label string, items []string) {
 	for _, item := range items {
-		p.field(label, "%s", item)
+		p.printField(label, "%s", item)
 		label = ""
 	}
 }
 
 // withANSIStyle wraps text in the ANSI style with the given code, if colour is enabled.
-func (p *printer) paint(code string, text escaped) escaped {
+func (p *printer) withANSIStyle(code string, text escapedText) escapedText {
 	if !p.Colour {
 		return text
 	}
-	return "\x1b[" + escaped(code) + "m" + text + "\x1b[0m"
+	return "\x1b[" + escapedText(code) + "m" + text + "\x1b[0m"
 }
 
 // colourByVerdict returns text in the colour of a verdict: green for a pass, red for a failure and yellow otherwise.
-func (p *printer) colourByVerdict(verdict, text string) escaped {
+func (p *printer) colourByVerdict(verdict, text string) escapedText {
 	code := "33"
 	switch Mark(verdict) {
 	case "✓":
@@ -80,16 +80,16 @@ func (p *printer) colourByVerdict(verdict, text string) escaped {
 	case "✗":
 		code = "31"
 	}
-	return p.paint(code, escaped(p.escape(text)))
+	return p.withANSIStyle(code, escapedText(p.escape(text)))
 }
 
 // formatCheck formats the result of one check, as in "✓ durable: ok".
-func (p *printer) formatCheck(what, verdict string) escaped {
-	return p.withMark(verdict, what+": "+Word(verdict))
+func (p *printer) formatCheck(what, verdict string) escapedText {
+	return p.withVerdictSymbol(verdict, what+": "+Word(verdict))
 }
 
-// withMark returns the verdict's symbol followed by text, both in the verdict's colour.
-func (p *printer) withMark(verdict, text string) escaped {
+// withVerdictSymbol returns the verdict's symbol followed by text, both in the verdict's colour.
+func (p *printer) withVerdictSymbol(verdict, text string) escapedText {
 	return p.colourByVerdict(verdict, Mark(verdict)+" "+text)
 }
 

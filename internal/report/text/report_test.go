@@ -19,11 +19,11 @@ import (
 	"brownout/internal/run"
 )
 
-var update = flag.Bool("update", false, "write testdata again; look at what changed before committing it")
+var updateGolden = flag.Bool("update", false, "write testdata again; look at what changed before committing it")
 
 func floatPtr(v float64) *float64 { return &v }
 
-func makeOps(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
+func newOpStats(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
 	return run.Ops{OK: n - fail - unknown, Fail: fail, Unknown: unknown, Rate: rate, Response: run.Quantiles{P50: p50, P90: p50, P99: p99, P999: max, Max: max, N: n}}
 }
 
@@ -34,8 +34,8 @@ func passingResult() run.Result {
 		Verdict: run.Pass, Why: "3 of 3 expectations met, linearizable (1030000 operations, 128 keys), 500000 acknowledged writes kept",
 		Target: run.Target{Kind: "kvserver", Nodes: 5},
 		Phases: []run.Phase{
-			{Name: "baseline", Start: 3e9, End: 13e9, Ops: map[string]run.Ops{"put": makeOps(10300, 620_000, 1_940_000, 12_300_000, 103_000, 0, 0), "get": makeOps(10310, 210_000, 980_000, 9_000_000, 103_100, 0, 0), "all": makeOps(20610, 400_000, 1_800_000, 12_300_000, 206_100, 0, 0)}},
-			{Name: "fault", Start: 13e9, End: 28e9, Ops: map[string]run.Ops{"put": makeOps(10290, 640_000, 2_070_000, 104_000_000, 154_000, 3, 2), "all": makeOps(10290, 640_000, 2_070_000, 1_204_000_000, 154_000, 3, 2)}},
+			{Name: "baseline", Start: 3e9, End: 13e9, Ops: map[string]run.Ops{"put": newOpStats(10300, 620_000, 1_940_000, 12_300_000, 103_000, 0, 0), "get": newOpStats(10310, 210_000, 980_000, 9_000_000, 103_100, 0, 0), "all": newOpStats(20610, 400_000, 1_800_000, 12_300_000, 206_100, 0, 0)}},
+			{Name: "fault", Start: 13e9, End: 28e9, Ops: map[string]run.Ops{"put": newOpStats(10290, 640_000, 2_070_000, 104_000_000, 154_000, 3, 2), "all": newOpStats(10290, 640_000, 2_070_000, 1_204_000_000, 154_000, 3, 2)}},
 		},
 		Faults: []run.Fault{{
 			ID: "f1", Kind: "disk.delay", Nodes: []string{"n4"}, Provider: "fuse",
@@ -111,7 +111,7 @@ func TestReportsMatchGoldenFiles(t *testing.T) {
 					t.Fatal(err)
 				}
 				path := filepath.Join("testdata", name+"."+ext)
-				if *update {
+				if *updateGolden {
 					if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
 						t.Fatal(err)
 					}
@@ -167,7 +167,7 @@ func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
 	}
 }
 
-func TestSummaryIsTruncatedAtSizeLimit(t *testing.T) {
+func TestMarkdownSummaryIsTruncatedAtSizeLimit(t *testing.T) {
 	r := passingResult()
 	for range 20_000 {
 		r.Consistency.Violations = append(r.Consistency.Violations,
@@ -201,8 +201,8 @@ func TestWriteCreatesAllReportFiles(t *testing.T) {
 	}
 }
 
-func TestParamsAreFormattedWithUnits(t *testing.T) {
-	got := paramsOrNothing(map[string]any{"add_ns": 2e7, "free_bytes": 20480.0, "heap_bytes": 67108864.0, "limit_bytes_per_s": 512600.0, "net_bits_per_s": 2e7, "op": "fsync", "percent": 30.0, "n": 12.0})
+func TestFaultParametersAreFormattedWithUnits(t *testing.T) {
+	got := formatParamsOrNothing(map[string]any{"add_ns": 2e7, "free_bytes": 20480.0, "heap_bytes": 67108864.0, "limit_bytes_per_s": 512600.0, "net_bits_per_s": 2e7, "op": "fsync", "percent": 30.0, "n": 12.0})
 	want := "add 20ms, free 20KiB, heap 64MiB, limit 501KiB/s, n 12, net 20Mbit/s, op fsync, percent 30 %"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -33,13 +33,13 @@ func printResources(b *printer, r run.Result) {
 		if x.Verified == run.BitYes {
 			verdict = "verified"
 		}
-		b.printf("  %s\n      %s: %s\n", b.withMark(string(x.Verified), ResourceName(x)), verdict, x.Why)
+		b.printf("  %s\n      %s: %s\n", b.withVerdictSymbol(string(x.Verified), ResourceName(x)), verdict, x.Why)
 	}
 }
 
 // mergeVerifiedResources merges the verified resource limits that have the same name and requested values. A merged
 // limit keeps the measurement of the first of them.
-func mergeVerified(all []run.Resource) (out []run.Resource) {
+func mergeVerifiedResources(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {
 			return o.Verified == run.BitYes && o.Name == x.Name && Params(o.Requested) == Params(x.Requested)
@@ -81,7 +81,7 @@ func printPlanResources(b *printer, p *plan.Plan) {
 				labelIfNonZero("jitter ", d.Jitter, quantity.Duration)))
 		}
 	}
-	b.list("Links", lines)
+	b.printList("Links", lines)
 	lines = nil
 	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
 		r := p.Target.Resources[name]
@@ -98,5 +98,5 @@ func printPlanResources(b *printer, p *plan.Plan) {
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")
 	}
-	b.list("Resources", lines)
+	b.printList("Resources", lines)
 }

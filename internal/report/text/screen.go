@@ -13,9 +13,9 @@ import (
 // These are the size limits of the short form of a result, which is printed without --details. The line limits cover up
 // to two faults and five expectations. [Terminal.fitToScreen] adds lines for each further fault or expectation.
 const (
-	screenColumns   = 80
-	maxPassLines    = 24
-	maxNonPassLines = 40
+	screenColumns       = 80
+	maxLinesIfPassed    = 24
+	maxLinesIfNotPassed = 40
 )
 
 // A density is a level of condensing a result so that it fits on one screen. Each level also applies the levels before
@@ -25,45 +25,45 @@ type density int
 const (
 	densitySpacious density = iota
 	densityNoBlankLines
-	densityNoHints       // omit the hint about --details, and put the passed checks on one line
-	densityClippedNotes  // clip each measurement and note to one line
-	densityFoldedEntries // put the verified resource limits, load changes, actions and mitigations on one line
-	densityOneLineEach   // clip each verified fault and each expectation to one line
-	densityEssentials    // omit notes, including measurements that only confirm the request
+	densityNoHints           // omit the hint about --details, and put the passed checks on one line
+	densityClippedNotes      // clip each measurement and note to one line
+	densityVerifiedOnOneLine // put the verified resource limits, load changes, actions and mitigations on one line
+	densityOneLineEach       // clip each verified fault and each expectation to one line
+	densityEssentialsOnly    // omit notes, including measurements that only confirm the request
 )
 
 // A shortReport renders the short form of a run's result, which should fit on one screen: faults, latency,
 // expectations, diagnosis and verdict.
-type screen struct {
+type shortReport struct {
 	*printer
-	r       run.Result
+	result  run.Result
 	density density
 }
 
 // fitToScreen renders a result without its verdict, condensed just enough that it fits on one screen together with the
 // verdict. If t has no width, the output has the same content as at 80 columns, but is not wrapped.
-func (t Terminal) fitToScreen(r run.Result) *screen {
-	limit := maxNonPassLines
+func (t Terminal) fitToScreen(r run.Result) *shortReport {
+	limit := maxLinesIfNotPassed
 	if r.Verdict == run.Pass {
-		limit = maxPassLines
+		limit = maxLinesIfPassed
 	}
-	limit += 3*max(len(groupByEntry(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
+	limit += 3*max(len(groupRepetitions(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
 	sized := t
 	sized.Width = max(t.Width, screenColumns)
 	d := densitySpacious
-	for ; d < densityEssentials; d++ {
-		s := sized.renderScreen(r, d)
+	for ; d < densityEssentialsOnly; d++ {
+		s := sized.renderShortReport(r, d)
 		s.printVerdict()
 		if wrappedHeight(s.String(), sized.Width) <= limit {
 			break
 		}
 	}
-	return t.renderScreen(r, d)
+	return t.renderShortReport(r, d)
 }
 
 // renderShortReport renders a result, without its verdict, at the level of condensing d.
-func (t Terminal) renderScreen(r run.Result, d density) *screen {
-	s := &screen{t.newPrinter(), Checked(r), d}
+func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
+	s := &shortReport{t.newPrinter(), Checked(r), d}
 	for _, section := range []func(){
 		s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes,
 		s.printExplanation,
@@ -96,7 +96,7 @@ const (
 
 // printLine writes prefix and text, and aligns continuation rows with the start of text. It truncates text that needs
 // more than maxRows rows.
-func (s *screen) printLine(prefix escaped, text string, maxRows int) {
+func (s *shortReport) printLine(prefix escapedText, text string, maxRows int) {
 	indent := visibleWidth(string(prefix))
 	width := max(s.Width, screenColumns)
 	line := strings.TrimRight(string(prefix)+escape.Line(text), " ")
@@ -114,7 +114,7 @@ func (s *screen) printLine(prefix escaped, text string, maxRows int) {
 }
 
 // rowLimit returns rows if the report is condensed less than level d, and 1 otherwise.
-func (s *screen) rowLimit(d density, rows int) int {
+func (s *shortReport) rowLimit(d density, rows int) int {
 	if s.density >= d {
 		return oneRow
 	}
@@ -122,84 +122,84 @@ func (s *screen) rowLimit(d density, rows int) int {
 }
 
 // printItem writes a list item: the symbol of a verdict, followed by text.
-func (s *screen) printItem(verdict, text string, maxRows int) {
-	s.printLine(s.bullet(verdict), text, maxRows)
+func (s *shortReport) printItem(verdict, text string, maxRows int) {
+	s.printLine(s.verdictBullet(verdict), text, maxRows)
 }
 
-func (s *screen) bullet(verdict string) escaped {
+func (s *shortReport) verdictBullet(verdict string) escapedText {
 	return "  " + s.colourByVerdict(verdict, Mark(verdict)) + " "
 }
 
 // printNote writes an indented note below an item. It skips the note at the highest level of condensing, or if the
 // verdict's reason already contains the note.
-func (s *screen) printNote(text string) {
-	if text != "" && s.density < densityEssentials && !s.inVerdictReason(text) {
+func (s *shortReport) printNote(text string) {
+	if text != "" && s.density < densityEssentialsOnly && !s.isInVerdictReason(text) {
 		s.printLine("      ", text, s.rowLimit(densityClippedNotes, 3))
 	}
 }
 
-// inVerdictReason reports whether the reason that is printed with the verdict already contains text.
-func (s *screen) inVerdictReason(text string) bool {
-	return s.r.Verdict != run.Pass && strings.Contains(Rounded(s.r.Why), Rounded(text))
+// isInVerdictReason reports whether the reason that is printed with the verdict already contains text.
+func (s *shortReport) isInVerdictReason(text string) bool {
+	return s.result.Verdict != run.Pass && strings.Contains(Rounded(s.result.Why), Rounded(text))
 }
 
 // printClippedField writes a label and its text, truncated to maxRows rows. It writes nothing if text is empty.
-func (s *screen) printField(label, text string, maxRows int) {
+func (s *shortReport) printClippedField(label, text string, maxRows int) {
 	if text != "" {
-		s.printLine(escaped(label+strings.Repeat(" ", labelWidth-len(label))), text, maxRows)
+		s.printLine(escapedText(label+strings.Repeat(" ", labelWidth-len(label))), text, maxRows)
 	}
 }
 
 // printFailedNodes prints the first node that failed with the end of its log, and names the other failed nodes.
-func (s *screen) printFailedNodes() {
-	if len(s.r.FailedNodes) == 0 {
+func (s *shortReport) printFailedNodes() {
+	if len(s.result.FailedNodes) == 0 {
 		return
 	}
-	n := s.r.FailedNodes[0]
+	n := s.result.FailedNodes[0]
 	state := n.State
-	if s.inVerdictReason(state) {
+	if s.isInVerdictReason(state) {
 		state = ""
 	}
-	s.printField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log),
+	s.printClippedField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log),
 		s.rowLimit(densityClippedNotes, 3))
-	if !s.inVerdictReason(n.FirstError) {
+	if !s.isInVerdictReason(n.FirstError) {
 		s.printNote(withLabel("first error: ", n.FirstError))
 	}
-	for _, line := range n.LogTail[max(len(n.LogTail)-s.rowLimit(densityFoldedEntries, 4), 0):] {
+	for _, line := range n.LogTail[max(len(n.LogTail)-s.rowLimit(densityVerifiedOnOneLine, 4), 0):] {
 		s.printLine("      | ", line, s.rowLimit(densityClippedNotes, 3))
 	}
 	var others []string
-	for _, n := range s.r.FailedNodes[1:] {
+	for _, n := range s.result.FailedNodes[1:] {
 		others = append(others, n.Node)
 	}
 	s.printNote(withLabel("also failed: ", abbreviateNodes(others)))
 }
 
 // printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
-func (s *screen) printExplanation() {
-	r := s.r
+func (s *shortReport) printExplanation() {
+	r := s.result
 	if c := r.Recovery; c != nil &&
 		(c.BeforeFix != nil || (c.Class != run.Recovered && c.Class != run.RecoveryUnknown)) {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"
-		} else if !s.inVerdictReason(c.Why) {
+		} else if !s.isInVerdictReason(c.Why) {
 			text += ": " + Rounded(c.Why)
 		}
-		s.printField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
+		s.printClippedField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
 	}
-	s.printField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityFoldedEntries, 2))
+	s.printClippedField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityVerifiedOnOneLine, 2))
 	if st := r.Stopped; st != nil {
-		s.printField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
+		s.printClippedField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
 			unlimitedRows)
 	}
-	s.printField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
+	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
 	next, command := nextSteps(r)
-	s.printField("Next", next, unlimitedRows)
-	s.verbatimField("Reproduce", command)
-	s.verbatimField("Report", s.Report)
+	s.printClippedField("Next", next, unlimitedRows)
+	s.printVerbatimField("Reproduce", command)
+	s.printVerbatimField("Report", s.Report)
 	if s.density < densityNoHints {
-		s.verbatimField("Details", s.DetailsCommand)
+		s.printVerbatimField("Details", s.DetailsCommand)
 	}
 }
 
@@ -219,10 +219,10 @@ func briefDiagnosis(d run.Diagnosis) string {
 }
 
 // printVerdict prints the verdict, its reason and its notes.
-func (s *screen) printVerdict() {
-	r := s.r
+func (s *shortReport) printVerdict() {
+	r := s.result
 	s.WriteByte('\n')
-	word := s.paint("1", s.colourByVerdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
+	word := s.withANSIStyle("1", s.colourByVerdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
 	s.printLine(word+"  ", fmt.Sprintf("%s  (exit %d)  %s", r.Scenario, r.ExitCode, describeTarget(r)), unlimitedRows)
 	if reason := briefReason(r); reason != "" {
 		s.printLine("  ", reason, unlimitedRows)
@@ -231,7 +231,7 @@ func (s *screen) printVerdict() {
 		s.printLine("  ", g.Text, unlimitedRows)
 	}
 	for _, w := range r.Warnings {
-		s.printLine("  "+s.paint("33", "warning:")+" ", w, 3)
+		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, 3)
 	}
 }
 

@@ -19,12 +19,12 @@ type verdictRow struct {
 }
 
 // printExpectationsAndChecks prints the expectations, then the checks that no expectation refers to.
-func (s *screen) printExpectationsAndChecks() {
+func (s *shortReport) printExpectationsAndChecks() {
 	checks := s.checkRows()
 	var expected []verdictRow
-	for _, e := range s.r.Expectations {
+	for _, e := range s.result.Expectations {
 		row := s.expectationRow(e)
-		name := expectedCheckName(e, s.r)
+		name := expectedCheckName(e, s.result)
 		if i := slices.IndexFunc(checks, func(c verdictRow) bool { return c.name == name }); i >= 0 {
 			row.value = checks[i].value
 			row.notes = checks[i].notes
@@ -39,7 +39,7 @@ func (s *screen) printExpectationsAndChecks() {
 	} else {
 		s.printFoldedChecks(checks)
 	}
-	if out := s.r.Load.Output; len(out) > 0 {
+	if out := s.result.Load.Output; len(out) > 0 {
 		s.WriteString("Load tool\n")
 		s.printOutputTail(out)
 	}
@@ -55,7 +55,7 @@ func expectedCheckName(e run.Expectation, r run.Result) string {
 
 // printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
 // own.
-func (s *screen) printFoldedChecks(checks []verdictRow) {
+func (s *shortReport) printFoldedChecks(checks []verdictRow) {
 	var passed, skipped []string
 	var rest []verdictRow
 	for _, c := range checks {
@@ -74,12 +74,12 @@ func (s *screen) printFoldedChecks(checks []verdictRow) {
 		s.printRows("Checks", rest)
 		return
 	}
-	s.printField("Checks", line, oneRow)
+	s.printClippedField("Checks", line, oneRow)
 	s.printRows("", rest)
 }
 
-func (s *screen) printRows(title string, rows []verdictRow) {
-	if len(rows) > 0 && title != "" && (s.density < densityEssentials || title == "Checks") {
+func (s *shortReport) printRows(title string, rows []verdictRow) {
+	if len(rows) > 0 && title != "" && (s.density < densityEssentialsOnly || title == "Checks") {
 		s.printf("%s\n", title)
 	}
 	nameWidth := 0
@@ -95,7 +95,7 @@ func (s *screen) printRows(title string, rows []verdictRow) {
 		}
 		maxRows := s.rowLimit(densityOneLineEach, 3)
 		if nameWidth < available/3 { // a long value wraps within its column
-			s.printLine(s.bullet(r.verdict)+escaped(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))), r.value, maxRows)
+			s.printLine(s.verdictBullet(r.verdict)+escapedText(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))), r.value, maxRows)
 		} else {
 			s.printItem(r.verdict, fmt.Sprintf("%-*s  %s", max(min(nameWidth, left), 0), name, r.value), maxRows)
 		}
@@ -107,13 +107,13 @@ func (s *screen) printRows(title string, rows []verdictRow) {
 }
 
 // printOutputTail prints the last lines of a command's output.
-func (s *screen) printOutputTail(lines []string) {
-	for _, line := range lines[max(len(lines)-s.rowLimit(densityFoldedEntries, 5), 0):] {
+func (s *shortReport) printOutputTail(lines []string) {
+	for _, line := range lines[max(len(lines)-s.rowLimit(densityVerifiedOnOneLine, 5), 0):] {
 		s.printLine("      | ", line, s.rowLimit(densityClippedNotes, 3))
 	}
 }
 
-func (s *screen) expectationRow(e run.Expectation) verdictRow {
+func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 	row := verdictRow{verdict: string(e.Verdict), name: e.Text}
 	if e.Observed != nil {
 		row.value = Quantity(*e.Observed, e.Unit)
@@ -122,7 +122,7 @@ func (s *screen) expectationRow(e run.Expectation) verdictRow {
 		return row
 	}
 	row.value = joinNonEmpty("  ", row.value, Where(e))
-	row.notes = []string{roundCaveat(OwnReason(e, s.r), e)}
+	row.notes = []string{roundCaveat(OwnReason(e, s.result), e)}
 	return row
 }
 
@@ -144,11 +144,11 @@ func OwnReason(e run.Expectation, r run.Result) string {
 
 // checkRows returns a row for each check: first the checks that every run makes, then those of the workload and the
 // scenario.
-func (s *screen) checkRows() (rows []verdictRow) {
-	r := s.r
+func (s *shortReport) checkRows() (rows []verdictRow) {
+	r := s.result
 	if !r.Load.Keyed() {
 		rows = append(rows, s.checkRow("consistency", run.NotChecked, r.Consistency.Why))
-	} else if !workloadChecksOnly(r) {
+	} else if !hasOnlyWorkloadChecks(r) {
 		rows = append(rows, s.consistencyRow(), s.durabilityRow())
 	}
 	for _, c := range otherChecks(r) {
@@ -168,12 +168,12 @@ func (s *screen) checkRows() (rows []verdictRow) {
 	return rows
 }
 
-func (s *screen) checkRow(name, verdict, why string) verdictRow {
+func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
 	row := verdictRow{verdict: verdict, name: name, value: Word(verdict)}
 	switch {
 	case Mark(verdict) == "✓":
 		row.value = Rounded(FirstClause(why))
-	case why == "" || s.inVerdictReason(why):
+	case why == "" || s.isInVerdictReason(why):
 	default:
 		row.value += ": " + Rounded(why)
 	}
@@ -182,7 +182,7 @@ func (s *screen) checkRow(name, verdict, why string) verdictRow {
 
 // anomalyRow returns the row for a workload's check that found violations. The row names their kinds and has one
 // example.
-func (s *screen) anomalyRow(c run.Check) verdictRow {
+func (s *shortReport) anomalyRow(c run.Check) verdictRow {
 	var labels []string
 	for _, v := range c.Violations {
 		labels = append(labels, v.Label)
@@ -193,8 +193,8 @@ func (s *screen) anomalyRow(c run.Check) verdictRow {
 	}
 }
 
-func (s *screen) consistencyRow() verdictRow {
-	c := s.r.Consistency
+func (s *shortReport) consistencyRow() verdictRow {
+	c := s.result.Consistency
 	row := s.checkRow("linearizable", c.Verdict, c.Why)
 	switch c.Verdict {
 	case "ok":
@@ -209,8 +209,8 @@ func (s *screen) consistencyRow() verdictRow {
 	return row
 }
 
-func (s *screen) durabilityRow() verdictRow {
-	d := s.r.Durability
+func (s *shortReport) durabilityRow() verdictRow {
+	d := s.result.Durability
 	row := s.checkRow("durable", d.Verdict, d.Why)
 	switch {
 	case d.Verdict == "ok":
@@ -219,10 +219,10 @@ func (s *screen) durabilityRow() verdictRow {
 	case d.Verdict == "lost":
 		row.value = ""
 		row.notes = []string{LossCount(d), strings.Join(LossGroups(d), "; ")}
-		if s.density == densityEssentials {
+		if s.density == densityEssentialsOnly {
 			row.value = LossCount(d)
 		}
-	case d.Why == s.r.Consistency.Why:
+	case d.Why == s.result.Consistency.Why:
 		row.value = Word(d.Verdict)
 	}
 	return row

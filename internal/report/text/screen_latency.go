@@ -12,8 +12,8 @@ import (
 
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
 // for the recovery.
-func (s *screen) printLatency() {
-	if !Measured(s.r) {
+func (s *shortReport) printLatency() {
+	if !Measured(s.result) {
 		return
 	}
 	rows := s.latencyRows()
@@ -22,7 +22,7 @@ func (s *screen) printLatency() {
 		nameWidth = max(nameWidth, 2+visibleWidth(row.name))
 	}
 	cells := func(p50, p99, maxLatency, mean string) string {
-		if !s.r.Load.PerRequest() {
+		if !s.result.Load.PerRequest() {
 			return fmt.Sprintf("%8s", mean)
 		}
 		return fmt.Sprintf("%8s %8s %8s", p50, p99, maxLatency)
@@ -45,24 +45,24 @@ func (s *screen) printLatency() {
 		s.printf(format, nameWidth, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(),
 			aborts(row.Aborts))
 	}
-	if s.density < densityEssentials {
+	if s.density < densityEssentialsOnly {
 		s.printLatencyNotes()
 	}
 }
 
 // latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no separate
 // statistics (Periods) for each fault, action or load change.
-func (s *screen) latencyRows() (rows []latencyRow) {
-	for _, p := range s.r.Phases {
-		if (p.Name == "warmup" && len(s.r.Phases) > 1) || (p.Name == "fault" && len(s.r.Periods) > 0) {
+func (s *shortReport) latencyRows() (rows []latencyRow) {
+	for _, p := range s.result.Phases {
+		if (p.Name == "warmup" && len(s.result.Phases) > 1) || (p.Name == "fault" && len(s.result.Periods) > 0) {
 			continue
 		}
 		rows = append(rows, latencyRow{p.Name, p.Ops["all"]})
 	}
 	at := slices.IndexFunc(rows, func(r latencyRow) bool { return r.name == "baseline" }) + 1
-	for i, p := range s.r.Periods {
-		fault := slices.ContainsFunc(s.r.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
-		if fault || i < 2 || s.density < densityFoldedEntries {
+	for i, p := range s.result.Periods {
+		fault := slices.ContainsFunc(s.result.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
+		if fault || i < 2 || s.density < densityVerifiedOnOneLine {
 			rows = slices.Insert(rows, at, latencyRow{shorten(p.ID+" "+p.Kind, 22), p.Ops})
 			at++
 		}
@@ -71,12 +71,12 @@ func (s *screen) latencyRows() (rows []latencyRow) {
 }
 
 // printLatencyNotes prints the most frequent client error, and caveats on how to read the latency table.
-func (s *screen) printLatencyNotes() {
+func (s *shortReport) printLatencyNotes() {
 	rows := s.rowLimit(densityClippedNotes, 2)
-	if all := s.r.ClientErrors; len(all) > 0 {
+	if all := s.result.ClientErrors; len(all) > 0 {
 		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
 	}
-	if t := s.r.Load.Tool; t != nil && t.Restarts > 0 {
+	if t := s.result.Load.Tool; t != nil && t.Restarts > 0 {
 		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", pluralize(t.Restarts, "restart"),
 			t.Failures), rows)
 	}
@@ -84,7 +84,7 @@ func (s *screen) printLatencyNotes() {
 		return
 	}
 	var resent, sends int64
-	for _, p := range s.r.Phases {
+	for _, p := range s.result.Phases {
 		resent += p.Ops["all"].Resent
 		sends += p.Ops["all"].ResentSends
 	}
@@ -92,21 +92,21 @@ func (s *screen) printLatencyNotes() {
 		s.printLine("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
 			pluralize(int(resent), "request"), sends), rows)
 	}
-	if requests := p99ByRequest(s.r); requests != "" {
+	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)
 	}
-	if origin := s.r.Load.Origin(); origin != "" {
+	if origin := s.result.Load.Origin(); origin != "" {
 		s.printLine("  ", "source: "+origin, rows)
 	}
-	if s.r.Load.Verdict == "waited" {
+	if s.result.Load.Verdict == "waited" {
 		s.printLine("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read",
 			rows)
 	}
 }
 
-// p99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or else
+// formatP99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or else
 // in the baseline. It returns "" for a key-value load, or if there is only one request.
-func p99ByRequest(r run.Result) (line string) {
+func formatP99ByRequest(r run.Result) (line string) {
 	for _, p := range r.Phases {
 		var each []string
 		for _, row := range phaseRows(p) {

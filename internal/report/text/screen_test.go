@@ -34,7 +34,7 @@ func twoFaultResult() run.Result {
 		Why: "one-way latency +10.13ms (requested +10ms); p99 +10.98ms, sd 277.9µs",
 	})
 	for i, f := range r.Faults {
-		during := makeOps(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)
+		during := newOpStats(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)
 		r.Periods = append(r.Periods, run.Period{ID: f.ID, Kind: f.Kind, Ops: during})
 	}
 	for _, text := range []string{"no acknowledged write is lost", "errors < 1%"} {
@@ -169,7 +169,7 @@ func TestEveryViolationGetsAnHTMLPage(t *testing.T) {
 	}
 }
 
-func TestRounded(t *testing.T) {
+func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 	for in, want := range map[string]string{
 		"14.838065366s after 4.806766 s":        "14.8s after 4.81s",
 		"at 1234.567s, 912.7µs, 29.87%":         "at 1234.6s, 913µs, 29.9%",
@@ -182,7 +182,7 @@ func TestRounded(t *testing.T) {
 	}
 }
 
-func TestBriefReasonRoundsCaveatButNotLimit(t *testing.T) {
+func TestShortVerdictReasonRoundsMeasurementsButNotTheUsersLimit(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,
 		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
@@ -193,7 +193,7 @@ func TestBriefReasonRoundsCaveatButNotLimit(t *testing.T) {
 	}
 }
 
-func TestCluster(t *testing.T) {
+func TestClusterDescriptionNamesNodeCountAndProgramButNotShell(t *testing.T) {
 	for want, target := range map[string]run.Target{
 		"3 nodes":             {Kind: "exec", Nodes: 3, Program: "sh"},
 		"2 nodes of postgres": {Kind: "exec", Nodes: 2, Program: "postgres"},

@@ -15,7 +15,7 @@ import (
 
 // groupRepetitions groups items such as faults, so that all repetitions of one entry of the scenario's timeline are in
 // one group. The groups are in order of first appearance.
-func groupByEntry[T any](all []T, id func(T) string) (groups [][]T) {
+func groupRepetitions[T any](all []T, id func(T) string) (groups [][]T) {
 	groupIndex := map[string]int{}
 	for _, e := range all {
 		entry := plan.EntryID(id(e))
@@ -43,7 +43,7 @@ type timelineEntry struct {
 // verified, or the first repetition if all were verified.
 func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
 	unverified := func(e timelineEntry) bool { return e.verified != run.BitYes }
-	for _, group := range groupByEntry(all, func(e timelineEntry) string { return e.id }) {
+	for _, group := range groupRepetitions(all, func(e timelineEntry) string { return e.id }) {
 		e := group[max(slices.IndexFunc(group, unverified), 0)]
 		if n := len(group); n > 1 {
 			e.label += fmt.Sprintf(" (%d of %d verified)", len(slices.DeleteFunc(group, unverified)), n)
@@ -54,14 +54,14 @@ func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
 }
 
 // printTimeline prints the faults and the other timeline entries, each with its verification.
-func (s *screen) printTimeline() {
+func (s *shortReport) printTimeline() {
 	var faults []timelineEntry
-	for _, f := range s.r.Faults {
-		faults = append(faults, faultEntry(f))
+	for _, f := range s.result.Faults {
+		faults = append(faults, newFaultEntry(f))
 	}
-	others := nonFaultEntries(s.r)
+	others := nonFaultEntries(s.result)
 	switch {
-	case s.density == densityEssentials:
+	case s.density == densityEssentialsOnly:
 	case len(others) > 0:
 		s.WriteString("Timeline\n")
 	case len(faults) > 0:
@@ -72,7 +72,7 @@ func (s *screen) printTimeline() {
 	}
 	var folded []string
 	for _, e := range others {
-		if s.density < densityFoldedEntries || e.verified != run.BitYes {
+		if s.density < densityVerifiedOnOneLine || e.verified != run.BitYes {
 			s.printEntry(e)
 		} else if !slices.Contains(folded, e.id) {
 			folded = append(folded, e.id)
@@ -83,12 +83,12 @@ func (s *screen) printTimeline() {
 	}
 }
 
-func (s *screen) printEntry(e timelineEntry) {
+func (s *shortReport) printEntry(e timelineEntry) {
 	if s.density >= densityOneLineEach && e.verified == run.BitYes {
 		s.printItem("yes", joinNonEmpty(": ", e.label, e.notes[0]), oneRow)
 		return
 	}
-	s.printItem(string(e.verified), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentials, 2))
+	s.printItem(string(e.verified), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentialsOnly, 2))
 	for i, note := range e.notes {
 		if i == 0 || s.density < densityClippedNotes || e.verified != run.BitYes {
 			s.printNote(note)
@@ -96,7 +96,7 @@ func (s *screen) printEntry(e timelineEntry) {
 	}
 }
 
-func faultEntry(f run.Fault) timelineEntry {
+func newFaultEntry(f run.Fault) timelineEntry {
 	e := timelineEntry{id: f.ID, verified: f.Bit, label: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f))}
 	if !Injected(f) {
 		e.verified = run.NotChecked
@@ -119,7 +119,7 @@ func faultEntry(f run.Fault) timelineEntry {
 		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
 		rest := Chosen(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
-			value := paramValue(key, v)
+			value := formatParamValue(key, v)
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
 		e.notes = []string{joinNonEmpty("; ", measured, Params(rest))}
@@ -168,7 +168,7 @@ func Chosen(kind string, params map[string]any) map[string]any {
 	chosen := maps.Clone(params)
 	k, _ := plan.KindNamed(kind)
 	for _, p := range k.Params {
-		value := paramValue(p.Key(), params[p.Key()])
+		value := formatParamValue(p.Key(), params[p.Key()])
 		if p.Name != "op" && (value == p.Default || value+"%" == p.Default) {
 			delete(chosen, p.Key())
 		}
@@ -176,8 +176,8 @@ func Chosen(kind string, params map[string]any) map[string]any {
 	return chosen
 }
 
-// paramValue formats a parameter's value as it is written in a scenario.
-func paramValue(key string, v any) string {
+// formatParamValue formats a parameter's value as it is written in a scenario.
+func formatParamValue(key string, v any) string {
 	_, value, _ := strings.Cut(quantity.Field(key, v), " ")
 	return strings.ReplaceAll(value, " ", "")
 }
@@ -213,7 +213,7 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 		out = append(out, timelineEntry{f.ID, f.TookHold, f.ID + " " + what, "", []string{effect}})
 	}
 	out = mergeRepetitions(out)
-	for _, x := range mergeVerified(r.Resources) {
+	for _, x := range mergeVerifiedResources(r.Resources) {
 		out = append(out, timelineEntry{x.Name, x.Verified, ResourceName(x), "throughout", measured(x.Verified, x.Why)})
 	}
 	return out

@@ -58,7 +58,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	b.WriteString("\n## History\n\n")
 	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine) + c.Evidence.Note()
-	item("linearizable", c.Verdict, checkDetails(c.Verdict, numbers, c.Why))
+	item("linearizable", c.Verdict, formatCheckDetails(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
 		b.printf("  - %s: %s\n", v.Label, v.Text)
 	}
@@ -77,9 +77,9 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	printFixesMarkdown(b, r)
 	printPhasesMarkdown(b, r)
 	b.WriteString("\n## Testbed\n\n")
-	item("load", r.Load.Verdict, checkDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
+	item("load", r.Load.Verdict, formatCheckDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
 	printOutputMarkdown(b, r.Load.Output)
-	item("host", r.Host.Noise, checkDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
+	item("host", r.Host.Noise, formatCheckDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
 	if o := r.Overhead; o != nil {
 		b.printf("- overhead: %s (%s)\n", OverheadWords(*o), OverheadParts(*o))
 	}
@@ -120,13 +120,13 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
-			paramsOrNothing(f.Requested))
+			formatParamsOrNothing(f.Requested))
 		if !Injected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			paramsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed,
+			formatParamsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed,
 			formatRecoveryTime(f, phases))
 	}
 }

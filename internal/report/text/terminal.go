@@ -49,24 +49,24 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	printExpectations(b, r)
 	printFailedNodes(b, r.FailedNodes)
 	b.WriteByte('\n')
-	b.list("Recovery", RecoveryLines(r.Recovery))
+	b.printList("Recovery", RecoveryLines(r.Recovery))
 	if why := Why(r.Diagnosis); why != "" {
-		b.field("Diagnosis", "%s", why)
+		b.printField("Diagnosis", "%s", why)
 	}
-	b.list("Bottleneck", Bottleneck(r.Diagnosis))
+	b.printList("Bottleneck", Bottleneck(r.Diagnosis))
 	if st := r.Stopped; st != nil {
-		b.field("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
+		b.printField("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
 	}
 	next, command := nextSteps(r)
 	if next != "" {
-		b.field("Next", "%s", next)
+		b.printField("Next", "%s", next)
 	}
 	if err := b.writeWrapped(w); err != nil {
 		return err
 	}
 	b.Reset()
-	b.verbatimField("Reproduce", command)
-	b.verbatimField("Report", t.Report)
+	b.printVerbatimField("Reproduce", command)
+	b.printVerbatimField("Report", t.Report)
 	return b.write(w)
 }
 
@@ -83,12 +83,12 @@ func nextSteps(r run.Result) (next, command string) {
 func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 	b := t.newPrinter()
 	if !t.Details {
-		(&screen{printer: b, r: r}).printVerdict()
+		(&shortReport{printer: b, result: r}).printVerdict()
 		return b.write(w)
 	}
 	b.printHeadline(string(r.Verdict), r.Scenario, r.ExitCode, describeTarget(r))
 	for _, note := range Notes(r) {
-		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
+		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.Line(note))))
 	}
 	b.printf("  %s\n", r.Why)
 	return b.writeWrapped(w)
@@ -101,7 +101,7 @@ func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
 	if c.Engine == "" && c.Checks != nil {
 		b.printf("  %s, model %s\n", pluralize(c.Ops, "operation"), c.Model)
 	} else {
-		printConsistency(b, checkedHistory(c))
+		printConsistency(b, markHistoryIfUnchecked(c))
 	}
 	b.printChecks(otherChecks(run.Result{Checks: c.Checks}))
 	return b.writeWrapped(w)
@@ -117,7 +117,7 @@ func HistoryReason(c run.Consistency) string {
 			return check.Why
 		}
 	}
-	c = checkedHistory(c)
+	c = markHistoryIfUnchecked(c)
 	switch {
 	case c.Verdict == "ok" && c.Engine == "" && passed != nil:
 		return strings.Join(passed, ", ")
@@ -167,6 +167,6 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 
 // printHeadline prints the first line of a verdict.
 func (p *printer) printHeadline(verdict, subject string, code int, about string) {
-	word := p.paint("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
+	word := p.withANSIStyle("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
 	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, withLabel("  ", about))
 }

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTextEndsWithVerdictAndReason(t *testing.T) {
+func TestTextReportEndsWithVerdictAndReason(t *testing.T) {
 	for name, r := range sampleResults {
 		text := renderAllFormats(t, r)["text"]
 		last := text[strings.LastIndex(text, "\n\n")+2:]
@@ -20,7 +20,7 @@ func TestTextEndsWithVerdictAndReason(t *testing.T) {
 	}
 }
 
-func TestOverallEndsWithTheWorstRun(t *testing.T) {
+func TestOverallVerdictGivesReasonOfWorstRun(t *testing.T) {
 	pass, fail := Outcome{Scenario: "a", Result: passingResult()}, Outcome{Scenario: "b", Result: sampleResults["fail"]}
 	for _, tt := range []struct {
 		all           []Outcome
@@ -54,7 +54,7 @@ func TestWorkloadChecksAppearInEveryFormat(t *testing.T) {
 	}
 }
 
-func TestWrap(t *testing.T) {
+func TestWrapBreaksLinesAtSpacesAndIgnoresColourCodes(t *testing.T) {
 	for _, tt := range []struct {
 		line  string
 		width int
@@ -72,7 +72,7 @@ func TestWrap(t *testing.T) {
 	}
 }
 
-func TestPlan(t *testing.T) {
+func TestPlanIsPrintedWithClusterLoadFaultsAndExpectations(t *testing.T) {
 	const s = time.Second
 	p := &plan.Plan{
 		Scenario: "a", File: "a.yaml", Seed: 7,
@@ -118,12 +118,12 @@ Disk       at least 226 MiB (history 0.4 MiB, telemetry 0.6 MiB, nodes' data 193
 	}
 }
 
-func TestLongCommandsAreShortenedUnlessFull(t *testing.T) {
+func TestLongCommandsAreShortenedUnlessFullOutputIsRequested(t *testing.T) {
 	long := []Command{{Node: "n1", Argv: strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
-	if got := commandLines(long, false); len(got) != 2 || !strings.HasSuffix(got[0], "--flag …") {
+	if got := formatNodeCommands(long, false); len(got) != 2 || !strings.HasSuffix(got[0], "--flag …") {
 		t.Errorf("shortened: %q", got)
 	}
-	if got := commandLines(long, true); len(got) != 1 || !strings.HasSuffix(got[0], " end") {
+	if got := formatNodeCommands(long, true); len(got) != 1 || !strings.HasSuffix(got[0], " end") {
 		t.Errorf("full: %q", got)
 	}
 }

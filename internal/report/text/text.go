@@ -24,7 +24,7 @@ import (
 // describeStop describes when a run was stopped early because of a violation.
 func describeStop(st *run.Stopped) string {
 	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
-		formatAt(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
+		formatWithAtPrefix(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
 }
 
 func describeTarget(r run.Result) string {
@@ -120,7 +120,7 @@ func Duration(ns int64) string { return quantity.Time(ns) }
 func printHistory(b *printer, r run.Result) {
 	b.WriteString("\nHistory\n")
 	d := r.Durability
-	if !workloadChecksOnly(r) {
+	if !hasOnlyWorkloadChecks(r) {
 		printConsistency(b, r.Consistency)
 		b.printf("  %s  %s\n", b.formatCheck("durable", d.Verdict), describeDurability(d))
 	}
@@ -128,8 +128,8 @@ func printHistory(b *printer, r run.Result) {
 		b.printf("      %s\n", joinNonEmpty(": ", LossCount(d), strings.Join(LossGroups(d), "; ")))
 	}
 	for i, l := range d.Lost {
-		if i == maxListed {
-			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-maxListed)
+		if i == maxListedViolations {
+			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-maxListedViolations)
 			break
 		}
 		b.printf("      lost: %s\n", l.Text)
@@ -145,7 +145,7 @@ func (b *printer) printChecks(all []checkResult) {
 }
 
 // hasOnlyWorkloadChecks reports whether the workload's own checks replace the checks of linearizability and durability.
-func workloadChecksOnly(r run.Result) bool {
+func hasOnlyWorkloadChecks(r run.Result) bool {
 	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Keyed()
 }
 
@@ -175,8 +175,8 @@ func otherChecks(r run.Result) []checkResult {
 	return all
 }
 
-// checkDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the reason.
-func checkDetails(verdict, numbers, why string) string {
+// formatCheckDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the reason.
+func formatCheckDetails(verdict, numbers, why string) string {
 	switch {
 	case verdict == run.NotChecked:
 		return why
@@ -187,11 +187,11 @@ func checkDetails(verdict, numbers, why string) string {
 }
 
 func describeDurability(d run.Durability) string {
-	return checkDetails(d.Verdict, pluralize(d.Acknowledged, "acknowledged write"), d.Why)
+	return formatCheckDetails(d.Verdict, pluralize(d.Acknowledged, "acknowledged write"), d.Why)
 }
 
-// maxListed is the maximum number of conflicts, and of lost writes, that terminal output lists.
-const maxListed = 5
+// maxListedViolations is the maximum number of conflicts, and of lost writes, that terminal output lists.
+const maxListedViolations = 5
 
 func printConsistency(b *printer, c run.Consistency) {
 	numbers := pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key")
@@ -201,7 +201,7 @@ func printConsistency(b *printer, c run.Consistency) {
 	if c.Verdict == "ok" {
 		numbers += c.Evidence.Note()
 	}
-	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), checkDetails(c.Verdict, numbers, c.Why))
+	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), formatCheckDetails(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
 		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
 			pluralize(n.Reads, "read"), pluralize(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
@@ -213,7 +213,7 @@ func printConsistency(b *printer, c run.Consistency) {
 	if c.OldReads > 0 {
 		b.printf("      ignored: %s of old revisions\n", pluralize(c.OldReads, "read"))
 	}
-	listed := c.Violations[:min(len(c.Violations), maxListed)]
+	listed := c.Violations[:min(len(c.Violations), maxListedViolations)]
 	if !b.Details {
 		listed = listed[:min(len(listed), 1)]
 	}
@@ -230,12 +230,12 @@ func printConsistency(b *printer, c run.Consistency) {
 	if all := max(c.Conflicts, len(c.Violations)); all > len(listed) {
 		b.printf("      (%d of %d conflicts shown)\n", len(listed), all)
 	}
-	printLevels(b, c.Levels)
+	printReadModes(b, c.Levels)
 }
 
 // printReadModes prints the number of stale reads and the session guarantees, such as monotonic reads, of each read
 // mode.
-func printLevels(b *printer, all []run.Level) {
+func printReadModes(b *printer, all []run.Level) {
 	for _, l := range all {
 		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
@@ -301,14 +301,14 @@ func printFaults(b *printer, r run.Result) {
 		}
 		if !Injected(f) {
 			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind,
-				paramsOrNothing(f.Requested), f.Why)
+				formatParamsOrNothing(f.Requested), f.Why)
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
-			joinNonEmpty(" ", formatAt(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ",
+			joinNonEmpty(" ", formatWithAtPrefix(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ",
 				Params(f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
-			b.withMark(string(f.Bit), Effect(f.Bit)), b.withMark(string(f.Healed), Heal(f.Healed)),
+			b.withVerdictSymbol(string(f.Bit), Effect(f.Bit)), b.withVerdictSymbol(string(f.Healed), Heal(f.Healed)),
 			formatRecoveryTime(f, r.Phases))
 		if f.Restart > 0 {
 			b.printf("      time to restart: %s from the start of the process until it was ready\n",
@@ -320,7 +320,7 @@ func printFaults(b *printer, r run.Result) {
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
-		b.printf("      measured %s%s\n", paramsOrNothing(f.Measured), withLabel("; provider ", f.Provider))
+		b.printf("      measured %s%s\n", formatParamsOrNothing(f.Measured), withLabel("; provider ", f.Provider))
 		if f.Overlap > 0 && f.Answered == 0 {
 			b.printf("      none of the %d operations in flight completed while the fault was active\n", f.Overlap)
 		}
@@ -344,8 +344,8 @@ func formatRecoveryTime(f run.Fault, phases []run.Phase) string {
 	return Duration(f.Recovery)
 }
 
-// formatAt formats a time since the start of the run, with the prefix "at ".
-func formatAt(ns int64) string { return "at " + quantity.At(ns) }
+// formatWithAtPrefix formats a time since the start of the run, with the prefix "at ".
+func formatWithAtPrefix(ns int64) string { return "at " + quantity.At(ns) }
 
 // Params formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
 func Params(p map[string]any) string {
@@ -436,8 +436,8 @@ func printClientErrors(b *printer, all []run.ClientError) {
 	}
 }
 
-// paramsOrNothing is [Params], but returns "nothing" for an empty map.
-func paramsOrNothing(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
+// formatParamsOrNothing is [Params], but returns "nothing" for an empty map.
+func formatParamsOrNothing(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
 
 // shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
 func shorten(s string, maxRunes int) string {
@@ -490,7 +490,7 @@ func printTestbed(b *printer, r run.Result) {
 		if verdict != run.NotChecked && why != "" {
 			b.printf("  %s  %s\n      %s\n", b.formatCheck(what, verdict), numbers, why)
 		} else {
-			b.printf("  %s  %s\n", b.formatCheck(what, verdict), checkDetails(verdict, numbers, why))
+			b.printf("  %s  %s\n", b.formatCheck(what, verdict), formatCheckDetails(verdict, numbers, why))
 		}
 	}
 	line("load", r.Load.Verdict, describeLoad(r.Load), r.Load.Why)

@@ -69,7 +69,7 @@ func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
 
 // describePlannedTool returns the command of an external load tool, and a line that states how its operations will be
 // measured.
-func toolLines(t *plan.Tool) []string {
+func describePlannedTool(t *plan.Tool) []string {
 	source := "JSON lines in its output if it prints any, else the clients' link"
 	switch {
 	case t.Output.Format == plan.OutputIgnored:
@@ -83,7 +83,7 @@ func toolLines(t *plan.Tool) []string {
 }
 
 // describePlannedChecks returns a line for each of a plan's check commands.
-func checkLines(checks []plan.Check) (out []string) {
+func describePlannedChecks(checks []plan.Check) (out []string) {
 	for _, c := range checks {
 		out = append(out, fmt.Sprintf("%s%s, timeout %s: %s",
 			c.Name, withLabel(" on ", c.On), quantity.Duration(c.Timeout), ShellWords(c.Command...)))

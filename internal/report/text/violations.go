@@ -45,7 +45,7 @@ func writeViolations(dir string, r run.Result) error {
 		return err
 	}
 	for i, v := range all[:min(len(all), maxDrawnConflicts)] {
-		core, err := decodeCoreOps(&v)
+		ops, err := decodeConflictOps(&v)
 		if err != nil {
 			return err
 		}
@@ -64,8 +64,8 @@ func writeViolations(dir string, r run.Result) error {
 		for _, f := range []struct { // N.json comes first, because removeOldDiagrams recognizes brownout's files by it
 			ext  string
 			text []byte
-		}{{".json", doc.Bytes()}, {".svg", drawTimeline(&v, core, r.Faults, terms)}, {".html", page}} {
-			if f.ext == ".svg" && len(core) == 0 {
+		}{{".json", doc.Bytes()}, {".svg", drawTimeline(&v, ops, r.Faults, terms)}, {".html", page}} {
+			if f.ext == ".svg" && len(ops) == 0 {
 				continue
 			}
 			if err := run.WriteFile(filepath.Join(dir, fmt.Sprint(i+1)+f.ext), f.text); err != nil {
@@ -106,25 +106,25 @@ func removeOldDiagrams(dir string) error {
 
 // decodeConflictOps decodes the operations that prove a violation: the conflicting operations and the writes whose
 // values they read.
-func decodeCoreOps(v *run.Conflict) ([]hist.Op, error) {
-	core := make([]hist.Op, 0, len(v.Core))
+func decodeConflictOps(v *run.Conflict) ([]hist.Op, error) {
+	ops := make([]hist.Op, 0, len(v.Core))
 	for _, raw := range v.Core {
 		o, err := hist.DecodeCore(raw)
 		if err != nil {
 			return nil, fmt.Errorf("core of a conflict on %s: %w", v.Key, err)
 		}
-		core = append(core, o)
+		ops = append(ops, o)
 	}
-	return core, nil
+	return ops, nil
 }
 
 // These are the dimensions of an SVG timeline, in pixels unless noted otherwise.
 const (
-	leftMargin = 110 // space for the client names
-	barsWidth  = 900
-	rowHeight  = 26
-	lineHeight = 15
-	lineWidth  = 122 // maximum length of a line of the explanation, in characters
+	leftMargin   = 110 // space for the client names
+	barsWidth    = 900
+	rowHeight    = 26
+	lineHeight   = 15
+	maxLineChars = 122 // maximum length of a line of the explanation, in characters
 
 	letterWidth = 7.3
 )
@@ -138,16 +138,16 @@ type opBar struct {
 
 // drawTimeline returns an SVG image of a conflict. It draws the operations as bars over time, with the active faults
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
-func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms historyformat.Words) []byte {
+func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms historyformat.Words) []byte {
 	from, to := v.At, v.At
 	first := v.At // earliest call time of any client; this excludes the initial value, which has no real time
-	for i := range core {
-		from = min(from, core[i].Call)
-		if core[i].Client >= 0 {
-			first = min(first, core[i].Call)
+	for i := range ops {
+		from = min(from, ops[i].Call)
+		if ops[i].Client >= 0 {
+			first = min(first, ops[i].Call)
 		}
-		if core[i].Outcome == hist.OK {
-			to = max(to, core[i].Return)
+		if ops[i].Outcome == hist.OK {
+			to = max(to, ops[i].Return)
 		}
 	}
 	last := to
@@ -163,13 +163,13 @@ func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms his
 			shown = append(shown, f)
 		}
 	}
-	axisY := rowHeight*(len(core)+1) + 14*len(shown) + 24 // y coordinate of the time labels
+	axisY := rowHeight*(len(ops)+1) + 14*len(shown) + 24 // y coordinate of the time labels
 	height := axisY + lineHeight*(len(explanation)+len(timelineLegend)) + 16
 	top := rowHeight + 14*len(shown) + 6
-	bars := make([]opBar, len(core))
+	bars := make([]opBar, len(ops))
 	width := leftMargin + barsWidth + 20.0
-	for i := range core {
-		o := &core[i]
+	for i := range ops {
+		o := &ops[i]
 		end := x(o.Return)
 		if o.Outcome != hist.OK {
 			end = x(to)
@@ -201,9 +201,9 @@ func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms his
 			x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
 		y += 14
 	}
-	drawArrows(&b, core, bars) // drawn first, so that the bars and their labels cover the arrows
-	for i := range core {
-		o := &core[i]
+	drawArrows(&b, ops, bars) // drawn first, so that the bars and their labels cover the arrows
+	for i := range ops {
+		o := &ops[i]
 		r := bars[i]
 		y := r.y - (rowHeight-8)/2
 		style := ""
@@ -244,7 +244,7 @@ func explanationLines(v *run.Conflict) (lines []string) {
 		line := ""
 		sep := ""
 		for word := range strings.FieldsSeq(text) {
-			if line != "" && len(line)+1+len(word) > lineWidth {
+			if line != "" && len(line)+1+len(word) > maxLineChars {
 				lines = append(lines, line)
 				line = "    "
 				sep = ""

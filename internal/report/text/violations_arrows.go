@@ -36,34 +36,34 @@ var timelineLegend = []struct{ sign, text string }{
 
 // drawArrows draws two kinds of arrow: from an operation to those that were called after it returned, and from a write
 // to the operations that read its value.
-func drawArrows(w io.Writer, core []hist.Op, bars []opBar) {
+func drawArrows(w io.Writer, ops []hist.Op, bars []opBar) {
 	arrow := func(x1, y1, x2, y2 float64, style string) {
 		bend := max((x2-x1)/2, 12)
 		fmt.Fprintf(w, `<path d="M%.1f,%.1f C%.1f,%.1f %.1f,%.1f %.1f,%.1f" fill="none" %s/>`+"\n",
 			x1, y1, x1+bend, y1, x2-bend, y2, x2, y2, style)
 	}
-	for _, p := range realTimeOrder(core) {
+	for _, p := range realTimeOrderPairs(ops) {
 		a, b := bars[p[0]], bars[p[1]]
 		arrow(a.right, a.y, b.left, b.y, `stroke="`+orderStroke+`" marker-end="url(#head0)"`)
 	}
-	for _, p := range readsFrom(core) {
+	for _, p := range readsFromPairs(ops) {
 		a, b := bars[p[0]], bars[p[1]]
 		arrow(a.left, a.y+5, b.left, b.y+5,
 			`stroke="`+readsFromStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
 	}
 }
 
-// realTimeOrder returns the index pairs of operations in which the first returned before the second was called. It
+// realTimeOrderPairs returns the index pairs of operations in which the first returned before the second was called. It
 // omits pairs that follow from others by transitivity.
-func realTimeOrder(core []hist.Op) (out [][2]int) {
-	precedes := func(a, b int) bool { return core[a].Outcome == hist.OK && core[a].Return < core[b].Call }
-	for a := range core {
+func realTimeOrderPairs(ops []hist.Op) (out [][2]int) {
+	precedes := func(a, b int) bool { return ops[a].Outcome == hist.OK && ops[a].Return < ops[b].Call }
+	for a := range ops {
 	next:
-		for b := range core {
+		for b := range ops {
 			if !precedes(a, b) {
 				continue
 			}
-			for c := range core {
+			for c := range ops {
 				if precedes(a, c) && precedes(c, b) {
 					continue next
 				}
@@ -74,20 +74,20 @@ func realTimeOrder(core []hist.Op) (out [][2]int) {
 	return out
 }
 
-// readsFrom returns the index pair (write, read) for each operation that read a value. The write is the latest one that
+// readsFromPairs returns the index pair (write, read) for each operation that read a value. The write is the latest one that
 // could have written that value or, for appends, its last element.
-func readsFrom(core []hist.Op) (out [][2]int) {
-	for b := range core {
-		found := core[b].Result
-		if core[b].Outcome != hist.OK || found == nil {
+func readsFromPairs(ops []hist.Op) (out [][2]int) {
+	for b := range ops {
+		found := ops[b].Result
+		if ops[b].Outcome != hist.OK || found == nil {
 			continue
 		}
 		from := -1
-		for a := range core {
-			w := &core[a]
+		for a := range ops {
+			w := &ops[a]
 			wrote := w.Value != nil && (w.Kind != hist.CAS || w.Swapped || w.Outcome != hist.OK) &&
 				(*w.Value == *found || (w.Kind == hist.Append && *w.Value != "" && strings.HasSuffix(*found, *w.Value)))
-			if a != b && wrote && (from < 0 || (core[from].Call < w.Call && w.Call <= core[b].Return)) {
+			if a != b && wrote && (from < 0 || (ops[from].Call < w.Call && w.Call <= ops[b].Return)) {
 				from = a
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestViolationsWritesJSONAndSVGAndHTML(t *testing.T) {
+func TestConsistencyViolationIsWrittenAsJSONAndSVGAndHTML(t *testing.T) {
 	a, b := "v1", "<v2>"
 	core := []hist.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1e9, Return: 2e9, Node: "n1"},
@@ -71,7 +71,7 @@ func TestViolationsWritesJSONAndSVGAndHTML(t *testing.T) {
 }
 
 // For a history without timestamps, the timeline is labelled with line numbers and drawn to their scale.
-func TestUntimedTimelineShowsLineNumbers(t *testing.T) {
+func TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
 	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, historyformat.Words{}))
@@ -89,7 +89,7 @@ func TestUntimedTimelineShowsLineNumbers(t *testing.T) {
 
 // Each row is named after its client. Arrows lead from an operation to those that were called after it returned, and
 // from a write to the operations that read its value.
-func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
+func TestViolationDiagramNamesClientsAndDrawsOrderingArrows(t *testing.T) {
 	a, b := "a", "b"
 	core := []hist.Op{
 		{ID: 1, Client: 7, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2},
@@ -97,11 +97,11 @@ func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 		{ID: 3, Client: 9, Key: "k", Kind: hist.Get, Result: &a, Outcome: hist.OK, Call: 5, Return: 6},
 		{ID: 4, Client: 10, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.Unknown, Call: 5, Return: 9},
 	}
-	if got, want := fmt.Sprint(realTimeOrder(core)), "[[0 1] [1 2] [1 3]]"; got != want {
+	if got, want := fmt.Sprint(realTimeOrderPairs(core)), "[[0 1] [1 2] [1 3]]"; got != want {
 		t.Errorf("before = %s, want %s", got, want)
 	}
 	// The arrow must start at the latest write that the read could have seen.
-	if got, want := fmt.Sprint(readsFrom(core)), "[[3 2]]"; got != want {
+	if got, want := fmt.Sprint(readsFromPairs(core)), "[[3 2]]"; got != want {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
 	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil,
@@ -116,7 +116,7 @@ func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 	}
 }
 
-func TestViolationsReplacesOnlyItsOwnFiles(t *testing.T) {
+func TestWritingViolationDiagramsReplacesOnlyFilesThatBrownoutWrote(t *testing.T) {
 	a := "a"
 	conflict := run.Conflict{Key: "k", Label: "stale read", Ops: []int64{1}, Core: []json.RawMessage{
 		hist.AppendJSON(nil, &hist.Op{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2}),
