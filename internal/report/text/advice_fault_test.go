@@ -19,34 +19,34 @@ func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
 		overlapping         bool
 		want                string
 	}{
-		{name: "few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "set for: 13s"},
-		{name: "a low estimate", measured: run.MarkTooShort(nil, time.Second), want: "set for: 17s"},
+		{name: "probe had too few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "set for: 13s"},
+		{name: "probe underestimated the duration that it needs", measured: run.MarkTooShort(nil, time.Second), want: "set for: 17s"},
 		{name: "no run is long enough", measured: run.MarkTooShort(nil, 99*time.Hour), want: "too rare"},
-		{name: "more", requested: delay, measured: values{"p50_ns": 4e9}, want: "stronger than requested"},
-		{name: "less", requested: delay, measured: values{"p50_ns": 1e9}, want: "weaker than requested"},
-		{name: "the same", requested: delay, measured: values{"p50_ns": 3e9}, want: "the probe's measurement"},
+		{name: "measured delay is above the requested one", requested: delay, measured: values{"p50_ns": 4e9}, want: "stronger than requested"},
+		{name: "measured delay is below the requested one", requested: delay, measured: values{"p50_ns": 1e9}, want: "weaker than requested"},
+		{name: "measured delay equals the requested one", requested: delay, measured: values{"p50_ns": 3e9}, want: "the probe's measurement"},
 		{
-			name: "above a limit", kind: "net.rate", want: "weaker than requested",
+			name: "measured rate is above the limit", kind: "net.rate", want: "weaker than requested",
 			requested: values{"limit_bits_per_s": 1e6}, measured: values{"bits_per_s": 2e6},
 		},
 		{
-			name: "above a quota", kind: "cpu.quota", want: "weaker than requested",
+			name: "measured CPU use is above the quota", kind: "cpu.quota", want: "weaker than requested",
 			requested: values{"of_demand": 90.0}, measured: values{"asked_percent": 10.0, "percent": 20.0},
 		},
-		{name: "no call", measured: run.NotCalled.Mark(nil), want: "did nothing that f1 affects"},
+		{name: "store made no call that the fault affects", measured: run.NotCalled.Mark(nil), want: "did nothing that f1 affects"},
 		{
 			name: "limit not reached", kind: "disk.iops", want: "lower it (currently limit 500",
 			requested: values{"limit": 500.0}, measured: run.NotReached.Mark(nil),
 		},
 		{
-			name: "the lowest limit", kind: "disk.iops", want: "f1; increase the load",
+			name: "limit not reached although it is at its minimum", kind: "disk.iops", want: "f1; increase the load",
 			requested: values{"limit": 1.0}, measured: run.NotReached.Mark(nil),
 		},
-		{name: "steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
+		{name: "host has high CPU steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
 		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, overlapping: true, want: "f1 from f2"},
-		{name: "undone", measured: run.Undone.Mark(nil), want: "outside the run"},
+		{name: "another program reverted the fault", measured: run.Undone.Mark(nil), want: "outside the run"},
 		{name: "not healed", reason: run.FaultNotHealed, want: "still measured the fault"},
-		{name: "healed or not", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
+		{name: "probe was too starved to verify the heal", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
 	} {
 		f := run.Fault{
 			ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Requested: tt.requested, Measured: tt.measured,

@@ -60,14 +60,14 @@ func TestNotCheckedNoteNamesOnlySkippedChecks(t *testing.T) {
 		change func(*run.Result)
 		want   string
 	}{
-		{"a whole run", func(*run.Result) {}, ""},
+		{"all checks ran", func(*run.Result) {}, ""},
 		{"no read", func(r *run.Result) { r.Consistency.Why = "nothing observed" }, "not checked: linearizability"},
 		{"only writes", func(r *run.Result) { r.Consistency.Counts.Writes = 9 }, "not checked: linearizability"},
 		{"every write refused", func(r *run.Result) {
 			r.Consistency.Counts, r.Durability.Acknowledged = run.Counts{Reads: 9, Failed: 9}, 0
 		}, "not checked: linearizability, durability"},
 		{"no write", func(r *run.Result) { r.Durability.Acknowledged = 0 }, "not checked: durability"},
-		{"undecided", func(r *run.Result) { r.Consistency.Verdict, r.Consistency.Why = "unknown", "no time" }, ""},
+		{"linearizability check ran out of time", func(r *run.Result) { r.Consistency.Verdict, r.Consistency.Why = "unknown", "no time" }, ""},
 	} {
 		r := passingResult()
 		tt.change(&r)

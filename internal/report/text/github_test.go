@@ -29,15 +29,15 @@ func TestGitHubAnnotationsMarkFailuresAsErrorsAndInconclusiveRunsAsWarnings(t *t
 	}{
 		{"a pass", result(run.Pass, expected(run.Pass, "a.yaml")), ""},
 		{"a missed expectation", result(run.Fail, expected(run.Fail, "a.yaml")), "::error file=" + here + "/a.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
-		{"one of a built-in scenario", result(run.Fail, expected(run.Fail, "builtin:s")), "::error title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
-		{"a name that must be escaped", result(run.Fail, expected(run.Fail, "/x/a:b,c.yaml")), "::error file=/x/a%3Ab%2Cc.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
-		{"nothing known", result(run.Inconclusive, expected(run.Inconclusive, "a.yaml")), "::warning file=" + here + "/a.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
+		{"a missed expectation of a built-in scenario", result(run.Fail, expected(run.Fail, "builtin:s")), "::error title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
+		{"a file name that must be escaped", result(run.Fail, expected(run.Fail, "/x/a:b,c.yaml")), "::error file=/x/a%3Ab%2Cc.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
+		{"an inconclusive expectation", result(run.Inconclusive, expected(run.Inconclusive, "a.yaml")), "::warning file=" + here + "/a.yaml,line=7,title=brownout%3A s::errors = 0: 100%25%0Aof them\n"},
 		{
-			"a violation that no expectation asks for", result(run.Violation, expected(run.Inconclusive, "builtin:s")),
+			"a violation that no expectation covers", result(run.Violation, expected(run.Inconclusive, "builtin:s")),
 			"::error file=" + here +
 				"/a.yaml,title=brownout%3A s::why\n::warning title=brownout%3A s::errors = 0: 100%25%0Aof them\n",
 		},
-		{"a host that cannot", Outcome{Scenario: "s", Code: 5, Err: errors.ErrUnsupported}, "::warning title=brownout%3A s::unsupported operation\n"},
+		{"an unsupported host", Outcome{Scenario: "s", Code: 5, Err: errors.ErrUnsupported}, "::warning title=brownout%3A s::unsupported operation\n"},
 		{"a directory that is not empty", Outcome{Scenario: "s", Code: 2, Err: errors.New("not empty")}, "::error title=brownout%3A s::not empty\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
