@@ -53,7 +53,8 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 	return out
 }
 
-// actionsAsLoadEntries converts actions to load entries, because expectations treat the periods of both alike.
+// actionsAsLoadEntries converts actions to load entries, so that an expectation can refer to the period of an action in
+// the same way as to the period of a load entry.
 func actionsAsLoadEntries(all []run.Action) (out []run.LoadEntry) {
 	for _, a := range all {
 		out = append(out, run.LoadEntry{ID: a.ID, Start: a.Start, End: a.End, Verified: a.Verified, Why: a.Why})
@@ -61,7 +62,7 @@ func actionsAsLoadEntries(all []run.Action) (out []run.LoadEntry) {
 	return out
 }
 
-// unverifiedAction describes the first action that was not verified.
+// unverifiedAction returns a finding for the first action that was not verified, or the zero finding if all were.
 func unverifiedAction(all []run.Action) finding {
 	for _, a := range all {
 		name := a.ID + " " + a.Kind + ": "

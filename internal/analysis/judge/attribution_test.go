@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// simulateStore replays the load against a correct store, with the given number of clients and a timeout of 1 s. reply
-// returns the time and the outcome of the reply to an operation.
+// simulateStore replays the load against a correct store, with the given number of clients and a timeout of 1 s. The
+// function reply returns the time and the outcome of the store's reply to an operation.
 func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, history.Outcome)) {
 	st.plan.Load.Clients = clients
 	st.plan.Load.Timeout = time.Second
@@ -56,7 +56,8 @@ func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, 
 	st.event(run.LoadEnded).Data["unsent"] = unsent
 }
 
-// slowDuringFault returns an edit that replays the load with four clients and the given latency during the fault.
+// slowDuringFault returns a function that modifies a run: it replays the load with four clients, and with the given
+// latency during the fault.
 func slowDuringFault(latency int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
@@ -68,6 +69,7 @@ func slowDuringFault(latency int64) func(*fakeRun) {
 	}
 }
 
+// refuseLatePuts replays the load against a store that, from 7.5 s on, refuses each put after 900 ms.
 func refuseLatePuts(st *fakeRun) {
 	st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
 		if o.Call >= 7500*ms && o.Kind == history.Put {
@@ -77,8 +79,8 @@ func refuseLatePuts(st *fakeRun) {
 	})
 }
 
-// singleQueueStore returns an edit that moves the fault to the period from 2 s to 4 s. The simulated store serves one
-// queue in order, and stops from 2 s until resumeAt.
+// singleQueueStore returns a function that modifies a run: it moves the fault to the period from 2 s to 4 s, and
+// replays the load against a store that serves one queue in order. The store stalls from 2 s until resumeAt.
 func singleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		for i := range st.events {
@@ -99,6 +101,8 @@ func singleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	}
 }
 
+// oomKill returns a function that sets the kind of a run's fault, and adds an OOM kill on n2 at the given time. limit
+// is the memory limit that was reached, in bytes, or 0 if the host ran out of memory.
 func oomKill(fault string, at, limit int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.plan.Faults[0].Kind = fault
@@ -106,6 +110,7 @@ func oomKill(fault string, at, limit int64) func(*fakeRun) {
 	}
 }
 
+// clientExits returns a function that makes the client program crash during the operation with index op.
 func clientExits(op int) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.ops[op].Outcome = history.Unknown
@@ -114,6 +119,8 @@ func clientExits(op int) func(*fakeRun) {
 	}
 }
 
+// throttledFrom returns a function that records 3 s from start in which an outer CPU quota throttled brownout for the
+// given fraction of the time.
 func throttledFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		part := run.HostPart{Still: run.Still{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
@@ -199,7 +206,8 @@ func TestCPUStealOnIdleHostDoesNotExcuseErrors(t *testing.T) {
 		want   run.Verdict
 	}{
 		{"errors during f1 < 20%", 2, run.Fail},
-		{"errors during f1 < 20%", 8, run.Inconclusive}, // one thread may have saturated a CPU
+		// With 8 CPUs, the total CPU use is high enough that one thread may have saturated a CPU.
+		{"errors during f1 < 20%", 8, run.Inconclusive},
 		{"p99(put) during f1 < 10ms", 2, run.Inconclusive},
 	} {
 		st := healthyRun()

@@ -20,10 +20,10 @@ func (rec *record) countAbandoned(s span) (n int) {
 	return n
 }
 
-// drainedBacklog reports whether the store spent p, a period without acknowledged writes, on abandoned requests. The
-// first replies after p have waited in the queue, so they arrive at the store's full rate. At that rate, the abandoned
-// requests must account for at least half of p. In contrast, a store that was stuck replies to all waiting requests at
-// once, or only to new ones.
+// drainedBacklog reports whether the store spent p, a period without acknowledged writes, working through requests that
+// had already timed out. The first replies after p have waited in the store's queue, so they arrive at the store's full
+// rate. At that rate, serving the timed-out requests must take at least half of p. In contrast, a store that was stuck
+// replies to all waiting requests at once, or only to new requests.
 func (rec *record) drainedBacklog(p run.Progress) bool {
 	timeout := int64(rec.plan.Load.Timeout)
 	lastAck := int64(0) // time of the last acknowledgement before p

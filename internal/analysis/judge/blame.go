@@ -14,15 +14,19 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// These limits are fractions of the time that brownout waited for a store to start or recover. Above them, the host may
-// have caused the failure. They are far higher than the limits for latencies, because the wait is many times longer
-// than a correct store needs.
+// These limits are fractions of the time that brownout waited for a store to start or recover. If a limit is exceeded,
+// the host may have caused the failure. The limits are far higher than those for latencies, because brownout waits many
+// times longer than a correct store needs.
 const (
-	maxWaitLostShare  = 0.50 // a node or brownout was stopped, or waited for a CPU or the disk
-	maxWaitForeignCPU = 0.75 // CPU use of other programs; applies if the nodes' own CPU wait is unknown
+	// maxWaitLostShare limits the fraction of the wait in which a node or brownout was stopped, or waited for a CPU or
+	// the disk.
+	maxWaitLostShare = 0.50
+	// maxWaitForeignCPU limits the share of the host's CPU time that other programs used. It applies only if the time
+	// that the nodes waited for a CPU is unknown.
+	maxWaitForeignCPU = 0.75
 )
 
-// readFailure finds a store that did not start or recover, and the nodes that exited unexpectedly.
+// readFailure records in rec whether the store failed to start or recover, and which nodes exited unexpectedly.
 func (rec *record) readFailure(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
@@ -104,7 +108,8 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 }
 
 // storeFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
-// is inconclusive instead. runProblem is the result of [judgement.runProblem].
+// is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
+// [judgement.runProblem].
 func (j *judgement) storeFailure(runProblem finding) (failed, inconclusive finding) {
 	f := j.rec.testbed.storeFailure
 	if f == nil {
@@ -130,15 +135,17 @@ func (j *judgement) storeFailure(runProblem finding) (failed, inconclusive findi
 	return failed, finding{}
 }
 
-// isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. For writes,
-// the store must have served some before, and none since the last fault; for reads, it must have served some before.
-// Otherwise it never worked, or it recovered and then failed for another reason.
+// isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. A failure to
+// serve writes counts if the store acknowledged writes earlier, but none since the last fault. A failure to serve reads
+// counts if the store served reads earlier. In the other cases the store never worked, or it recovered and then failed
+// for another reason.
 func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.AtReads:
 		return rec.history.anyReadOK
 	case run.AtWrites:
-		if !rec.plan.Load.Source().Keyed { // the run probes only with a request that has succeeded before
+		// For a load without keys, the run tests recovery only with a request that has succeeded before.
+		if !rec.plan.Load.Source().Keyed {
 			return true
 		}
 		last := lastFault(faults, nil)
@@ -153,6 +160,8 @@ func isAcknowledgedWrite(o *history.Op) bool {
 	return !o.Kind.IsRead() && o.Outcome == history.OK && !o.Aborted() && (o.Kind != history.CAS || o.Swapped)
 }
 
+// describeFailure returns the finding for a store that did not start or recover. The message names the failed nodes and
+// quotes the first error in the log of the first one.
 func (j *judgement) describeFailure(f *run.FailureData) finding {
 	out := finding{run.NeverReady, "the store did not start"}
 	if last := lastFault(j.res.Faults, nil); f.Stage != run.AtStart && last != nil {
@@ -189,7 +198,8 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 	return out
 }
 
-// damagedFilesExcuse returns an excuse for a node that is not ready after a fault damaged its files.
+// damagedFilesExcuse returns a reason not to blame the store if a node is not ready after a fault damaged its files.
+// Otherwise it returns the zero finding.
 func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		for _, n := range failure.Nodes {
@@ -202,7 +212,8 @@ func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	return finding{}
 }
 
-// hostExcuse returns an excuse if the host kept the store from running while brownout waited for it.
+// hostExcuse returns a reason not to blame the store if the host kept the store from running while brownout waited for
+// it to start or recover. Otherwise it returns the zero finding.
 func hostExcuse(f *run.FailureData) finding {
 	ifAboveLimit := func(kind run.Reason, what string, share, limit float64) finding {
 		if share <= limit {
@@ -229,9 +240,9 @@ func hostExcuse(f *run.FailureData) finding {
 	)
 }
 
-// unhealedFault describes a fault that may still be active. The probe of a fault that ends a process waits for the node
-// to reply, so it cannot verify the heal if the node stays broken. For such a fault, the start of a new process proves
-// the heal.
+// unhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its probe
+// waits for the node to reply, and so cannot verify the heal while the node stays broken. For such a fault, the start
+// of a new process proves that the fault was healed.
 func (j *judgement) unhealedFault() finding {
 	for _, f := range j.res.Faults {
 		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {
@@ -275,9 +286,9 @@ func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 	return last
 }
 
-// markNotRecovered clears the recovery time of the faults from which a failed node did not recover, because the other
-// nodes may serve the clients well. These are the last fault on a failed node and all faults that were active from then
-// on.
+// markNotRecovered marks the faults from which a failed node did not recover, and clears their recovery times. The
+// measured times would mislead, because the other nodes may serve the clients well. The marked faults are the last
+// fault on a failed node, and all faults that were active from its start on.
 func (rec *record) markNotRecovered(faults []run.Fault) {
 	if rec.testbed.storeFailure == nil && rec.failedNodes == nil {
 		return

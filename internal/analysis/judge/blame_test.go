@@ -44,7 +44,7 @@ func refuseWrites(st *fakeRun, from, to int64) {
 
 func TestVerdictWhenStoreDoesNotStartOrRecover(t *testing.T) {
 	type data = run.FailureData
-	killed := func(st *fakeRun) { // the node never came back, so no heal is recorded
+	killed := func(st *fakeRun) { // The killed node never came back, so no heal is recorded.
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
 		st.removeEvents(run.FaultHealed)
 		st.removeEvents(run.FaultVerified)

@@ -10,17 +10,20 @@ import (
 	"brownout/internal/selector"
 )
 
-// A catchUpTracker follows one node's replication. The node has caught up when it has applied what the leader had at
-// the previous sample, because under load its lag may never be 0 at any instant.
+// A catchUpTracker measures how long one node takes to catch up with the leader after a fault is healed. The node has
+// caught up when it has applied everything that the leader had at the previous sample. The previous sample is used
+// because, under load, the node's lag may never be 0 at any instant.
 type catchUpTracker struct {
 	pendingHeals             []int64 // sorted times of the heals after which the node has not caught up yet
-	leaderPos, prevLeaderPos float64 // the leader's position in the latest and the previous sample
+	leaderPos, prevLeaderPos float64 // the leader's log position in the latest and the previous sample
 	sampledAt                int64   // time of the leader's latest sample
+	// maxCatchUpTime is the longest time, in ns, that the node took to catch up, and numCatchUps is how often it caught
+	// up.
 	maxCatchUpTime, catchUps int64
 }
 
-// measureCatchUp returns the longest time that a selected node took to catch up after a heal. For each node it uses the
-// heals of the faults on that node, or of all faults if the node had none.
+// measureCatchUp returns the longest time that any of the nodes selected by s took to catch up with the leader after a
+// fault was healed. For each node it considers the faults on that node, or all faults if none was on the node.
 func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.Reading {
 	if s.Nodes == "" {
 		for _, f := range faults {
@@ -42,7 +45,8 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 				func(t int64) bool { return !rec.selectsNode(selected, series, t) })
 			nodes[series.Node] = c
 		}
-		switch c := nodes[series.Node]; series.Name { // in a sample, the leader's position precedes the node's
+		// Within a telemetry sample, the leader's position comes before the node's position.
+		switch c := nodes[series.Node]; series.Name {
 		case run.ReplicationLeader:
 			return func(t int64, v float64) {
 				c.prevLeaderPos = c.leaderPos
@@ -100,6 +104,8 @@ func (rec *record) undisturbedTime(from, to int64) int64 {
 	return to - from - rec.correction.lostTime(from, to)
 }
 
+// healTimesOf returns the sorted times at which the faults on a node were healed, or those of all faults if none was on
+// the node. Overlapping faults count as one.
 func healTimesOf(node string, faults []metric.Fault) (heals []int64) {
 	var all, own []metric.Span
 	for _, f := range faults {

@@ -8,10 +8,11 @@ import (
 	"brownout/internal/run"
 )
 
-// maxCrashDetectionDelay bounds the time until the load notices a crash. Other nodes may acknowledge writes meanwhile.
+// maxCrashDetectionDelay is the longest time, in ns, that the load generator takes to notice a crash. Other nodes may
+// acknowledge writes during that time.
 const maxCrashDetectionDelay = int64(250 * time.Millisecond)
 
-// keyValueChecker returns the checker of a run of the workload kv.
+// keyValueChecker returns the checker for a run of the key-value (kv) workload.
 func keyValueChecker(r Run) checker.Checker {
 	k := newRegisterChecker(watchOptions(r))
 	var load run.LoadStartData
@@ -26,8 +27,8 @@ func keyValueChecker(r Run) checker.Checker {
 	return k
 }
 
-// crashesDuringLoad returns the node exits and failovers during the load. It returns nil for a run that empties a disk,
-// because such a run may test a first start, before which there are no writes.
+// crashesDuringLoad returns the node exits and failovers during the load. It returns nil if a fault wipes a node's
+// disk, because such a run may be testing a node's first start, and no writes precede a first start.
 func crashesDuringLoad(r Run) (all []checker.Crash) {
 	replicated := r.Plan.Target.Nodes > 1
 	for _, e := range r.Events {

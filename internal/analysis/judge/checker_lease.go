@@ -16,7 +16,8 @@ func leaseChecker(r Run) checker.Checker {
 	opt := lease.Options{Monitored: true}
 	addDisturbance := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}
-		// A wrong wall clock excuses no violation. The store's documented guarantee decides whether it is to blame.
+		// A skewed wall clock does not excuse a violation. Whether the store is to blame depends on its documented
+		// guarantees.
 		if start.Kind == "clock.skew" {
 			return
 		}

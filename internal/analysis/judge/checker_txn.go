@@ -35,8 +35,9 @@ func defaultLevel(r Run) txn.Level {
 	return txn.Serializable
 }
 
-// breachOfTransactions compares a violated check of the txn workload with the store's guarantees. Lost commits also
-// look like isolation anomalies, so if commits were lost, the durability guarantee decides.
+// breachOfTransactions decides whether a violated check of the transaction workload breaks one of the store's
+// guarantees. A lost commit also looks like an isolation anomaly, so if commits were lost, only the durability
+// guarantee is considered.
 func (j *judgement) breachOfTransactions(g *run.Guarantees, c run.Check) run.Breach {
 	switch {
 	case slices.ContainsFunc(j.checks, func(c run.Check) bool { return c.Reason == run.WriteLost }):

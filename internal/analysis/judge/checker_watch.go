@@ -17,7 +17,8 @@ func watchChecker(r Run) checker.Checker { return watch.New(watchOptions(r)) }
 
 func streamChecker(Run) checker.Checker { return stream.New(stream.Options{FinalReads: true}) }
 
-// watchOptions returns what a run's plan and target guarantee about its history.
+// watchOptions returns the options of the watch checker for a run. They state what the checker may assume about the
+// history, given the run's plan and target.
 func watchOptions(r Run) watch.Options {
 	p := r.Plan
 	g := r.Manifest.Target.Guarantees
@@ -35,10 +36,11 @@ func watchOptions(r Run) watch.Options {
 	return opt
 }
 
-// silentCuts returns the periods and nodes in which a client's connection may have died without an error.
+// silentCuts returns the periods in which a client's connection to a node may have been lost without the client
+// receiving an error.
 func silentCuts(r Run) (all []watch.Cut) {
-	started := map[string]run.Event{} // start event by fault or action id
-	active := map[string][]int{}      // indexes into all, by fault or action id
+	started := map[string]run.Event{} // the event that started each fault or action, by its id
+	active := map[string][]int{}      // for each active fault or action id, the indexes of its elements in all
 	for _, e := range r.Events {
 		switch id := e.Fault + e.Fix; e.Type {
 		case run.FaultFired, run.ActionStarted, run.FaultChanged:
@@ -68,13 +70,16 @@ func silentCuts(r Run) (all []watch.Cut) {
 	return all
 }
 
-// minCuttingLossPercent is the lowest packet loss at which TCP's backoff can outlast the timeout for a stalled watch.
+// minCuttingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last longer
+// than the timeout after which a watch counts as stalled.
 const minCuttingLossPercent = 20
 
-// silentlyCutNode returns the node whose client connections a fault can cut without an error. site is the node or link
-// that the fault acts on. A kill or a reset is no silent cut, because the client gets an error.
+// silentlyCutNode returns the node whose client connections a fault can break without the clients receiving an error.
+// start is the event that started the fault, and site is the node or link that the fault acts on. ok is false for a
+// process kill or a connection reset, for example, because the client receives an error.
 func silentlyCutNode(start run.Event, site string) (node string, ok bool) {
-	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true { // TCP connections keep working
+	// These faults do not break TCP connections.
+	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true {
 		return "", false
 	}
 	switch start.Kind {
@@ -95,8 +100,8 @@ func silentlyCutNode(start run.Event, site string) (node string, ok bool) {
 	return strings.CutSuffix(site, ">"+selector.Client)
 }
 
-// loadIsSoleWriter reports whether the history contains all writes to the store. A history lacks the writes of a
-// calibration, of commands and of other services.
+// loadIsSoleWriter reports whether the load is the only writer, so that the history contains all writes to the store.
+// The history does not contain the writes made during load calibration, by exec actions or by other services.
 func loadIsSoleWriter(p *plan.Plan) bool {
 	return !p.Load.NeedsMax() && !hasAction(p, plan.Exec) &&
 		!slices.ContainsFunc(p.Target.Groups, func(g plan.Group) bool { return !g.Serves })

@@ -25,7 +25,7 @@ type Run struct {
 	Events   []run.Event
 }
 
-// Checkers maps the name of a workload to its checker.
+// Checkers maps the name of each workload to the constructor of its checker.
 var Checkers = map[string]func(Run) checker.Checker{
 	"kv":     keyValueChecker,
 	"watch":  watchAndKeysChecker,
@@ -38,7 +38,7 @@ var Checkers = map[string]func(Run) checker.Checker{
 // workloadName returns the name of the plan's workload.
 func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv") }
 
-// openChecker sets the checker of the plan's workload.
+// openChecker creates the checker for the plan's workload, and stores it in rec.checker.
 func (rec *record) openChecker() error {
 	if !rec.plan.Load.Source().Keyed {
 		rec.checker = noopChecker{}
@@ -53,7 +53,7 @@ func (rec *record) openChecker() error {
 	return nil
 }
 
-// hasKind reports whether the plan's workload has operations of a kind.
+// hasKind reports whether the plan's workload has operations of the given kind.
 func (rec *record) hasKind(kind history.Kind) bool {
 	if !rec.plan.Load.Source().Adjustable {
 		return kind == history.ToolRequest || kind == history.IntervalMean
@@ -73,18 +73,20 @@ func (noopChecker) Findings(context.Context, checker.Options) ([]checker.Finding
 }
 func (noopChecker) Close() {}
 
-// registerChecker checks keys as registers, and checks their revisions if the store has any.
+// registerChecker checks that each key behaves as a linearizable register. If the store reports revision numbers, it
+// checks those too.
 type registerChecker struct {
 	*checker.KeyValue
 	revisions  checker.Checker
-	hasWatches bool // the workload is watch, so revisions also checks the watches
+	hasWatches bool // whether the workload is watch; the revisions checker then also checks the watches
 }
 
 func newRegisterChecker(opt watch.Options) registerChecker {
 	return registerChecker{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
 }
 
-// watchAndKeysChecker also checks the keys of a watch workload as registers, if an expectation asks for that.
+// watchAndKeysChecker returns the checker for the watch workload. If linearizability or durability is expected, the
+// checker also checks each key as a register.
 func watchAndKeysChecker(r Run) checker.Checker {
 	needsRegisters := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
 	if !slices.ContainsFunc(parseExpectations(r.Plan), needsRegisters) {
@@ -102,8 +104,8 @@ func (k registerChecker) Add(op *history.Op) {
 	case !k.hasWatches, op.Kind == history.Get:
 		k.KeyValue.Add(op)
 	case op.Phase == history.Background, op.Phase == history.Final:
-		// skip watchers and the final marker, which no get reads
-	case op.Kind == history.Txn: // treat it as a put, since no get reads its other keys
+		// Skip the watchers' operations and the final marker write, because no get reads their keys.
+	case op.Kind == history.Txn: // Treat the transaction as a put, because no get reads the other keys that it writes.
 		put := *op
 		put.Kind = history.Put
 		k.KeyValue.Add(&put)
@@ -127,11 +129,12 @@ func (k registerChecker) Findings(ctx context.Context, opt checker.Options) ([]c
 	return append(found, more...), err
 }
 
-// checkFromFinding converts a checker's finding to the form that a result stores. A main check without evidence is
-// inconclusive.
+// checkFromFinding converts a checker's finding to the form that a run's result stores. If a main check of the workload
+// had no operations to examine, its verdict is inconclusive.
 func checkFromFinding(f checker.Finding) run.Check { return checkWithTimes(f, true) }
 
-// checkWithTimes is like checkFromFinding. timed is false for a history whose times are only line numbers.
+// checkWithTimes is like checkFromFinding, but omits times from the output if timed is false. That is the case for a
+// history without timestamps, in which line numbers stand in for times.
 func checkWithTimes(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
 	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}

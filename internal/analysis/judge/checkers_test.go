@@ -18,7 +18,7 @@ func opLine(at int, kind, rest string) string {
 		`"return_ns":%[1]d000001,"node":"n1",%[3]s}`+"\n", at, kind, rest)
 }
 
-// violatedChecks returns the names of the checks that a history violates in a run.
+// violatedChecks runs a workload's checker on the history in file, and returns the names of the violated checks.
 func violatedChecks(t *testing.T, workload string, r Run, file string) (names []string) {
 	t.Helper()
 	r.Manifest = &run.Manifest{}

@@ -85,7 +85,8 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 	}
 }
 
-// addEvidence copies the evidence of the linearizability check to c, and marks c as not checked if there is none.
+// addEvidence copies to c the amount of data that the linearizability check examined. If the check examined nothing, it
+// marks c as not checked.
 func addEvidence(c *run.Consistency, check run.Check) {
 	c.Evidence = check.Evidence
 	if check.Reason == run.NothingSeen {
@@ -119,7 +120,8 @@ func consistencyOf(c checker.Result) run.Consistency {
 			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
 			Arrows: v.Arrows, Brief: v.Brief(),
 		}
-		if c.Brief != "" { // empty for an imported history, which keeps the other tool's terms
+		// Brief is empty for a history imported from another tool, which keeps that tool's terminology.
+		if c.Brief != "" {
 			c.Overtaken = (*run.Overtaken)(v.Overtaken)
 		}
 		for i := range v.Core {
@@ -161,7 +163,7 @@ func levelsOf(all []checker.Level, err error) (out []run.Level) {
 func (rec *record) readMode() func(*history.Op) string {
 	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
 	if reads == "" && rec.plan.Target.Kind == "kvserver" {
-		reads = "readindex" // the default, which older manifests do not record
+		reads = "readindex" // This is kvserver's default read mode, which older manifests do not record.
 	}
 	label := func(role string) string { return strings.TrimSpace(reads + " by " + role) }
 	hasLeader := false

@@ -13,13 +13,16 @@ import (
 // maxReportedErrors is the number of distinct client errors that a result lists.
 const maxReportedErrors = 3
 
-// maxErrorTexts bounds the distinct errors that are counted. Later ones are too rare to be reported.
+// maxErrorTexts is the maximum number of distinct errors that are counted. Errors that first appear after the limit is
+// reached are too rare to be reported.
 const maxErrorTexts = 10_000
 
 // An errorTally counts the errors of operations that did not succeed. Texts that differ only in numbers count as one
 // error, and the first such text is reported.
 type errorTally struct {
+	// byText is keyed by an operation's outcome followed by its error text without numbers.
 	byText map[string]*run.ClientError
+	// keyBuf is a reusable buffer for building the keys of byText.
 	keyBuf []byte
 }
 
@@ -41,7 +44,7 @@ func (t *errorTally) add(o *history.Op) {
 	}
 }
 
-// appendWithoutNumbers appends text with a # for each integer or decimal fraction.
+// appendWithoutNumbers appends text to b, replacing each integer or decimal number with "#".
 func appendWithoutNumbers(b []byte, text string) []byte {
 	skipDigits := func(i int) int {
 		for i < len(text) && text[i] >= '0' && text[i] <= '9' {

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// clientCrashes summarizes the operations, of any phase, on which the client failed: the user's program exited or broke
-// its protocol, or a built-in client could not represent the reply.
+// clientCrashes summarizes the operations, of any phase, on which the client itself failed: the user's client program
+// exited or violated its protocol, or a built-in client could not represent the store's reply.
 type clientCrashes struct {
 	n         int
 	firstAt   int64 // return time of the first failed operation
@@ -30,8 +30,9 @@ func (c *clientCrashes) add(o *history.Op) {
 	}
 }
 
-// clientCrash describes the crashes of the client program. invalidatesRun is true if the program crashed while the
-// store was healthy. A program that only fails to handle a fault's errors is restarted, so the run can still pass.
+// clientCrash returns a finding that describes the crashes of the client program, if any. invalidatesRun is true if the
+// program crashed while the store was healthy. A program that crashes only on the errors that a fault causes is
+// restarted, so the run can still pass.
 func (rec *record) clientCrash() (f finding, invalidatesRun bool) {
 	if c := rec.history.crashes; c.n > 0 {
 		why := fmt.Sprintf("%s (%d of %d requests ended that way)", c.firstText, c.n, rec.history.n)

@@ -17,8 +17,12 @@ import (
 // Throughput is limited by the number of clients, and service times are measured at a lower concurrency than requested.
 
 const (
-	maxQueuedShare   = 0.5        // fraction of a period with queued requests above which the loop counts as closed
-	clientTurnaround = int64(2e6) // ns that a client may take from a reply to its next operation
+	// maxQueuedShare is the fraction of a period in which requests may wait for a free client. Above it, the load
+	// counts as a closed loop.
+	maxQueuedShare = 0.5
+	// clientTurnaround is the time, in ns, that a client may take between receiving a reply and sending its next
+	// operation.
+	clientTurnaround = int64(2e6)
 )
 
 // findQueuedSpans returns the sorted, disjoint spans in which a request of an open loop waited in brownout's queue. A
@@ -122,8 +126,9 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
 }
 
-// A moreClientsModel estimates the metrics of a run as if it had had enough clients. Within its spans, it uses response
-// times as the upper bound of service times, and scales the number of replies by the ratio of due to sent operations.
+// A moreClientsModel estimates the metrics that a run would have had with enough clients. Within its spans, it replaces
+// each service time with the response time, which is an upper bound, and it multiplies the number of replies by
+// replyFactor.
 type moreClientsModel struct {
 	spans       []span
 	replyFactor float64 // ratio of due to sent operations; at least 1
@@ -149,7 +154,7 @@ func (rec *record) newMoreClientsModel(waiting, periods []span) *moreClientsMode
 	c.spans = nil
 	for _, w := range waiting {
 		for _, p := range periods {
-			// +1 includes the reply that ends the wait
+			// Adding 1 ns includes the reply that ends the wait.
 			if from, to := max(w.start, p.start), min(w.end+1, p.end); from < to {
 				c.spans = append(c.spans, span{from, to})
 			}
@@ -206,10 +211,12 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	}
 	var why string
 	switch load := j.rec.plan.Load; {
-	case p.Metric.Shard != "" && load.MaxClients == 0: // in a growing pool, each shard has its own share
+	case p.Metric.Shard != "" && load.MaxClients == 0:
+		// A client pool that grows on demand gives each shard its own clients, so this applies only to a fixed pool.
 		why = fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
 			"all shards share; %s", load.Clients, j.rec.clientWaitAdvice(periods))
-	case load.Retries == 0 && j.rec.poolNeverFull(periods): // with retries, service times omit the earlier attempts
+	case load.Retries == 0 && j.rec.poolNeverFull(periods):
+		// With retries, service times omit the earlier attempts, so they are no substitute for the response times.
 		why = "the service times meet the limit, and requests waited for " + internalWaitsText +
 			"; expect the service time"
 	default:
@@ -222,11 +229,12 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	return why
 }
 
-// internalWaitsText lists what a request can wait for while the client pool is not full.
+// internalWaitsText is the part of a message that lists what a request can wait for although the client pool is not
+// full.
 const internalWaitsText = "brownout's audit read of their key, or for a new client"
 
 // poolNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are
-// several shards, since each may have used up its share.
+// several shards, because a shard may have used up its own part of the pool.
 func (rec *record) poolNeverFull(periods []span) bool {
 	if rec.testbed.load == nil || rec.testbed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
 		return false

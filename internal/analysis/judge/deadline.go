@@ -9,22 +9,24 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Deadline counts errors like an application that sends each operation when it is due and gives up after the timeout.
-// It does not change any outcome in the history.
+// A Deadline decides which operations count as errors from the point of view of an application that sends each
+// operation when it is due, and gives up after the timeout. It does not change any outcome in the history.
 type Deadline struct {
 	timeout int64
 	shardOf func(key string) int
-	outages func() map[shardService][]outage // has no entry for a service that was sent no operation
+	// outages returns the outages of each shard's reads and writes. A key is missing if no such operation was sent.
+	outages func() map[shardService][]outage
 }
 
-// A shardService is a part of the store that can be down by itself: the reads or the writes of a shard.
+// A shardService identifies either the reads or the writes of one shard. Each can be unavailable independently of the
+// others.
 type shardService struct {
 	shard int
 	reads bool
 }
 
-// An outage is a period in which operations did not succeed, and their outcome. Lists of outages are sorted and
-// disjoint.
+// An outage is a period in which operations did not succeed, together with the outcome that they had instead. Slices of
+// outages are sorted and disjoint.
 type outage struct {
 	span
 	outcome history.Outcome

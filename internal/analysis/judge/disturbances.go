@@ -24,6 +24,7 @@ const (
 	sourceLinkEmulator
 	sourceHostCPU
 	sourceHostDisk
+	// sourceSupervisor is the part of brownout that monitors the nodes.
 	sourceSupervisor
 	numSources
 )
@@ -34,7 +35,7 @@ type disturbance struct {
 	source       disturbanceSource
 	why          string         // message that names what stalled, when and for how long
 	lostCPUShare float64        // fraction of the CPU time that was lost; 0 for a complete stall
-	cause        run.NoiseCause // the host measurement, if the host is the source
+	cause        run.NoiseCause // the measurement that showed the disturbance; set only if the host is the source
 
 	electionTime int64 // how long the cluster took to elect a leader after nodes had stalled
 }
@@ -46,7 +47,7 @@ func newStall(source disturbanceSource, s run.Still, why string) disturbance {
 // faultTimeSlack is how long, in ns, a fault may act before its start event or after its end event.
 const faultTimeSlack = int64(300e6)
 
-// Fault families that can explain why a node stalled.
+// These are the families of faults that can explain why a node was stopped, throttled or unreachable.
 var (
 	stopFaults      = []string{"process", "memory", "power"}
 	throttleFaults  = []string{"cpu", "memory", "neighbour"}
@@ -82,9 +83,9 @@ func (rec *record) findDisturbances() []disturbance {
 	return out
 }
 
-// maxBurst is the longest CPU contention, in ns, that counts as a complete stall: in so short a time, other programs
-// may have used all CPUs at once. Longer contention counts as a slowdown by its share of the CPU time. The same
-// duration is the tolerance for effects that lag behind a fault or an OOM kill.
+// maxBurst is the longest CPU contention, in ns, that counts as a complete stall, because other programs may have used
+// all CPUs at once for such a short time. Longer contention counts as a slowdown in proportion to the CPU time that it
+// took. The same duration is used as the tolerance for effects that occur shortly after a fault or an OOM kill.
 const maxBurst = int64(1e9)
 
 // cpuDisturbances returns the periods in which other programs or the hypervisor took too much of the host's CPU time.
@@ -209,18 +210,26 @@ func durationAndStartText(s run.Still) string {
 	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.At(s.Start))
 }
 
-// A correction estimates the metrics of a run as if certain disturbances had not occurred. Operations that were in
-// flight during a disturbance are shortened by the overlap and count as successful. The undisturbed value lies between
-// the corrected and the measured value, so a verdict on which both agree is certain.
+// A correction estimates the metrics of a run as if certain disturbances had not occurred. An operation that was in
+// flight during a disturbance is shortened by the overlap, and counts as successful. The undisturbed value of a metric
+// lies between the corrected and the measured value, so a verdict is certain if both values lead to it.
 type correction struct {
-	stalls                 []span        // complete stalls, subtracted in full; sorted and disjoint
-	slowdowns              []disturbance // only their share of the time is subtracted; sorted and disjoint
-	throttles              []disturbance // like slowdowns, but one operation may have absorbed all the lost time
-	afterNodeStalls        []span        // periods in which a node stall may have caused a leader change
-	afterOtherDisturbances []span        // periods in which another disturbance may have caused one
-	closedLoop             bool          // the load was a closed loop, so it sent nothing during the lost time
+	// stalls holds the complete stalls, sorted and disjoint. Their whole length is subtracted from latencies.
+	stalls []span
+	// slowdowns holds the periods of partial CPU loss, sorted and disjoint. Only the lost fraction of their length is
+	// subtracted from latencies.
+	slowdowns []disturbance
+	// throttles holds the periods of CPU quota throttling. They are treated like slowdowns, except that a single
+	// operation may have suffered all of the lost time.
+	throttles []disturbance
+	// afterNodeStalls holds the periods in which a node stall may have caused a leader change.
+	afterNodeStalls []span
+	// afterOtherDisturbances holds the periods in which any other disturbance may have caused a leader change.
+	afterOtherDisturbances []span
+	closedLoop             bool // whether the load was a closed loop, which sends nothing during the lost time
 
-	// selects the failures that count as successes; if nil, all that overlap a disturbance
+	// excusesFailure reports whether a failed operation counts as successful. If it is nil, every failed operation that
+	// overlaps a disturbance counts as successful.
 	excusesFailure func(*history.Op) bool
 }
 
@@ -343,8 +352,8 @@ func (c *correction) measurableTime(spans []metric.Span) (ns int64) {
 }
 
 // decisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero value if
-// there is none. Disturbances outside the expectation's periods do not count, nor do those too short to move its value
-// past the limit.
+// there is none. A disturbance does not count if it lies outside the expectation's periods, or if it is too short to
+// move the measured value past the limit.
 func (j *judgement) decisiveDisturbance(p expectation, v run.Verdict) disturbance {
 	all := j.rec.index().disturbances()
 	if p.err != nil || len(all) == 0 {
@@ -434,7 +443,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 		j.res.Load.Verdict = loadStarved
 		j.res.Load.Why = cmp.Or(j.res.Load.Why, why)
 	}
-	// Check the outer CPU quota first, because throttling also makes the clients busy and the load generator late.
+	// Check for a CPU quota on brownout itself first, because its throttling also makes the clients busy and the load
+	// generator late.
 	if p.err == nil && e.Verdict == run.Fail {
 		own, _ := expect.Periods(p.Sentence, j.metricSource())
 		if n, ok := j.rec.throttlingIn(mergeSpans(own), busyThrottled); ok && favorsFastPeriod(p.Sentence) {
@@ -465,8 +475,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 		if !favorsFastPeriod(p.Sentence) {
 			slow = base
 		}
-		// Contention adds latency at any load. It causes errors only through an overload, or through a stall, which
-		// decisiveDisturbance finds.
+		// CPU contention adds latency at any load. However, it causes errors only through an overload or through a
+		// stall, and decisiveDisturbance has already looked for stalls.
 		harmless := p.countsErrors() && j.rec.fitsOnOneCPU(mergeSpans(slow))
 		if n, ok := j.rec.contentionIn(mergeSpans(slow)); ok && !harmless {
 			d = disturbance{source: sourceHostCPU, why: n.why, cause: n.NoiseCause}

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// enableStallRecording makes the run one that records the times of testbed stalls, and adds quiet host measurements.
+// enableStallRecording marks the run as having recorded the times of testbed stalls, and adds measurements of a quiet
+// host.
 func (st *fakeRun) enableStallRecording() {
 	st.event(run.LoadEnded).Data["still"] = []any{}
 	st.event(run.LoadEnded).Data["still_least_ns"] = 10 * ms

@@ -10,8 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// unexercisedReplicaWarnings returns a warning for each node that served requests before its last fault but none after
-// it, although the load is spread over all nodes. The checks then cannot show in what state the fault left the node.
+// unexercisedReplicaWarnings returns a warning for each node that served requests before its last fault but none
+// afterwards, although the load is spread over all nodes. In that case the checks cannot show whether the fault damaged
+// the node's state.
 func (rec *record) unexercisedReplicaWarnings(faults []run.Fault) (warnings []string) {
 	load := rec.plan.Load
 	if !load.Source().Keyed || (load.Endpoints != plan.RouteAny && load.Endpoints != plan.RouteRoundRobin) {
@@ -36,8 +37,8 @@ func (rec *record) unexercisedReplicaWarnings(faults []run.Fault) (warnings []st
 	return warnings
 }
 
-// clientProgramWarning returns a warning for a violation in a run that has a custom client program and no fault or
-// action, or "".
+// clientProgramWarning returns a warning that the user's own client program may have caused a violation, if the run
+// used such a program and had no fault or action. Otherwise it returns "".
 func (rec *record) clientProgramWarning() string {
 	faulted := slices.ContainsFunc(rec.events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted

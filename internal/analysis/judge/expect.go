@@ -14,16 +14,16 @@ import (
 type subject int
 
 const (
-	aboutHistory  subject = iota // linearizability or durability, which delays do not affect
-	aboutRun                     // latencies and counts
-	aboutBaseline                // latencies and counts relative to the baseline
+	aboutHistory  subject = iota // linearizability or durability, which do not depend on timing
+	aboutRun                     // a latency or a count, compared with a fixed limit
+	aboutBaseline                // a latency or a count that needs the baseline
 )
 
 // An expectation is one line of the plan's expect section, together with its parsed form.
 type expectation struct {
 	plan.Expectation
 	expect.Sentence
-	err error // the parse error, such as for a plan written by another version
+	err error // the error if the line could not be parsed, for example because another version wrote the plan
 }
 
 func parseExpectations(pl *plan.Plan) []expectation {
@@ -59,8 +59,8 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	return e, aboutRun
 }
 
-// evaluateNamedCheck evaluates an expectation that names a check. It returns false for any other expectation, and for
-// the checks that the result stores as its consistency or durability.
+// evaluateNamedCheck evaluates an expectation that refers to a check by name. It returns false for any other
+// expectation, and for the key-value checks, whose outcomes are in the result's Consistency and Durability fields.
 func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
@@ -73,7 +73,7 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	e.Line = p.Line
 	e.Text = p.Text
 	if p.Check != expect.Named && name != checker.Durable {
-		e.Text = name // name the check that actually ran
+		e.Text = name // Show the name of the check that actually ran.
 	}
 	if broken := j.runProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
 		markInconclusive(&e, broken)
@@ -81,8 +81,10 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	return e, true
 }
 
-// forSeries returns j without its correction if a telemetry series was below the limit despite the disturbances. A
-// correction drops the disturbed samples, but a slow host can only raise durations and lag.
+// forSeries returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry series that
+// was below the limit despite the disturbances; then it is a copy of j without the disturbance correction. The
+// correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
+// durations and lag.
 func (j *judgement) forSeries(p expectation) *judgement {
 	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
@@ -96,14 +98,15 @@ func (j *judgement) forSeries(p expectation) *judgement {
 	return j
 }
 
-// addTimeline adds the telemetry functions to n, and the load entries and actions, which an expectation can name as
-// periods.
+// addTimeline sets the functions of source that read telemetry. It also adds the load entries and actions to
+// source.Faults, so that an expectation can refer to their periods.
 func (j *judgement) addTimeline(n *metric.Source) {
 	n.Series = j.rec.measureSeries
 	n.CatchUp = j.rec.measureCatchUp
 	entries := slices.Concat(j.rec.entries, actionsAsLoadEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
-		// Recompute the recovery times, because a correction or a part of the baseline may be in use.
+		// Recompute the recovery times, because the caller may be correcting for disturbances, or using only a part of
+		// the baseline.
 		entries = j.rec.withRecoveryTimes(entries, j.res.Phases)
 	}
 	n.Faults = append(n.Faults, metric.OfLoad(entries)...)

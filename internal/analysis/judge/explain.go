@@ -52,7 +52,7 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 	out.Again = rec.rerunCommand()
 }
 
-// A leaderTerm records that a node was the leader in a term, starting at the time from.
+// A leaderTerm records which node was the leader in a term, and since when.
 type leaderTerm struct {
 	node string
 	term int64

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The fraction that a fix regained is meaningful only if a metric degraded by at least these factors relative to the
-// baseline, and if each period has enough operations.
+// These thresholds decide whether the fraction of performance that a fix regained is meaningful. A metric must have
+// degraded by at least the given factor relative to the baseline, and each period must have enough operations.
 const (
 	degradedP50Factor        = 1.3
 	degradedP99Factor        = 1.5
@@ -125,8 +125,8 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 	return "", nil
 }
 
-// verifyLoadThin verifies a load.thin fix: it checks that less load was offered between the fix and until, and records
-// the outcome in f.
+// verifyLoadThin verifies a load.thin fix, which reduces the load. It checks that less load was offered from the end of
+// the fix to the time until, and records the outcome in f.
 func (rec *record) verifyLoadThin(f *run.Fix, until int64) {
 	share := float64(0)
 	for _, p := range rec.plan.Fixes {

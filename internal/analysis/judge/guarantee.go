@@ -22,7 +22,8 @@ func (j *judgement) guaranteeBreach() *run.Breach {
 	var all []run.Breach
 	for _, c := range j.res.Checks {
 		claim := g.Of(j.rec.workloadName())
-		if j.rec.plan.Load.Kind == "" { // the kv workload's check of revisions, which a lost write violates
+		// In the key-value workload this is the check of revision numbers, which a lost write violates.
+		if j.rec.plan.Load.Kind == "" {
 			claim = &g.Durability
 		}
 		at := int64(math.MaxInt64)
@@ -72,8 +73,8 @@ func (j *judgement) guaranteeBreach() *run.Breach {
 	return new(qualifyForStrictModel(worst, faultsBeforeViolation(j.res)))
 }
 
-// breachOfStaleRead judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a
-// guarantee only if the store guarantees both consistency and durability.
+// breachOfStaleRead decides whether an anomaly that looks like a stale read breaks a guarantee. A lost write would look
+// the same, so the anomaly breaks a guarantee only if the store guarantees both consistency and durability.
 func (j *judgement) breachOfStaleRead(g *run.Guarantees, at int64) run.Breach {
 	reads := j.breachOfClaim(g.Consistency, at)
 	writes := j.breachOfClaim(g.Durability, at)
@@ -86,8 +87,8 @@ func (j *judgement) breachOfStaleRead(g *run.Guarantees, at int64) run.Breach {
 	return reads
 }
 
-// breachOfMissingWrite judges a write that later reads did not find. If the store allows stale reads, only the final
-// reads from nodes that had caught up prove that the write is lost.
+// breachOfMissingWrite decides whether a write that later reads did not find breaks a guarantee. If the store allows
+// stale reads, the write is proven lost only if the final reads miss it after the nodes have caught up.
 func (j *judgement) breachOfMissingWrite(g *run.Guarantees, v run.Conflict) run.Breach {
 	writes := j.breachOfClaim(g.Durability, v.At)
 	if writes.Verdict != run.GuaranteeBroken || j.breachOfClaim(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
@@ -104,7 +105,8 @@ func (j *judgement) breachOfMissingWrite(g *run.Guarantees, v run.Conflict) run.
 	return writes
 }
 
-// breachOfUnwrittenValue judges a read of a value that no client had written, which even the weakest guarantee forbids.
+// breachOfUnwrittenValue decides whether a read of a value that no client wrote breaks a guarantee. Even the weakest
+// guarantee forbids such a read.
 func (j *judgement) breachOfUnwrittenValue(g *run.Guarantees, at int64) run.Breach {
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
 		return j.breachOfClaim(g.Consistency, at)
@@ -113,7 +115,7 @@ func (j *judgement) breachOfUnwrittenValue(g *run.Guarantees, at int64) run.Brea
 		at)
 }
 
-// breachOfClaim returns whether an anomaly at the given time breaks a claim, and the explanation.
+// breachOfClaim decides whether an anomaly at the given time breaks the documented guarantee c, and explains why.
 func (j *judgement) breachOfClaim(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
@@ -153,8 +155,8 @@ func (rec *record) isWipeBeforeLoad(t int64) bool {
 	return len(exited) >= rec.plan.Target.Nodes
 }
 
-// voidingEvent describes the first event up to the time at that voids a claim, and the reason. It returns "" if there
-// is none.
+// voidingEvent describes the first event, up to the time at, after which the guarantee c does not apply, and gives the
+// reason. It returns "" if there is no such event.
 func (rec *record) voidingEvent(c run.Claim, at int64) string {
 	for _, e := range rec.index().sortedEvents {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
+// History checks the consistency of a history file that does not belong to a run directory. The file may have any
+// supported format. If it is malformed, the error is a [*history.LineError].
 func History(ctx context.Context, r io.Reader, format historyformat.Options, opt Options) (run.Consistency, error) {
 	kv := checker.NewKeyValue()
 	defer kv.Close()
@@ -86,8 +87,8 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 	return c, ctx.Err()
 }
 
-// ConsistencyVerdict returns the verdict of a standalone history. A history that has no violation but lacks evidence is
-// inconclusive.
+// ConsistencyVerdict returns the verdict for a result of [History]. A history without a violation is inconclusive if it
+// has too few operations to show anything.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
 	others := worstCheck(c.Checks).Verdict
 	switch {

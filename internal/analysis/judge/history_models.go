@@ -18,7 +18,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Assumptions are facts that a run's plan and events would provide, but a standalone history file does not.
+// Assumptions are facts that the user declares about a standalone history file. For a run, the same facts are derived
+// from its plan and events.
 type Assumptions struct {
 	Consecutive   bool // each write raises the revision by one; see [watch.Options]
 	SoleCompactor bool // the history contains all compactions
@@ -27,7 +28,7 @@ type Assumptions struct {
 	NegativeBalances bool // accounts in a bank history may be overdrawn
 }
 
-// ParseAssumptions reads the values of the flag --assume.
+// ParseAssumptions parses the values of the --assume flag.
 func ParseAssumptions(names []string) (a Assumptions, err error) {
 	for _, name := range names {
 		switch name {
@@ -51,21 +52,25 @@ func (a Assumptions) watchOptions() watch.Options {
 	return watch.Options{Consecutive: a.Consecutive, SoleCompactor: a.SoleCompactor, AllCuts: a.NoFaults}
 }
 
-// A historyFile collects a history in brownout's own format. The model may become clear only at the end of the file, so
-// every operation is kept: range reads in rangeReads, and the others in the key-value checker.
+// A historyFile collects the operations of a history in brownout's own format. The data model of the history (keys,
+// watches, leases and so on) may become clear only at the end of the file, so every operation is kept: range reads in
+// rangeReads, and all others in the key-value checker.
 type historyFile struct {
 	kv     *checker.KeyValue
-	model  historyformat.Model // "" as long as all operations belong to the kv workload
+	model  historyformat.Model // the data model; "" as long as all operations belong to the key-value workload
 	assume Assumptions
 
 	n              int
 	rangePositions []int // positions of the range reads in the file
 	rangeReads     history.Store
-	revisions      checker.Checker // valid only if unsorted is false
-	lastCall       int64
-	unsorted       bool
-	hasData        bool
-	hasWatches     bool // the history has a watcher, or the user selected the watch model
+	// revisions checks the revision numbers. Its state is valid only if unsorted is false.
+	revisions checker.Checker
+	lastCall  int64
+	// unsorted is true if the operations are not in the order of their calls.
+	unsorted bool
+	// hasData is true if any operation has a non-empty Data field.
+	hasData    bool
+	hasWatches bool // the history has a watcher, or the user selected the watch model
 }
 
 func newHistoryFile(kv *checker.KeyValue, model historyformat.Model, a Assumptions) *historyFile {
@@ -94,7 +99,8 @@ func (f *historyFile) add(op *history.Op) {
 	f.n++
 }
 
-// filePosition returns the position in the file of the key-value checker's operation i.
+// filePosition returns the position in the file of the operation that has index i in the key-value checker, which does
+// not hold the range reads.
 func (f *historyFile) filePosition(i int) int {
 	for _, at := range f.rangePositions {
 		if at <= i {
@@ -113,7 +119,7 @@ func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
 	}
 }
 
-// checkRevisions returns the check of a key-value history's revisions, if it has any.
+// checkRevisions checks the revision numbers of a key-value history, if the history has any.
 func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 	if f.unsorted && f.hasData {
 		f.revisions = watch.NewRevisions(f.assume.watchOptions())

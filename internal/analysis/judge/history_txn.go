@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnFile receives a history in brownout's own format. The first operation shows whether the history consists of
-// transactions, which are checked without copying or sorting them.
+// A txnFile receives the operations of a history in brownout's own format. The first operation determines whether the
+// history consists of transactions. Transactions go directly to their checker, without being copied or sorted.
 type txnFile struct {
 	format    historyformat.Options
 	addOther  func(*history.Op) // receives the operations if the history is not transactional

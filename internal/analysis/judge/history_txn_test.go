@@ -11,7 +11,7 @@ import (
 )
 
 func TestHistoryOfTransactionsIsCheckedAtTheRequestedLevel(t *testing.T) {
-	// All transactions are concurrent. Each finds one list empty and appends its id to a list.
+	// All transactions are concurrent. Each transaction reads one list, finds it empty, and appends its id to a list.
 	readThenAppend := func(id int, readKey, appendKey string) string {
 		return fmt.Sprintf(`{"op":%d,"client":%[1]d,"key":%[2]q,"kind":"transact","outcome":"ok","due_ns":0,"call_ns":1,`+
 			`"return_ns":9,"node":"n1","data":{"request":{"steps":[{"op":"read","key":%[2]q},`+

@@ -10,14 +10,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A requestTally describes the attempts of one request of an HTTP load, in the order of their calls.
+// A requestTally summarizes the attempts of one named request of an HTTP load. Attempts are added in the order of their
+// calls.
 type requestTally struct {
 	ok, failed int
 	lastOK     int64 // call time of the last success
-	// streak counts the failures since the last success that overlap no fault. longest is the longest streak before the
-	// first fault.
+	// failureStreak counts the failures since the last success that did not overlap a fault. maxStreakBeforeFault is
+	// the longest such streak before the first fault.
 	streak, longest int
-	from, to        int64 // call times of the first and last failure of the streak
+	from, to        int64 // call times of the first and the last failure of the current streak
 	lastError       string
 }
 
@@ -27,9 +28,9 @@ func (t *requestTally) keptFailing() bool {
 	return t.streak >= minHangAttempts && t.streak > t.longest && t.to-t.from >= int64(resumeTimeout)/2
 }
 
-// httpProgress reports a stall if some request never succeeded, or kept failing at the end. Each request is judged
-// separately, since a working static page does not show that a checkout works. It never reports a hang: the probe after
-// the run decides that.
+// httpProgress judges the progress of an HTTP load. The verdict is stalled if any request never succeeded, or kept
+// failing at the end. Each request is judged separately, because a working static page does not show that a checkout
+// works. The verdict is never a hang, because the probe after the run decides whether the service is down.
 func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 	tallies := rec.tallyRequests(rec.faultFreeSpans(faults))
 	anyOK := rec.findOp(allTime, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil

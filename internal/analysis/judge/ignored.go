@@ -8,11 +8,11 @@ import (
 	"brownout/internal/run"
 )
 
-// maxListedIgnoredKeys is the maximum number of ignored compose keys that a verdict lists.
+// maxListedIgnoredKeys is the maximum number of ignored Docker Compose keys that a verdict's message lists.
 const maxListedIgnoredKeys = 4
 
-// withIgnoredKeys extends the finding for a failed start with the compose file's keys that brownout ignored. The keys
-// of the failed services come first.
+// withIgnoredKeys extends the finding for a failed start with a possible cause: the keys in the Docker Compose file
+// that brownout ignored. The keys of the failed services are listed first.
 func (rec *record) withIgnoredKeys(found finding) finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
 		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.AtStart) {
@@ -43,7 +43,7 @@ func (rec *record) withIgnoredKeys(found finding) finding {
 	return found
 }
 
-// failedGroups returns the groups with a node that failed, or on which a step failed.
+// failedGroups returns the names of the node groups in which a node or a setup step failed.
 func (rec *record) failedGroups() map[string]bool {
 	step, _ := rec.lastEvent(run.StepFailed)
 	groups := map[string]bool{}

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// An index caches the data that many rules derive from a record, so that the time to judge a run stays linear in the
-// number of faults and events. Nothing in it depends on a [correction].
+// An index caches data that is derived from a record and needed in many places, so that the time to judge a run stays
+// linear in the number of faults and events. The cached data does not depend on a [correction].
 type index struct {
 	sortedEvents []run.Event            // events by time; equal times keep the file's order
 	byFault      map[string][]run.Event // events of each fault id, by time
@@ -21,6 +21,7 @@ type index struct {
 	deadline     Deadline
 	bands        map[span]stats.Band // cached results of baselineBand, by baseline span
 
+	// Each of these functions computes its result on the first call and caches it.
 	loadEnd          func() int64
 	activeFaults     func() []activeFault
 	queuedSpans      func() []span
@@ -29,7 +30,8 @@ type index struct {
 	summaryIntervals func() map[int]span
 }
 
-// index builds the index on first use. Copies of the record that are made later share it.
+// index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
+// share the index.
 func (rec *record) index() *index {
 	if rec.cachedIndex != nil {
 		return rec.cachedIndex
@@ -63,7 +65,7 @@ func (rec *record) lastEvent(t run.EventType) (run.Event, bool) {
 	return run.Event{}, false
 }
 
-// hasEvent reports whether a fault has an event of a type.
+// hasEvent reports whether an event of type t was recorded for the fault with the given id.
 func (rec *record) hasEvent(fault string, t run.EventType) bool {
 	return slices.ContainsFunc(rec.index().byFault[fault], func(e run.Event) bool { return e.Type == t })
 }
@@ -91,7 +93,8 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 				f.End + faultTimeSlack,
 			})
 		}
-		if t := f.Trigger; t != nil && t.At != 0 { // the trigger may stop its node until the fault is in place
+		// A trigger that fired may keep its node stopped until the fault has been injected.
+		if t := f.Trigger; t != nil && t.At != 0 {
 			held := span{t.At - faultTimeSlack, f.Start + faultTimeSlack}
 			out = append(out, activeFault{held, "process", []string{t.Node}, held.end})
 		}

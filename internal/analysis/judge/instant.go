@@ -6,8 +6,9 @@ import (
 	"brownout/internal/run"
 )
 
-// countInstantOverlaps counts the next operation as overlapping an instantaneous fault that fell between two
-// operations. Such a fault affects the next operation that uses the connection, the cache or the process.
+// countInstantOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation was
+// in flight. It counts the next operation as overlapping the fault, because such a fault affects the next operation
+// that uses the connection, the cache or the process.
 func (rec *record) countInstantOverlaps(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]

@@ -1,9 +1,9 @@
 // Package judge computes a run's result from its files.
 //
 // [Judge] is a pure function of the files and does not need root. It combines the workload's checks, the expectations
-// and the noise guards in a fixed order (see verdict.go): a violation outranks a missed expectation, which outranks an
-// inconclusive result. The exception is a CPU-starved testbed, which makes expectations on latency inconclusive
-// regardless of their values.
+// and the measurements of host noise in a fixed order (see verdict.go): a violation takes precedence over a missed
+// expectation, which takes precedence over an inconclusive result. The exception is a testbed that was starved of CPU
+// time, which makes expectations on latency inconclusive regardless of their values.
 //
 // The package does not import the code that records runs.
 package judge
@@ -50,26 +50,29 @@ type record struct {
 	history           historySummary
 	checker           checker.Checker // the workload's checker
 	durabilityFinding checker.Finding // the checker's finding on durability, if any
-	measuredOps       *history.Table  // the measured operations
-	backgroundOps     *history.Table  // the background operations, and the derived latencies
+	measuredOps       *history.Table  // the operations that the load scheduled
+	backgroundOps     *history.Table  // the background operations, and the latencies that the checker derives
 	cachedIndex       *index
 	fsys              fs.FS
 	events            []run.Event
 	testbed           testbed
-	residue           []string
-	entries           []run.LoadEntry
-	failedNodes       []run.FailedNode
-	correction        *correction       // removes disturbances from the metrics; nil for the measured values
-	moreClients       *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
+	// cleanupResidue describes the resources that the run's cleanup left behind.
+	residue     []string
+	entries     []run.LoadEntry
+	failedNodes []run.FailedNode
+	correction  *correction       // removes disturbances from the metrics; nil for the measured values
+	moreClients *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
 
-	// operations that were due but are not in the history; they have only times and a failed outcome
+	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
+	// They have only estimated times and a failed outcome.
 	dropped      *history.Table
 	assumeServed []span     // periods whose operations count as having succeeded instantly
 	unsentMode   unsentMode // how operations that were never sent are counted
 }
 
-// Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
-// there is no verdict then. The same files give the same result, except for cpu_ns.
+// Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error
+// names the file and, if possible, the line. The same files always give the same result, except for the checker's CPU
+// time (cpu_ns).
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	rec := &record{
 		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
@@ -93,7 +96,7 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.measuredOps, diagnose.Options{}) })
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
-		defer diagnosis() // wait for it, since it reads the table that the caller closes
+		defer diagnosis() // Wait for the diagnosis, because it reads the table that the caller closes.
 	}
 	checks, err := rec.runChecks(ctx, opt)
 	if err != nil {

@@ -156,7 +156,8 @@ func mustJudge(t *testing.T, fsys fs.FS) run.Result {
 	return res
 }
 
-// storedRuns maps the name of each run in testdata, one for each verdict, to the edit that generates it.
+// storedRuns maps the name of each run in testdata to the function that turns a healthy run into that run. There is one
+// run for each verdict.
 var storedRuns = map[string]func(*fakeRun){
 	"pass": func(*fakeRun) {},
 	"fail": func(st *fakeRun) {
@@ -667,7 +668,8 @@ func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
 		!strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
 		t.Errorf("Judge = %v", err)
 	}
-	st.event(run.RunEnded).Text = "the load generator ended" // the count of a generator that failed is not checked
+	// The operation count of a load generator that failed is not checked.
+	st.event(run.RunEnded).Text = "the load generator ended"
 	mustJudge(t, st.files(t))
 }
 
@@ -788,7 +790,8 @@ func TestSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 	}
 }
 
-// crashAfterUndo marks the run's fault, which is on n2, as reverted by another program, and then crashes a node.
+// crashAfterUndo marks the run's fault, which is on n2, as reverted by another program, and then adds a crash of the
+// given node.
 func crashAfterUndo(st *fakeRun, node string) {
 	e := st.event(run.FaultMeasured)
 	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)

@@ -17,16 +17,26 @@ import (
 
 // Limits above which the testbed or the host distorts the measurements too much.
 const (
-	maxLateness         = 10 * time.Millisecond // maximum p99 of the load generator's own delay
-	maxLatenessFraction = 0.5                   // or this fraction of the baseline's p99 latency of puts, if that is larger
-	maxDroppedShare     = 0.001                 // fraction of the operations that were due but never sent
-	maxForeignCPU       = 0.30                  // CPU share of other programs in a phase above which no timing is trusted
-	busyForeignCPU      = 0.15                  // their share above which they may explain a missed expectation
-	// fraction of the demanded CPU time lost to steal; at 0.5, work takes twice as long
-	maxStolenCPU            = 0.50
-	busyStolenCPU           = 0.15                 // steal above which it may explain a missed expectation
-	maxDiskStalled          = 0.01                 // fraction of a phase with a stalled host disk; enough to move a p99
-	maxLinkEmulatorLateness = 5 * time.Millisecond // maximum p99 of the link emulator's delivery delay
+	// maxLateness is the maximum p99 of the load generator's own delay in sending operations.
+	maxLateness = 10 * time.Millisecond
+	// maxLatenessFraction raises maxLateness to this fraction of the baseline's p99 latency of puts, if that is larger.
+	maxLatenessFraction = 0.5
+	// maxDroppedShare is the maximum fraction of the operations that were due but never sent.
+	maxDroppedShare = 0.001
+	// maxForeignCPU is the share of the CPU time that other programs may use in a phase. Above it, no timing is
+	// trusted.
+	maxForeignCPU = 0.30
+	// busyForeignCPU is the share of the CPU time above which other programs may explain a missed expectation.
+	busyForeignCPU = 0.15
+	// maxStolenCPU is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work takes
+	// twice as long.
+	maxStolenCPU = 0.50
+	// busyStolenCPU is the fraction of the demanded CPU time above which CPU steal may explain a missed expectation.
+	busyStolenCPU = 0.15
+	// maxDiskStalled is the maximum fraction of a phase in which the host's disk may stall. More can change a p99.
+	maxDiskStalled = 0.01
+	// maxLinkEmulatorLateness is the maximum p99 of the link emulator's own delay in delivering packets.
+	maxLinkEmulatorLateness = 5 * time.Millisecond
 )
 
 // Values of run.Load.Verdict and run.Noise.Noise.
@@ -35,14 +45,16 @@ const (
 	loadStarved = "starved"
 	loadWaited  = "waited" // requests waited for free clients, so the load was not an open loop
 	hostQuiet   = "quiet"
-	hostNoisy   = "noisy" // the third value for the host is verdictUnknown
+	hostNoisy   = "noisy" // If the host's noise was not measured, the value is verdictUnknown.
 )
 
-// assessLoad judges the load generator by the lateness that it reported: the time from due to sent if a client was
-// free, or else from due to queued. Waiting for a free client counts as the target's slowness. If the report is missing
-// because the run was cut short, it uses the time from due to call in the baseline, where clients are mostly free. If
-// the generator also recorded when it stalled, each expectation is checked against those stalls instead; see
-// [judgement.decisiveDisturbance].
+// assessLoad judges whether the load generator kept to its schedule, using the lateness that the generator reported. An
+// operation's lateness is the time from when it was due until it was sent or, if no client was free, until it was
+// queued. The wait for a free client counts as slowness of the target.
+//
+// If the report is missing because the run was cut short, lateness is estimated from the operations of the baseline,
+// where clients are mostly free. If the generator also recorded when it stalled, each expectation is checked against
+// those stalls instead; see [judgement.decisiveDisturbance].
 func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
 	if b := rec.testbed.loadStart; b != nil {
@@ -129,19 +141,20 @@ func harderIfSlowIn(s expect.Sentence, phase string) bool {
 	return phase == "fault"
 }
 
-// favorsFastPeriod reports whether a comparison is harder to meet the slower its own period is.
+// favorsFastPeriod reports whether slowness in the period that an expectation measures makes the expectation harder to
+// meet, as for an upper limit on latency or a lower limit on throughput.
 func favorsFastPeriod(s expect.Sentence) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
-// Fault families that can themselves cause CPU steal, or stall the host's disk.
+// These are the families of faults that can themselves cause CPU steal, or stall the host's disk.
 var (
 	cpuHeavyFaults     = []string{"cpu", "memory", "gc", "codec", "neighbour"}
 	diskStallingFaults = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
-// judgedWithoutFaults reports whether a phase is judged and no fault of the given families can explain a slow host in
-// it.
+// judgedWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can explain why
+// the host was slow in that phase.
 func (rec *record) judgedWithoutFaults(phase string, families []string) bool {
 	return phase == "baseline" ||
 		(isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {

@@ -14,12 +14,17 @@ import (
 	"brownout/internal/run"
 )
 
-// Tolerances for verifying a load entry.
+// These are the tolerances for verifying a load entry, which is a change of the load that the timeline schedules.
 const (
-	entryTolerance     = 0.03 // relative error of the operation count over the whole entry
-	perSecondTolerance = 0.10 // relative error in one second; a stall of 100 ms can shift that many into the next
-	shareTolerance     = 0.01 // absolute error of a share, in addition to its sampling error
-	hotShare           = "hot key"
+	// entryTolerance is the allowed relative error of the number of operations over the whole entry.
+	entryTolerance = 0.03
+	// perSecondTolerance is the allowed relative error of the number of operations in one second. A stall of 100 ms can
+	// move that fraction of the operations into the next second.
+	perSecondTolerance = 0.10
+	// shareTolerance is the allowed absolute error of a fraction of the operations, in addition to its sampling error.
+	shareTolerance = 0.01
+	// hotShare names the fraction of the operations that use the hot key, in tallies and messages.
+	hotShare = "hot key"
 )
 
 // verifyLoadEntries verifies the plan's load entries against the history.
@@ -65,7 +70,7 @@ func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase
 type entryTally struct {
 	start, end int64
 	seconds    []struct{ requested, offered, sent float64 }
-	requested  map[string]float64 // requested operations by kind, and for [hotShare]
+	requested  map[string]float64 // requested operations by kind, and those on the hot key under [hotShare]
 	observed   map[string]float64
 	due        float64 // number of operations that were due during the entry
 }
@@ -90,8 +95,8 @@ func (t *entryTally) addRequested(load plan.Load) {
 	}
 }
 
-// addRequestedClosedLoop is like addRequested for a closed loop. A closed loop has no rate, so the operations that
-// occurred in each slot count as requested.
+// addRequestedClosedLoop is like addRequested for a closed loop. A closed loop has no target rate, so the operations
+// that actually occurred in each slot of the schedule count as requested.
 func (t *entryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*history.Op]) {
 	schedule := load.Schedule(time.Duration(t.start))
 	slot := schedule.Next()
@@ -108,7 +113,8 @@ func (t *entryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*histor
 	}
 }
 
-// addRequestedShares divides ops requested operations of a slot among the operation kinds and the hot key.
+// addRequestedShares divides the requested operations of one slot of the schedule among the operation kinds and the hot
+// key. ops is the number of those operations.
 func (t *entryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
 	mixLeft := ops
 	keysLeft := mixLeft
@@ -130,9 +136,9 @@ func (t *entryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops floa
 	t.requested[hotShare] += keysLeft * load.Hot
 }
 
-// add counts the first attempt of an operation. stalls are the load generator's stalls, sorted. An operation that was
-// due during a stall counts as offered at the stall's end. A wait for a free client is the target's latency and is
-// ignored.
+// add counts o if it is the first attempt of an operation. stalls are the load generator's stalls, sorted by time. An
+// operation that was due during a stall counts as offered at the end of the stall. A wait for a free client is ignored,
+// because it is part of the target's latency.
 func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 	if o.ID >= history.Again {
 		return
@@ -157,6 +163,8 @@ func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 	}
 }
 
+// verifyEntry compares the operations in the history with those that the load entry p requests, and records the rates
+// and the outcome in e.
 func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
 	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
@@ -233,8 +241,8 @@ func describeRates(r run.LoadRates) string {
 	return fmt.Sprintf("offered %.0f/s (requested %.0f/s)", r.OfferedPerS, r.RequestedPerS)
 }
 
-// verifyShares records in e the operation mix and the hot key's share that an entry sets. It describes the first share
-// that differs from the request, or returns "".
+// verifyShares records in e the requested and the offered fraction of each operation kind and of the hot key, as far as
+// the load entry p sets them. It describes the first fraction that differs from the request, or returns "".
 func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (mismatch string) {
 	if t.due == 0 || requested == 0 {
 		return ""
@@ -254,7 +262,8 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 		e.Shares = append(e.Shares, s)
 		off := s.Offered - s.Requested
 		if name == hotShare {
-			off = min(off, 0) // other distributions also choose that key, so an excess is fine
+			// Other key distributions also choose the hot key, so more operations on it than requested are acceptable.
+			off = min(off, 0)
 		}
 		if math.Abs(off) > shareTolerance+5*math.Sqrt(s.Requested*(1-s.Requested)/t.due)+1/t.due {
 			mismatch = cmp.Or(mismatch, fmt.Sprintf("%s was %.1f %% of the operations (requested %.1f %%)",
@@ -264,7 +273,7 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 	return mismatch
 }
 
-// unverifiedLoad returns the first load entry that is not verified.
+// unverifiedLoad returns a finding for the first load entry that was not verified, or the zero finding if all were.
 func unverifiedLoad(entries []run.LoadEntry) finding {
 	for _, e := range entries {
 		if e.Verified != run.BitYes {

@@ -29,7 +29,8 @@ func (j *judgement) metricSource() metric.Source {
 		j.rec.useRoundTrips(&n)
 	}
 	faults := slices.Clone(j.res.Faults)
-	j.rec.markNotRecovered(faults) // the faults may have been recomputed, such as with a correction
+	// Mark the faults again, because they may have been recomputed, for example to correct for disturbances.
+	j.rec.markNotRecovered(faults)
 	for _, f := range faults {
 		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.faultFired(f.ID)})
 	}
@@ -152,7 +153,8 @@ func (rec *record) leaderChanges() (out []leaderChange) {
 	last := map[int]leaderEvent{} // the latest leader, by shard
 	hasLed := map[string]bool{}
 	for _, event := range rec.testbed.leaders {
-		for _, node := range event.allLeaders { // with several leaders, only a node's first leadership is a change
+		// If there are several leaders at once, only the first time that a node leads counts as a change.
+		for _, node := range event.allLeaders {
 			if !hasLed[node] && event.at >= 0 {
 				out = append(out, leaderChange{event.at, strconv.Itoa(event.shard)})
 			}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Metrics of a [run.NoiseCause].
+// These are the values of the Metric field of a [run.NoiseCause].
 const (
 	foreignCPU  = "foreign_cpu"
 	stolenCPU   = "stolen_cpu"
@@ -18,7 +18,8 @@ const (
 	diskStalled = "disk_stalled"
 )
 
-// A noise is a measurement of the host with its period and threshold, and a message that describes it.
+// A noise is one measurement of interference on the host, such as the CPU use of other programs. It has a period, a
+// threshold and a message that describes it.
 type noise struct {
 	run.NoiseCause
 	why string
@@ -128,8 +129,8 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 	return out
 }
 
-// describeToleratedNoise describes the measurements that did not make this run's host count as noisy, but are high
-// enough that they might in another run.
+// describeToleratedNoise describes the measurements that were too low to make the host count as noisy in this run, but
+// high enough to matter in another run.
 func describeToleratedNoise(foreign, stolen, testbed noise) string {
 	var all []string
 	note := func(n noise, busy float64) {
@@ -148,8 +149,8 @@ func describeToleratedNoise(foreign, stolen, testbed noise) string {
 	return strings.Join(all, "; ")
 }
 
-// busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in some phase to explain a
-// missed expectation on timing. This threshold is lower than the one that invalidates met expectations.
+// busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in any phase to explain a missed
+// expectation on timing. Its thresholds are lower than those above which even a met expectation becomes inconclusive.
 func (rec *record) busyHostExcuse() finding {
 	for _, h := range rec.testbed.hosts {
 		var n noise
@@ -165,9 +166,10 @@ func (rec *record) busyHostExcuse() finding {
 	return finding{}
 }
 
-// contentionIn reports whether other programs, CPU steal or an outer quota took enough CPU time in spans to explain a
-// missed expectation. It finds nothing in runs that did not record when contention occurred. An expectation that passed
-// despite contention needs no excuse, and [judgement.decisiveDisturbance] finds one that passed because of it.
+// contentionIn measures the CPU time that other programs, CPU steal or a CPU quota on brownout took in spans, and
+// reports whether it is enough to explain a missed expectation. It finds nothing in runs that did not record when
+// contention occurred. It is not used for met expectations: [judgement.decisiveDisturbance] finds those that were met
+// only because of contention.
 func (rec *record) contentionIn(spans []span) (noise, bool) {
 	if n, ok := rec.throttlingIn(spans, busyThrottled); ok {
 		return n, true

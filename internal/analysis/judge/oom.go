@@ -9,9 +9,9 @@ import (
 	"brownout/internal/run"
 )
 
-// oomKills returns the first OOM kill at a limit that the scenario declares, which fails the run, and the first OOM
-// kill caused from outside the run, which makes it inconclusive. A kill during a fault that itself consumes the memory
-// is ignored.
+// oomKills returns findings for two OOM kills. declared is the first kill at a memory limit that the scenario sets,
+// which fails the run. outside is the first kill caused from outside the run, which makes the run inconclusive. A kill
+// during a fault that itself consumes the memory is ignored.
 func (j *judgement) oomKills() (declared, outside finding) {
 	for _, e := range j.rec.events {
 		if e.Type != run.NodeOOM {

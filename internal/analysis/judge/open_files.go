@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// ampleFileLimit is the limit of open files that servers usually request. A store that exhausts it has a leak.
+// ampleFileLimit is the limit on open files that servers usually request. A store that reaches this limit leaks file
+// descriptors.
 const ampleFileLimit = 65535
 
 // excuseFileLimit makes a run inconclusive if a process ran out of open files under a low limit that it inherited from
@@ -48,7 +49,7 @@ func limitsFiles(t plan.Target) bool {
 	})
 }
 
-// ranOutOfFiles looks for the system's message for EMFILE in the errors that a result quotes.
+// ranOutOfFiles reports whether any error that a result quotes contains the system's message for EMFILE.
 func ranOutOfFiles(res *run.Result) bool {
 	texts := []string{res.Why}
 	for _, n := range res.FailedNodes {

@@ -37,7 +37,7 @@ func (rec *record) entryPeriods(res *run.Result) (out []run.Period) {
 	return out
 }
 
-// opMetricsIn is like [Numbers] for all kinds of operations together, over several spans.
+// opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [Numbers].
 func (rec *record) opMetricsIn(spans []metric.Span) run.Ops {
 	var t opTally
 	deadline := rec.index().deadline

@@ -13,9 +13,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next one
-// starts. The last phase ends as planned, or with the load if the run was interrupted. The recovery phase does not
-// start while a fault overruns.
+// phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next
+// phase starts. The last phase ends as planned or, if the run was interrupted, when the load ended. The recovery phase
+// does not start while a fault is still active past its planned end.
 func (rec *record) phaseResults() []run.Phase {
 	out := []run.Phase{}
 	for _, e := range rec.index().sortedEvents {
@@ -40,11 +40,12 @@ func (rec *record) phaseResults() []run.Phase {
 	return out
 }
 
-// withFaultPhase adds the fault phase that a plan lacks if none of its entries has a planned length. The recovery phase
-// waits for such an entry, for example a restart, and that time must not count as baseline. events must be sorted by
-// time.
+// withFaultPhase inserts a fault phase if the plan has none, which is the case if no fault or action has a planned
+// length. The recovery phase still waits for such a fault or action, for example a restart, and that wait must not
+// count as part of the baseline. events must be sorted by time.
 func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
-	const minFaultPhase = 1e8 // ns; a shorter wait does not postpone the recovery phase
+	// minFaultPhase is the shortest delay of the recovery phase, in ns, for which a fault phase is inserted.
+	const minFaultPhase = 1e8
 	first := slices.IndexFunc(events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})
@@ -60,8 +61,8 @@ func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 	return slices.Insert(phases, i, fault)
 }
 
-// extendBaselineToTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault
-// phase.
+// extendBaselineToTrigger extends the baseline until the first trigger of a fault fired, or until another fault, action
+// or load entry started if that was earlier.
 func (rec *record) extendBaselineToTrigger(phases []run.Phase) []run.Phase {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })
 	events := rec.index().sortedEvents
@@ -110,8 +111,9 @@ func (rec *record) findLoadEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
-		if e, ok := rec.lastEvent(run.PhaseStarted); ok && e.Phase == "recovery" { // recovery starts after the last heal
-			// recorded times are at least 1, even if planned for 0
+		// The recovery phase starts only after the last fault has been healed, which may delay the end of the load.
+		if e, ok := rec.lastEvent(run.PhaseStarted); ok && e.Phase == "recovery" {
+			// Ignore a delay of 1 ns, because an event that is planned for time 0 is recorded at time 1.
 			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 {
 				end += late
 			}
@@ -141,9 +143,12 @@ func (rec *record) findLoadEnd() int64 {
 type opTally struct {
 	ok, fail, unknown, completed int64
 	late, queued, aborts         int64
-	resent, sends                int64
-	response, service            stats.Hist
-	means, meanSum               int64 // count and latency sum of the requests derived from interval summaries
+	// resent counts the requests that a client sent more than once, and resentSends is the total number of their sends.
+	resent, sends     int64
+	response, service stats.Hist
+	// summarized counts the requests that were derived from a load tool's interval summaries, and summarizedLatency is
+	// the sum of their latencies in ns.
+	means, meanSum int64
 }
 
 func (t *opTally) add(o *history.Op, d Deadline) {
@@ -203,9 +208,9 @@ func quantiles(h *stats.Hist) run.Quantiles {
 // allKinds is the name under which operations of every kind are counted together.
 const allKinds = "all"
 
-// Numbers returns counts and latencies of the operations due in [start, end): by kind, in total, and by shard if there
-// are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
-// stall that caused it.
+// Numbers returns the counts and latencies of the operations that were due in [start, end): by kind, in total, and by
+// shard if there are several shards. The rate counts the operations that completed in the interval, whenever they were
+// due, so operations that were delayed by a stall do not count as throughput during that stall.
 func Numbers(
 	ops *history.Table, d Deadline, numShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {

@@ -32,8 +32,9 @@ func (j *judgement) excuseHostPolicy() {
 	j.makeRunInconclusive(denial)
 }
 
-// mayExplainVerdict reports whether a denial affected the component that the verdict blames, at a time when it could
-// matter. Programs often tolerate a denial, so a denial at a node's start does not excuse a failure under load.
+// mayExplainVerdict reports whether an access that the host's security policy denied affected the component that the
+// verdict blames, at a time when it could matter. Programs often tolerate a denied access, so a denial at a node's
+// start does not excuse a failure under load.
 func (j *judgement) mayExplainVerdict(denial run.Event) bool {
 	d, _ := run.Unpack[run.DenialData](denial) // the event was validated when it was read
 	switch j.res.Reason {

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// withPowerModel extends the reason for a violation or failure with whether it requires the strict power loss model,
-// `names: synced`. A loss under only that model is a POSIX compliance gap, while a loss under the default model can
-// happen on common file systems.
+// withPowerModel extends the reason for a violation or failure with a note on whether it occurs only under the strict
+// power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model is a
+// POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
 func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 	if v == run.Violation || (v == run.Fail && f.kind != run.Missed) {
 		f.why = joinReasons(f.why, describePowerModel(faults))
@@ -47,13 +47,13 @@ func qualifyForStrictModel(b run.Breach, faults []run.Fault) run.Breach {
 	return b
 }
 
-// describePowerModel explains which power loss model the run's losses require. It returns "" if the run had no power
-// loss or did not record that information.
+// describePowerModel explains under which power loss model the run's data loss occurs: the strict model or the default
+// one. It returns "" if the run had no power loss, or did not record that information.
 func describePowerModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, defaultModelLoses bool
 	var names, files string
 	for _, f := range faults {
-		if f.Kind != "power.loss" || f.Provider == "" { // a fault without a provider never fired
+		if f.Kind != "power.loss" || f.Provider == "" { // A fault without a provider was never injected.
 			continue
 		}
 		synced := f.Requested["names"] == "synced"

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Even a healthy cluster needs some time for an election, and clients need time to find the leader. A longer period
-// without acknowledged writes is a hang.
+// These are the thresholds for a hang. Even a healthy cluster needs some time for an election, and clients need time to
+// find the leader. A period without acknowledged writes is a hang only if it lasts at least hangThreshold.
 const (
 	hangThreshold   = 5 * time.Second
 	minHangAttempts = 3 // minimum number of attempted writes for a hang
@@ -87,8 +87,8 @@ func (rec *record) findWriteAtLoadEnd(shard int, match func(*history.Op) bool) *
 	})
 }
 
-// shardProgress judges a shard by its write gaps in the whole run and in the fault-free periods. noWrite starts its
-// messages, as in "no write to shard 1".
+// shardProgress judges the progress of one shard by its periods without acknowledged writes, both in the whole run and
+// in the fault-free periods. noWrite is the phrase that begins the messages, such as "no write to shard 1".
 func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, noWrite string) run.Progress {
 	var longest, excused, drained run.Progress
 	for _, s := range faultFreeGaps {
@@ -174,7 +174,9 @@ type span struct{ start, end int64 }
 
 // A writeGaps tracks the longest time without an acknowledged write on one shard in a period.
 type writeGaps struct {
-	longest            run.Progress // the longest gap: from a write's call to the next acknowledgement or the period's end
+	// longest is the longest gap so far. A gap lasts from a write's call to the next acknowledgement, or to the end of
+	// the period.
+	longest            run.Progress
 	current            run.Progress // the gap since the last acknowledgement
 	anyAttempt, anyAck bool
 	firstAck           int64
@@ -196,7 +198,8 @@ func (s *writeGaps) endGap(at int64) {
 	s.current = run.Progress{}
 }
 
-// merge processes sorted call and acknowledgement times. If both are equal, the acknowledgement comes first.
+// merge updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a call and
+// an acknowledgement have the same time, the acknowledgement is processed first.
 func (s *writeGaps) merge(calls, acks []int64) {
 	if len(acks) > 0 && !s.anyAck {
 		s.anyAck = true
@@ -249,7 +252,8 @@ func (rec *record) faultFreeSpans(faults []run.Fault) []span {
 	for _, f := range faults {
 		if f.End > 0 {
 			until := f.End
-			_, restarts := f.Requested["restart_ns"] // a restart ends when its nodes are ready; see unavailablePeriods
+			// A restart is over when its nodes are ready again, which unavailablePeriods accounts for.
+			_, restarts := f.Requested["restart_ns"]
 			if f.Healed != run.HealedYes && !restarts {
 				until = end // the fault may have lasted until the end
 			}

@@ -7,15 +7,16 @@ import (
 	"brownout/internal/run"
 )
 
-// An outer CPU quota on brownout, as in a CI job, stalls the load generator, the nodes' disks and their links while the
-// host's CPUs look idle. These limits are fractions of a period in which brownout was throttled.
+// A CPU quota on brownout itself, as in a CI job, is called an outer quota. It stalls the load generator, the nodes'
+// disks and their links while the host's CPUs look idle. These limits are fractions of a period in which the quota
+// throttled brownout.
 const (
-	maxThrottled  = 0.01 // enough to move a p99
-	busyThrottled = 0.15 // enough for queues to grow, so it may explain any missed expectation
+	maxThrottled  = 0.01 // More throttling than this can change a p99.
+	busyThrottled = 0.15 // More throttling than this lets queues grow, so it may explain any missed expectation.
 )
 
-// throttlingIn measures the throttling by an outer CPU quota in spans, which must be sorted and disjoint. It reports
-// whether the throttled fraction exceeds limit.
+// throttlingIn measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether that
+// fraction exceeds limit. spans must be sorted and disjoint.
 func (rec *record) throttlingIn(spans []span, limit float64) (noise, bool) {
 	var all, lost float64
 	quota := ""
@@ -44,7 +45,7 @@ func quotaNoise(quota string, s span, lost, all float64) noise {
 	return n
 }
 
-// quotaStalls returns the periods in which an outer CPU quota throttled brownout.
+// quotaStalls returns the periods in which a CPU quota on brownout throttled it.
 func (rec *record) quotaStalls() (out []disturbance) {
 	for _, h := range rec.testbed.hosts {
 		for _, p := range h.Parts {

@@ -15,11 +15,13 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Recording is a recorded run that has been opened for a campaign's queries. Its Source differs from the one that
-// expectations use, because a campaign ranks runs against each other:
+// A Recording is a finished run that has been opened so that a campaign, such as a sweep or a comparison, can measure
+// queries on it. Its Source differs from the one that expectations use, because a campaign ranks runs against each
+// other:
 //
-//   - An operation that did not succeed takes at least the timeout, so a store does not win by refusing at once.
-//   - If the load alternated with another load, only operations in its own time slices count.
+//   - An operation that did not succeed counts as taking at least the timeout, so that a store does not rank higher by
+//     refusing requests at once.
+//   - If the load alternated with the load of another cluster, only operations in its own time slices count.
 type Recording struct {
 	metric.Source
 	rec *record
@@ -38,9 +40,11 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	rec.findDropped()
 	rec.entries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
-	r.Interval = 0 // time slices and trials split a tool's summaries, so partial summaries count
+	// Time slices and trials split the intervals that a load tool summarizes, so parts of an interval must count.
+	r.Interval = 0
 	r.RecoveryShown = stats.RecoveryShown
-	if turns := rec.plan.Load.Turns; turns != nil { // only the load's own time slices confirm a recovery
+	// Only the load's own time slices count toward the time that is needed to confirm a recovery.
+	if turns := rec.plan.Load.Turns; turns != nil {
 		from := max(rec.offeredTime(rec.loadEnd())-stats.RecoveryShown, 0)
 		r.RecoveryShown = rec.loadEnd() - int64(turns.When(time.Duration(from)))
 	}
@@ -58,7 +62,7 @@ func (r *Recording) Close() error {
 	return cmp.Or(r.rec.measuredOps.Close(), r.rec.backgroundOps.Close(), r.rec.dropped.Close())
 }
 
-// Scheduled returns the operations of the load.
+// Scheduled returns the operations that the load scheduled, without the background operations and the final reads.
 func (r *Recording) Scheduled() *history.Table { return r.rec.measuredOps }
 
 // readForQueries reads the plan, the events and the history. It runs the workload's checker only if a query needs an
@@ -113,7 +117,8 @@ func (r *Recording) Operations(ops metric.Ops, s metric.Span) iter.Seq[*history.
 	}
 }
 
-// Latency returns when an operation's latency starts, and its length.
+// Latency returns the time from which an operation's latency counts, and the latency in ns. If service is true, it
+// counts from the call instead of the due time.
 func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
 	start = o.Due
 	if service {
@@ -137,11 +142,12 @@ func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span)
 	}
 }
 
-// sliceHandoverTime is the time at the start of a time slice that is not measured, because the other cluster's last
-// operations may still be in flight.
+// sliceHandoverTime is the time, in ns, that is not measured at the start of a time slice when two clusters take turns.
+// The other cluster's last operations may still be in flight then.
 const sliceHandoverTime = int64(50 * time.Millisecond)
 
-// ownSlices returns the parts of spans in which the load had the host to itself.
+// ownSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load. It
+// returns spans unchanged if the load did not alternate with another load.
 func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
 	turns := rec.plan.Load.Turns
 	if turns == nil {

@@ -79,8 +79,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	rec.reclassifyHang(res)
 }
 
-// explainOutage describes the clients' errors in an outage that lasted at least to the time until, and when the outage
-// ended.
+// explainOutage returns a message suffix for an outage that lasted at least to the time until. It gives the clients'
+// most common error, and the time at which the outage ended.
 func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 	secondHalf := span{(r.Start + until) / 2, until}
 	var tally errorTally
@@ -123,7 +123,7 @@ func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
 	return since, leaderless && since <= s.start && rec.testbed.shards == 1
 }
 
-// firstEntryStart returns the start of the first fault, load entry or action, or latest if that is earlier.
+// firstEntryStart returns the start of the first fault, load entry or action, but no later than the time latest.
 func firstEntryStart(res *run.Result, latest int64) int64 {
 	for _, f := range res.Faults {
 		latest = min(latest, f.Start)
@@ -137,8 +137,8 @@ func firstEntryStart(res *run.Result, latest int64) int64 {
 	return latest
 }
 
-// unlessHostBusy returns r, but makes its class unknown if r blames lost capacity and the host had less CPU time
-// available than in the baseline.
+// unlessHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while the host
+// had less CPU time available than in the baseline.
 func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.ByLostCapacity {
 		return &r

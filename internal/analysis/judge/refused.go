@@ -17,14 +17,17 @@ const minWritesForShare = 10
 // refusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
 // Otherwise it returns "". The warning matters because such a store passes every check of its history.
 func (rec *record) refusedWritesWarning() string {
-	// A cas that found a different value counts as a read.
+	// A compare-and-swap that found a different value counts as a read.
 	isWrite := func(o *history.Op) bool {
 		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !isUnsent(o) &&
 			!o.ClientFailure().Certain()
 	}
-	// The onset is the write from which on failed writes outnumber acknowledged ones by the largest margin.
+	// onset marks where the failures began. It is the write from which on the failed writes outnumber the acknowledged
+	// writes by the largest margin.
 	var onset struct {
-		index, lead int // number of earlier writes, and their failures minus their successes
+		// index is the number of earlier writes, and lead is the number of their failures minus that of their
+		// successes.
+		index, lead int
 		call        int64
 	}
 	var recent uint // one bit for each recent write, set if the write failed
@@ -82,6 +85,7 @@ func (rec *record) refusedWritesWarning() string {
 		verb, failed, writes, 100*failed/writes, when, errorText)
 }
 
+// storeFullPattern matches the error messages with which stores report that they are out of space or memory.
 var storeFullPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)\bOOM\b|maxmemory|quota|no space|is full|insufficient (storage|resources)` +
 		`|(space|bytes|messages|limits?) exceeded`)

@@ -30,7 +30,8 @@ func (rec *record) resourceResults() (out []run.Resource) {
 	return out
 }
 
-// unverifiedResource returns the first resource of the plan that no probe verified.
+// unverifiedResource returns a finding for the first of the plan's resource limits and link delays that no probe
+// verified.
 func (rec *record) unverifiedResource() finding {
 	all := rec.resourceResults()
 	top := rec.plan.Network.Topology

@@ -62,8 +62,8 @@ func (j *judgement) restartHint(e run.Event) string {
 		j.res.Faults[i].Kind)
 }
 
-// nodesLeftDownExcuse returns an excuse for a store that did not recover, if the policy "restart: never" may have cost
-// it a quorum or a whole shard.
+// nodesLeftDownExcuse returns a reason not to blame a store that did not recover, if the policy "restart: never" left
+// so many nodes down that the store may have lost its quorum or a whole shard.
 func (rec *record) nodesLeftDownExcuse() finding {
 	t := rec.plan.Target
 	var down []string
@@ -74,7 +74,8 @@ func (rec *record) nodesLeftDownExcuse() finding {
 	}
 	tolerated := (t.Nodes - 1) / 2
 	switch {
-	case t.Shards() > 1 && t.Kind != "kvserver": // each node has one shard, and only primaries vote
+	case t.Shards() > 1 && t.Kind != "kvserver":
+		// Each node holds one shard, and only the primaries vote in a failover.
 		tolerated = min(t.Nodes/t.Shards()-1, (t.Shards()-1)/2)
 	case t.Program != nil || len(t.Groups) > 0: // the program is not known to fail over by itself
 		tolerated = 0

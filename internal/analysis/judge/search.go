@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// This file applies [plan.Search], the limits that a hunt or a crashtest declares for its runs.
+// This file applies the limits in [plan.Search]. The commands that search for failures, hunt and crashtest, set these
+// limits for their runs.
 
 const (
 	// diskError is the kind of the fault that makes a system call fail.
@@ -57,9 +58,10 @@ func underDiskError(events []run.Event, exit run.Event) bool {
 	return failing > 0 && (healed < failing || started <= healed)
 }
 
-// applySearchLimits adjusts the progress verdict of a run that belongs to a search. A hang that is shorter than the
-// search's recovery timeout is only a stall. A stall that would fail the run becomes unknown if other programs used
-// most of the CPU time, because these runs share the host and record no telemetry on the nodes' CPU wait.
+// applySearchLimits adjusts the progress verdict of a run that belongs to a search for failures (hunt or crashtest). A
+// hang that is shorter than the search's recovery timeout counts only as a stall. A stall that would fail the run
+// becomes unknown if other programs used most of the CPU time, because such runs share the host and do not record how
+// long the nodes waited for a CPU.
 func (rec *record) applySearchLimits(p *run.Progress) {
 	limits := rec.plan.Search
 	if limits == nil {
@@ -80,8 +82,9 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	}
 }
 
-// stalledTooLong reports whether a stall exceeds the limit of a search. Unlike a hang, it includes the time in which a
-// node was not ready. An HTTP request may never succeed because it is wrong, so only the probe after the load judges it.
+// stalledTooLong reports whether a stall lasted longer than a search for failures allows. Unlike a hang, a stall
+// includes the time in which a node was not ready. It returns false for an HTTP load: a request may never succeed
+// because the request itself is wrong, so only the probe after the load judges such a run.
 func (rec *record) stalledTooLong(p run.Progress) bool {
 	limits := rec.plan.Search
 	if limits == nil || p.Verdict != progressStalled || rec.plan.Load.Kind == plan.HTTPKind {
@@ -90,13 +93,13 @@ func (rec *record) stalledTooLong(p run.Progress) bool {
 	return time.Duration(p.End-p.Start-rec.timeHeldDown(p)) > limits.MaxStall
 }
 
-// timeHeldDown returns the time from the start of a stall until the testbed last started a node during it. A node that
-// exits after a failed call stays down until the plan's next restart, and a crash during a recovery restarts the
-// recovery.
+// timeHeldDown returns the time from the start of a stall until the testbed last started a node during the stall. The
+// store is not to blame for that time: a node that exits after a failed system call stays down until the plan restarts
+// it, and a crash during a recovery makes the recovery start over.
 func (rec *record) timeHeldDown(stall run.Progress) (held int64) {
 	for _, e := range rec.events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangThreshold {
-			break // the store should have recovered before this trial
+			break // The store should have recovered before this trial began, so later node starts do not count.
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {
 			held = max(held, e.T-stall.Start)

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// searchRun returns a healthy run of a search. Its load lasts until 16 s, and its fault is healed at 8 s.
+// searchRun returns a healthy run that belongs to a search for failures. Its load lasts until 16 s, and its fault is
+// healed at 8 s.
 func searchRun(recovery, maxStall time.Duration) *fakeRun {
 	st := healthyRun()
 	st.plan.Phases[3].End *= 2

@@ -19,7 +19,8 @@ import (
 // sampleInterval is the time between two samples of a node's telemetry, in ns.
 const sampleInterval = int64(100e6)
 
-// A seriesScan computes one statistic in one pass over the telemetry. It keeps a gauge's values only for a percentile.
+// A seriesScan computes one statistic of a series in a single pass over the telemetry. It keeps the individual values
+// of a gauge only if the statistic is a percentile.
 type seriesScan struct {
 	metric.Series
 	rec        *record
@@ -33,9 +34,11 @@ type seriesScan struct {
 	seenNodes    map[string]bool // the nodes that have data
 	scrapedNames map[string]bool // names of all scraped metrics, for spelling suggestions
 	isSummary    bool            // the gauges hold a quantile of a Prometheus summary
-	finishFuncs  []func()
+	// finishFuncs are called after the last sample has been read.
+	finishFuncs []func()
 }
 
+// A gauge accumulates the samples of one gauge series.
 type gauge struct {
 	n                   int64
 	sum, min, max, last float64
@@ -114,8 +117,8 @@ func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
 	return false
 }
 
-// acceptSample reports whether to include an observation that was made between from and to and is attributed to the
-// time at. If so, it marks the node as having data.
+// acceptSample reports whether to include an observation in the statistic. The observation was made between from and
+// to, and is attributed to the time at. If it is included, its node is marked as having data.
 func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
 	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) ||
 		(s.correction != nil && s.correction.lostTime(from, to) > 0) {
@@ -125,6 +128,7 @@ func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
 	return true
 }
 
+// subscribe returns the sink that receives the samples of a series, or nil if the scan does not need the series.
 func (s *seriesScan) subscribe(series run.Series) run.Sink {
 	switch {
 	case series.Source != s.Source:
@@ -184,7 +188,8 @@ func differenceSink(counter bool, emit func(from, to int64, delta float64)) run.
 	}
 }
 
-// fsyncSink returns a sink that counts each fsync in the period in which it started, as far as the samples show that.
+// fsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which it
+// started, as precisely as the samples allow.
 func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
 	h := s.histogram(series.Node)
 	add := func(t int64, b bucket, n float64) {
@@ -207,10 +212,11 @@ func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
 		}
 		return func(t int64, n float64) { add(t, b, n) }
 	}
-	switch series.Name { // in a sample, the fsync count precedes the fsync time
+	switch series.Name { // Within a telemetry sample, the number of fsyncs comes before their total time.
 	case run.DeviceSyncs:
 		return differenceSink(true, func(_, _ int64, delta float64) { h.completed = delta > 0 })
-	case run.DeviceSync: // an fsync that never completes is in no bucket, but the total time grows
+	case run.DeviceSync:
+		// An fsync that never completes is in no histogram bucket, but it makes the total fsync time grow.
 		var pending, until int64
 		s.finishFuncs = append(s.finishFuncs, func() {
 			if pending > sampleInterval {
@@ -274,6 +280,8 @@ func (s *seriesScan) readScraped() error {
 	})
 }
 
+// scrapedSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or does
+// not contribute to the statistic. cumulative reports whether the sink treats the series as a counter.
 func (s *seriesScan) scrapedSink(
 	series run.Series, family string, wanted map[string]string,
 ) (_ run.Sink, cumulative bool) {
@@ -314,8 +322,8 @@ func (s *seriesScan) scrapedSink(
 	return nil, false
 }
 
-// reading combines the values of the nodes: it sums rates and increases, takes the lowest value for min, and takes the
-// highest value for all other statistics.
+// reading returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest value for
+// min, and takes the highest value for all other statistics.
 func (s *seriesScan) reading() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64
@@ -344,7 +352,8 @@ func (s *seriesScan) reading() metric.Reading {
 	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
 		merge(label, s.gaugeReading(s.gauges[label]))
 	}
-	if out.N == 0 { // prefer a gauge, which may share its name with _count or _sum series
+	// Use histograms only if no gauge has data, because a gauge may share its name with _count or _sum series.
+	if out.N == 0 {
 		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
 			merge(node, s.hists[node].reading(s.Series))
 		}
@@ -366,8 +375,9 @@ func (s *seriesScan) reading() metric.Reading {
 	return out
 }
 
-// rateDuration returns the time by which an increase is divided to give a rate. A role moves from node to node, so for
-// a role the nodes' increases add up over the whole period.
+// rateDuration returns the time, in ns, by which an increase is divided to give a rate. If the selector names a role,
+// such as leader, that time is the whole period, because the role moves from node to node and the nodes' increases are
+// added up.
 func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
 		return max(slices.MaxFunc(s.increases,
@@ -428,7 +438,7 @@ func (s *seriesScan) noDataReason(n int64) string {
 	return ""
 }
 
-// A bucket holds the observations above lo and up to hi.
+// A bucket is the range (lo, hi] of one histogram bucket.
 type bucket struct{ lo, hi float64 }
 
 // A histogram holds one node's observations in a period.

@@ -38,7 +38,8 @@ func storeTelemetry(t *testing.T) *fstest.MapFile {
 				run.ReplicationLeader: float64(1000 + 10*i), run.ReplicationPosition: float64(1000+10*i) - lag,
 				run.ReplicationLag: lag,
 			})
-			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)}) // resets to 0
+			// This counter resets to 0 every 50 samples.
+			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)})
 		}
 		if i%10 == 0 {
 			n := float64(i)

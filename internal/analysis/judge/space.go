@@ -9,7 +9,8 @@ import (
 
 // A diskShortage records that the host's disk ran out of space during a run.
 type diskShortage struct {
-	since   int64 // the last time at which there was enough space
+	since int64 // the last time at which there was enough space
+	// stoppedRun is true if brownout stopped the run because of the shortage.
 	stopped bool
 	why     string
 }

@@ -14,19 +14,25 @@ import (
 	"brownout/internal/run"
 )
 
-// The testbed is starved while its CPUs are saturated and much of their time goes to brownout itself or to the
-// hypervisor. Its CPUs are those that it shares with the nodes, or its dedicated CPUs on a larger host, since every
-// request passes through its load generator, links and disks. A store is not excused if it is slow while CPU time is
-// available, or if it uses up the CPU time itself.
+// These limits define starvation. The testbed is starved while its CPUs are saturated and much of their time goes to
+// brownout itself or to the hypervisor. The testbed's CPUs are those that it shares with the nodes or, on a larger
+// host, its dedicated CPUs. They matter because every request passes through the testbed's load generator, links and
+// disks. Starvation does not excuse a store that is slow while CPU time is available, or that uses up the CPU time
+// itself.
 const (
-	minIdleCPU            = 0.20 // idle share below which CPUs are saturated; threads that wait for each other leave some idle
-	maxTestbedCPU         = 0.30 // CPU share of the testbed and steal together
-	maxStarvedOps         = 0.10 // fraction of a period's operations that may time out because of starvation
-	minIdleForMoreClients = 0.35 // idle share from which the CPUs could serve more clients
+	// minIdleCPU is the idle fraction below which CPUs count as saturated. It is above 0 because threads that wait for
+	// each other leave some time idle.
+	minIdleCPU = 0.20
+	// maxTestbedCPU is the maximum fraction of the CPU time that the testbed and CPU steal may take together.
+	maxTestbedCPU = 0.30
+	// maxStarvedOps is the maximum fraction of a period's operations that may time out because of starvation.
+	maxStarvedOps = 0.10
+	// minIdleForMoreClients is the smallest idle fraction at which the CPUs could serve more clients.
+	minIdleForMoreClients = 0.35
 
-	// maxConfinedLoss caps the fraction of a closed loop's time that is attributed to starvation when the testbed is
-	// confined to some CPUs. Such a testbed can use all of its CPU time, and a period with no time left would have no
-	// metrics to compare.
+	// maxConfinedLoss is the largest fraction of a closed loop's time that is attributed to starvation if the testbed
+	// is confined to some of the host's CPUs. Such a testbed can use all of its CPU time, and without this limit a
+	// period could have no time left in which to measure anything.
 	maxConfinedLoss = 0.90
 )
 
@@ -55,7 +61,8 @@ func (u cpuUsage) starved() bool {
 	return u.Idle < minIdleCPU && u.testbedAndSteal() > maxTestbedCPU && u.testbedAndSteal() >= u.foreign
 }
 
-// cpuUsages returns the CPU usage in each part of a phase, or nil if the run did not measure it.
+// cpuUsages returns the CPU usage in each of the short intervals into which a phase is divided, or nil if the run did
+// not measure it.
 func (rec *record) cpuUsages(h hostNoise) (out []cpuUsage) {
 	for _, p := range h.Parts {
 		if p.Use == nil {
@@ -115,7 +122,8 @@ func (rec *record) fitsOnOneCPU(spans []span) bool {
 	return cpus > 0 && (1-meanCPUUsage(parts).host.Idle)*cpus < 1-minIdleCPU
 }
 
-// starvedPartsIn returns the starved parts of the run that substantially overlap spans, sorted by start.
+// starvedPartsIn returns the intervals in which the testbed was starved of CPU time and that substantially overlap
+// spans, sorted by start.
 func (rec *record) starvedPartsIn(spans []span) (out []cpuUsage) {
 	for _, u := range rec.index().starvedParts() {
 		if 2*overlapWith(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
@@ -125,7 +133,8 @@ func (rec *record) starvedPartsIn(spans []span) (out []cpuUsage) {
 	return out
 }
 
-// findStarvedParts returns all starved parts of the run. In a phase that was starved on average, every part counts.
+// findStarvedParts returns all intervals in which the testbed was starved of CPU time. If a phase was starved on
+// average, all of its intervals count.
 func (rec *record) findStarvedParts() (out []cpuUsage) {
 	for _, h := range rec.testbed.hosts {
 		parts := rec.cpuUsages(h)
@@ -198,7 +207,8 @@ func (rec *record) starvedWriteTime(s span) (sum int64) {
 	return sum
 }
 
-// starvedBaseline reports whether the load overloaded the host already in the baseline, before any fault.
+// starvedBaseline reports whether the load already overloaded the host's CPUs in the baseline, before any fault. If so,
+// it also returns the measurement.
 func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
 	b, ok := findPhase(phases, "baseline")
 	if !ok {
@@ -207,7 +217,8 @@ func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
 	return rec.starvedIn(span{b.Start, b.End}, "the baseline's operations")
 }
 
-// starvedProbe reports whether the nodes were starved around a fault that could not be verified.
+// starvedProbe reports whether the nodes were starved of CPU time around a fault that could not be verified. If so, it
+// also returns the measurement.
 func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
 	for _, f := range faults {
 		if f.Bit == run.BitYes || f.End <= f.Start {
@@ -234,9 +245,9 @@ func (rec *record) starvedIn(s span, opsText string) (noise, bool) {
 	return n, share > maxStarvedOps
 }
 
-// starvationExcuse reports whether starvation may explain a missed expectation. On saturated CPUs an open loop queues
-// without bound, so all of the starved time is discounted. A closed loop only slows down by the share of CPU time that
-// it lost.
+// starvationExcuse reports whether the testbed's lack of CPU time may explain a missed expectation. On saturated CPUs,
+// the queue of an open loop grows without bound, so all of the starved time is subtracted from the latencies. A closed
+// loop only slows down in proportion to the CPU time that it lost.
 func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noise, bool) {
 	if p.err != nil || v != run.Fail {
 		return noise{}, false
@@ -244,7 +255,7 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noise, bool)
 	own, base := expect.Periods(p.Sentence, j.metricSource())
 	closed := j.rec.plan.Load.Closed
 	periods := own
-	if closed { // a closed loop saturates the CPUs in every period
+	if closed { // A closed loop saturates the CPUs in every period, so the reference period counts too.
 		periods = slices.Concat(own, base)
 	} else if !favorsFastPeriod(p.Sentence) {
 		periods = base
@@ -286,8 +297,8 @@ func withBacklog(spans []span) []span {
 	return mergeSpans(all)
 }
 
-// opsAsIfServed yields the operations in [from, to], including dropped ones. Those due in rec.assumeServed are changed
-// to have succeeded instantly, unless the store refused them.
+// opsAsIfServed yields the operations in [from, to], including the dropped operations. An operation that was due in one
+// of the spans in rec.assumeServed is changed to have succeeded instantly, unless the store refused it.
 func (rec *record) opsAsIfServed(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op
@@ -345,8 +356,8 @@ func (rec *record) moreClientsWouldHelp() bool {
 	return spare
 }
 
-// cpuHeadroom returns the usage in spans of the testbed's CPUs or of all CPUs, whichever is busier, and whether enough
-// is idle for more clients.
+// cpuHeadroom returns the CPU usage in spans, either of the testbed's CPUs or of all CPUs, whichever are busier. spare
+// reports whether enough CPU time was idle to serve more clients.
 func (rec *record) cpuHeadroom(spans []span) (_ cpuUsage, spare bool) {
 	var parts []cpuUsage
 	for _, h := range rec.testbed.hosts {

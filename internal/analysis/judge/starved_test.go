@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// addCPUUse records the given CPU use for [from, to), in parts of half a second.
+// addCPUUse records the given CPU use for [from, to), in intervals of half a second.
 func (st *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
 	var parts []run.HostPart
 	for at := from; at < to; at += 500 * ms {

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The history file is parsed once. That pass feeds the workload's checks and a table of the measured operations, and
-// every metric is a pass over one period of the table.
+// The history file is parsed only once. That pass feeds the workload's checker and fills a table of the measured
+// operations. Each metric is then computed by scanning one period of the table.
 
 // allTime is the span that contains every operation.
 var allTime = span{math.MinInt64, math.MaxInt64}
@@ -69,8 +69,8 @@ func (rec *record) isBackgroundKind(kind string) bool {
 	return kind == roundTrips || history.Kind(kind).Row().Background
 }
 
-// dueOpsOfKind yields the operations that were due in spans, from the measured or the background table, whichever holds
-// the kind that ops selects. It does not filter by kind.
+// dueOpsOfKind yields the operations that were due in spans. It reads the table of measured operations or that of
+// background operations, whichever holds the kind that ops selects. It does not filter by kind.
 func (rec *record) dueOpsOfKind(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
 	if !rec.isBackgroundKind(ops.Kind) {
 		return rec.opsDueIn(spans)

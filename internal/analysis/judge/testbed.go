@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A testbed holds the recorded events about brownout itself, the host and the nodes.
+// A testbed holds the decoded data of the run's events about brownout itself, the host and the nodes.
 type testbed struct {
 	loadStart    *run.LoadStartData
 	cache        *run.CacheData // nil if the target has no cache
@@ -23,14 +23,14 @@ type testbed struct {
 	shards       int           // number of shards, derived from the leader events
 	firstFailure *run.Event    // the first testbed failure or unexpected node exit
 
-	tool      *run.Tool // nil until a load tool has ended
+	tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	toolExits []toolExit
 	checks    []checkRun
 
 	storeFailure *run.FailureData // set if the store did not start or recover
 }
 
-// A leaderEvent records the leader of a shard from the time at on. node is "" if the shard had no leader.
+// A leaderEvent records which node became the leader of a shard at a given time. node is "" if the shard had no leader.
 type leaderEvent struct {
 	at         int64
 	node       string

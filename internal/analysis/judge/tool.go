@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// brokenToolExits is the number of failed exits before any fault at which a load tool counts as broken.
+	// brokenToolExits is how often a load tool must exit with an error, before any fault, to count as broken.
 	brokenToolExits = 3
-	// resumeTimeout is the minimum fault-free time that a load tool is given to complete a request again.
+	// resumeTimeout is the minimum time after the last fault that a load tool is given to complete a request again.
 	resumeTimeout = 2 * time.Second
 	// maxCaptureDropShare is the fraction of packets that the packet capture may drop.
 	maxCaptureDropShare = 0.001
@@ -106,8 +106,9 @@ func (rec *record) hasIntervalSummaries() bool {
 	return o != nil && o.Kind == history.IntervalMean
 }
 
-// useWholeIntervals excludes from means and rates each summary that crosses a boundary of the period, since it mixes
-// two periods. Errors are always counted.
+// useWholeIntervals makes source compute means and rates only from those of a load tool's interval summaries that lie
+// wholly within the period. A summary that crosses a boundary of the period mixes two periods. Errors are always
+// counted.
 func (rec *record) useWholeIntervals(n *metric.Source) {
 	intervals := rec.index().summaryIntervals()
 	trimToIntervals := func(spans []metric.Span) (out []metric.Span) {
@@ -134,11 +135,12 @@ func (rec *record) useWholeIntervals(n *metric.Source) {
 	n.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
-// roundTrips is a pseudo operation kind. It selects the requests captured on the clients' link, which a history holds
-// in addition to a tool's summaries.
+// roundTrips is a pseudo kind of operation. It selects the requests that were timed by a packet capture on the clients'
+// link. A history holds these requests in addition to a load tool's interval summaries.
 const roundTrips = "round trips"
 
-// useRoundTrips makes n use the latencies captured on the clients' link, which a tool's summaries lack.
+// useRoundTrips makes source use the latencies from the packet capture on the clients' link, because a load tool's
+// summaries have no latencies of single requests.
 func (rec *record) useRoundTrips(n *metric.Source) {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
@@ -153,7 +155,8 @@ func (rec *record) useRoundTrips(n *metric.Source) {
 	}
 }
 
-// withRoundTrips is like [record.useRoundTrips] for the metrics of one period.
+// withRoundTrips returns all with its latencies replaced by those that the packet capture on the clients' link measured
+// in period, if the run has them. See also [record.useRoundTrips].
 func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
@@ -197,7 +200,8 @@ func (rec *record) firstFaultTime() int64 {
 	return first
 }
 
-// assessTool adds a load tool's report to the result, and decides whether its requests count.
+// assessTool adds a load tool's report to the result. If the tool was broken, so that its requests prove nothing, it
+// sets j.toolProblem.
 func (j *judgement) assessTool() {
 	rec := j.rec
 	res := j.res
@@ -207,7 +211,7 @@ func (j *judgement) assessTool() {
 		return
 	}
 	t := rec.testbed.tool
-	if t == nil { // the run was killed, or the tool never worked
+	if t == nil { // There is no report if the run was killed or the tool never worked.
 		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
 		if rec.hasIntervalSummaries() {
 			t.Source = run.FromIntervals
@@ -281,8 +285,8 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// toolProgress checks whether a load tool's requests succeeded up to the end. It never reports a hang, because the tool
-// may be stuck on a dead connection or connected to a former leader.
+// toolProgress judges whether a load tool's requests kept succeeding until the end of the load. The verdict is never a
+// hang of the store, because the tool may be stuck on a dead connection or connected to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	faultFree := rec.faultFreeSpans(faults)
 	end := rec.loadEnd()
@@ -323,7 +327,8 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	}
 	since := max(last, faultFree[len(faultFree)-1].start)
 	silent := end-since >= max(int64(resumeTimeout), 3*normalGap)
-	// A tool that keeps failing completes some requests each time that it connects.
+	// Also look at the tool's exits, because a tool that keeps failing still completes some requests each time it
+	// connects.
 	failing := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool {
 		return e.at < max(faultFree[len(faultFree)-1].start, end-int64(hangThreshold))
 	})

@@ -12,9 +12,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// offeredTime returns how long the load had been offered at run time t. That is t itself, unless the load alternated in
-// time slices with the load of another cluster. The other cluster's slices do not count, since they show nothing about
-// this target.
+// offeredTime returns for how long the load had been offered at run time t. That is t itself, unless the load
+// alternated in time slices with the load of another cluster. The other cluster's slices do not count, because they
+// show nothing about this target.
 func (rec *record) offeredTime(t int64) int64 {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		return int64(turns.Offered(time.Duration(t)))
@@ -56,7 +56,8 @@ func (rec *record) measurableTime(spans []metric.Span) int64 {
 	return int64(float64(length) * float64(offered) / float64(all))
 }
 
-// samples is a [stats.Samples] of the measured operations. All its times are on the scale of [record.offeredTime].
+// samples yields the measured operations in [from, to], as a [stats.Samples] function. Its arguments and the times that
+// it yields count only the time in which the load was offered; see [record.offeredTime].
 func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		to = int64(turns.When(time.Duration(max(to, 0))))
@@ -80,8 +81,8 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	}
 }
 
-// baselineBand returns the performance band of a baseline. The band is cached unless the record has been modified to
-// discount disturbances.
+// baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
+// result is cached, unless the record has been modified to correct for disturbances.
 func (rec *record) baselineBand(base span) stats.Band {
 	measured := rec.correction == nil && rec.assumeServed == nil
 	band, known := rec.index().bands[base]
@@ -94,9 +95,9 @@ func (rec *record) baselineBand(base span) stats.Band {
 	return band
 }
 
-// maxHealsSearched is the number of later heals across which a recovery is searched for. If the clients have not
-// recovered by then, their recovery from that later fault is used, which keeps the search linear in a run of repeated
-// faults.
+// maxHealsSearched limits how far ahead the recovery from a fault is searched for, as a number of later heals. If the
+// clients have not recovered by then, their recovery from the later fault is used. This keeps the search linear in a
+// run with many repeated faults.
 const maxHealsSearched = 32
 
 // A recoveryTime holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// If a load is even within its own time slices, the gaps between the slices count neither as variation nor as lost
-// throughput.
+// If a load is constant within its own time slices, the gaps between the slices must count neither as variation nor as
+// lost throughput.
 func TestTimeSlicedLoadHasSteadyBaselineAndFullRate(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond}
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: turns}, Phases: []plan.Phase{{Name: "baseline", End: 8 * time.Second}}}}

@@ -2,7 +2,7 @@ package judge
 
 import "brownout/internal/run"
 
-// markUnchecked replaces each "ok" verdict in res for which there is no evidence.
+// markUnchecked marks the parts of res as not checked for which the run has no data, so that they do not appear as ok.
 func (rec *record) markUnchecked(res *run.Result) {
 	if r := &res.Replicas; r.Verdict == verdictOK && rec.plan.Target.Nodes == 1 {
 		r.Verdict = run.NotChecked

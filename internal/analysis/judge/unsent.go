@@ -13,16 +13,19 @@ import (
 )
 
 // An operation that was due can remain unsent in two ways. If it was still waiting for a client when the load ended,
-// the history records it as failed. If the queue was full, it was dropped and is not in the history. Both count as
-// errors. A verdict is certain if it would be the same with enough clients.
+// the history records it as failed. If the queue was full, it was dropped and is not in the history. Both kinds count
+// as errors. A verdict is therefore certain only if it would be the same with enough clients.
 
 // An unsentMode selects how the metrics count operations that were never sent.
 type unsentMode int
 
 const (
-	asRecorded   unsentMode = iota
-	asSlowest               // all of them count as failed, with infinite latency
-	asSentOnTime            // unsent and late operations count as sent when due; see [Deadline.outcomeIfSentOnTime]
+	// unsentAsRecorded counts unsent operations as the history records them.
+	asRecorded unsentMode = iota
+	asSlowest             // unsentAsSlowest counts every unsent operation as failed, with infinite latency.
+	// unsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
+	// [Deadline.outcomeIfSentOnTime].
+	asSentOnTime
 )
 
 // isUnsent reports whether an operation was never sent.
@@ -58,8 +61,8 @@ func (rec *record) opsDueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	}
 }
 
-// findDropped estimates the due times of the operations that the load generator dropped, and adds them to rec.dropped.
-// They show as gaps in the operation ids, or as ids that end too soon.
+// findDropped estimates the due times of the operations that the load generator dropped, and adds those operations to
+// rec.dropped. Dropped operations are visible as gaps in the sequence of operation ids, or as ids missing at its end.
 func (rec *record) findDropped() {
 	if !rec.testbed.hasStallTimes() || rec.testbed.load.Dropped == 0 {
 		return

@@ -136,8 +136,8 @@ func (j *judgement) decide() {
 	j.excuseHostPolicy()
 }
 
-// excusedWriteGap returns the reason why a gap in acknowledged writes that was long enough for a hang may not be one.
-// It returns the zero finding if there was no such gap.
+// excusedWriteGap returns the reason why a gap in acknowledged writes may not be a hang of the store, although it was
+// long enough. It returns the zero finding if there was no such gap.
 func (j *judgement) excusedWriteGap() finding {
 	p := j.res.Progress
 	switch {
@@ -199,7 +199,8 @@ func (j *judgement) runProblem() finding {
 	} else if e.Text != "" {
 		return finding{run.EndedEarly, "the run ended early: " + run.FirstLine(e.Text)}
 	}
-	if lost := j.res.Wire.Lost; lost > 0 { // these drops act like an unplanned fault
+	// Packets that the link emulator lost have the same effect as an unplanned fault.
+	if lost := j.res.Wire.Lost; lost > 0 {
 		return finding{
 			run.TestbedLate,
 			fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost),
@@ -256,8 +257,8 @@ func (j *judgement) firstExpectationWith(v run.Verdict) finding {
 	return finding{}
 }
 
-// inconclusiveCheck returns the first inconclusive check. It prefers a check that could not decide to one that had no
-// evidence.
+// inconclusiveCheck returns the finding of the first inconclusive check. It prefers a check that could not decide to a
+// check that had no operations to examine.
 func (j *judgement) inconclusiveCheck() (other finding) {
 	for _, c := range j.checks {
 		if c.Verdict != run.Inconclusive {
@@ -293,7 +294,7 @@ func (j *judgement) noReadsReason() string {
 // be its cause or its consequence.
 func (j *judgement) withUnverifiedFault(cause finding) finding {
 	if cause.kind == run.SetupFailed || cause.kind == run.ToolBroken || cause.kind == run.LoginRefused {
-		return cause // the message ends with a command's output or a remedy
+		return cause // Append nothing, because the message ends with a command's output or a remedy.
 	}
 	if cause.kind == run.FaultNotHealed {
 		return cause // the message already names the fault
@@ -366,7 +367,7 @@ func (j *judgement) passMessage() string {
 func (j *judgement) evaluateExpectations(runProblem finding) {
 	unsteady := j.unsteadyBaselineReason()
 	excuse := runProblem
-	// TooLittle means a backlog, which the store caused
+	// The reason TooLittle means that a backlog explains the gap. The store caused that backlog, so it is no excuse.
 	if gap := j.excusedWriteGap(); gap.kind != run.TooLittle {
 		excuse = cmp.Or(excuse, gap)
 	}

@@ -46,19 +46,19 @@ func nodeNotReady(node, state string) edit {
 	return withEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
 }
 
-// fixAt returns an edit that adds a verified fix at the given time.
+// fixAt returns a function that adds a verified fix to a run at the given time.
 func fixAt(at int64, kind string, params plan.Params) edit {
 	return func(st *fakeRun) {
 		st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: kind, At: time.Duration(at), Params: params}}
 		st.addEvent(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
-		if kind != "load.thin" { // the judge verifies load.thin from the history
+		if kind != "load.thin" { // A load.thin fix needs no measurement event, because it is verified from the history.
 			st.addEvent(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.BitYes})
 		}
 	}
 }
 
-// halveLoad returns an edit that requests half the load from 9 s on. active is the number of the eight clients that
-// keep sending.
+// halveLoad returns a function that adds a fix to a run, which requests half the load from 9 s on. active is how many
+// of the eight clients keep sending.
 func halveLoad(active int) edit {
 	return func(st *fakeRun) {
 		fixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
@@ -67,7 +67,8 @@ func halveLoad(active int) edit {
 		st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool {
 			return o.Phase == "" && o.Due >= 9*s && o.Client >= active
 		})
-		st.setOutcomes(0, 0, history.OK, 0, "") // only updates the reads to match the remaining writes
+		// With an empty period, this call only updates the reads to match the remaining writes.
+		st.setOutcomes(0, 0, history.OK, 0, "")
 	}
 }
 
@@ -78,7 +79,7 @@ func withLoadEntry(start, end time.Duration) edit {
 	}
 }
 
-// The cases come in groups that differ in one fact, which decides the verdict.
+// The cases come in groups. Within a group, the runs differ in one detail that decides the verdict.
 func TestReasonForRunsThatDifferInOneDetail(t *testing.T) {
 	var (
 		earlyFault = singleQueueStore(ms/10, 4*s)
