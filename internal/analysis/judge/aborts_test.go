@@ -6,7 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestAbortsAreNeitherErrorsNorThroughput(t *testing.T) {
+func TestAbortedTransactionsCountAsNeitherErrorsNorThroughput(t *testing.T) {
 	kinds, _ := Numbers(history.NewTable([]history.Op{
 		{Kind: history.Transact, Return: 1, Outcome: history.OK},
 		{Kind: history.Transact, Return: 2, Outcome: history.Fail, Error: history.ErrAborted.Error() + ": 40001"},

@@ -62,8 +62,8 @@ func actionsAsLoadEntries(all []run.Action) (out []run.LoadEntry) {
 	return out
 }
 
-// unverifiedAction returns a finding for the first action that was not verified, or the zero finding if all were.
-func unverifiedAction(all []run.Action) finding {
+// findUnverifiedAction returns a finding for the first action that was not verified, or the zero finding if all were.
+func findUnverifiedAction(all []run.Action) finding {
 	for _, a := range all {
 		name := a.ID + " " + a.Kind + ": "
 		switch {

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRunPassesOnlyIfActionIsVerified(t *testing.T) {
+func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		ended  run.Event
@@ -27,7 +27,7 @@ func TestRunPassesOnlyIfActionIsVerified(t *testing.T) {
 			run.ActionRejected, "unhealthy cluster",
 		},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Actions = []plan.Action{{ID: "a1", Kind: plan.LeaderMove, At: 6 * time.Second, For: time.Second}}
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: "p50 during leader.move < 1s", Line: 25})
 		st.addEvent(run.Event{T: 6100 * ms, Type: run.ActionStarted, Fix: "a1", Kind: plan.LeaderMove})

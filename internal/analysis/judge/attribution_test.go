@@ -56,9 +56,9 @@ func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, 
 	st.event(run.LoadEnded).Data["unsent"] = unsent
 }
 
-// slowDuringFault returns a function that modifies a run: it replays the load with four clients, and with the given
+// withLatencyDuringFault returns a function that modifies a run: it replays the load with four clients, and with the given
 // latency during the fault.
-func slowDuringFault(latency int64) func(*fakeRun) {
+func withLatencyDuringFault(latency int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
 			if o.Call >= 5*s && o.Call < 8*s {
@@ -79,9 +79,9 @@ func refuseLatePuts(st *fakeRun) {
 	})
 }
 
-// singleQueueStore returns a function that modifies a run: it moves the fault to the period from 2 s to 4 s, and
+// withStalledSingleQueueStore returns a function that modifies a run: it moves the fault to the period from 2 s to 4 s, and
 // replays the load against a store that serves one queue in order. The store stalls from 2 s until resumeAt.
-func singleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
+func withStalledSingleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		for i := range st.events {
 			if e := &st.events[i]; e.T >= 8*s && e.T < 9*s {
@@ -101,17 +101,17 @@ func singleQueueStore(serviceTime, resumeAt int64) func(*fakeRun) {
 	}
 }
 
-// oomKill returns a function that sets the kind of a run's fault, and adds an OOM kill on n2 at the given time. limit
+// withOOMKill returns a function that sets the kind of a run's fault, and adds an OOM kill on n2 at the given time. limit
 // is the memory limit that was reached, in bytes, or 0 if the host ran out of memory.
-func oomKill(fault string, at, limit int64) func(*fakeRun) {
+func withOOMKill(fault string, at, limit int64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.plan.Faults[0].Kind = fault
 		st.addEvent(run.Event{T: at, Type: run.NodeOOM, Node: "n2", Data: run.Pack(run.OOMData{Limit: limit})})
 	}
 }
 
-// clientExits returns a function that makes the client program crash during the operation with index op.
-func clientExits(op int) func(*fakeRun) {
+// withClientCrashAtOp returns a function that makes the client program crash during the operation with index op.
+func withClientCrashAtOp(op int) func(*fakeRun) {
 	return func(st *fakeRun) {
 		st.ops[op].Outcome = history.Unknown
 		st.ops[op].Client = 999
@@ -119,16 +119,16 @@ func clientExits(op int) func(*fakeRun) {
 	}
 }
 
-// throttledFrom returns a function that records 3 s from start in which an outer CPU quota throttled brownout for the
+// withCPUThrottlingFrom returns a function that records 3 s from start in which an outer CPU quota throttled brownout for the
 // given fraction of the time.
-func throttledFrom(start int64, share float64) func(*fakeRun) {
+func withCPUThrottlingFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		part := run.HostPart{Still: run.Still{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
 		st.addHostData("fault", run.HostData{Parts: []run.HostPart{part}})
 	}
 }
 
-func TestReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
+func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 	const errors, latency, safe = "errors during f1 < 20%", "p99(put) during f1 < 10ms", "linearizable"
 	for _, tt := range []struct {
 		name, expect string
@@ -136,32 +136,32 @@ func TestReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		want         run.Reason
 		why          string
 	}{
-		{"outage", errors, slowDuringFault(9 * s), run.Missed, "answered after the timeout"},
-		{"timeouts that the pool hides", "unknown during f1 < 20%", slowDuringFault(9 * s), run.LoadNotSent, ""},
-		{"too few clients", errors, slowDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
-		{"a short queue", errors, slowDuringFault(90 * ms), run.Held, ""},
+		{"outage", errors, withLatencyDuringFault(9 * s), run.Missed, "answered after the timeout"},
+		{"timeouts that the pool hides", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
+		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
+		{"a short queue", errors, withLatencyDuringFault(90 * ms), run.Held, ""},
 		{"refused writes", "errors(put) in recovery < 10%", refuseLatePuts, run.Missed, ""},
 		{"reads behind them", "errors(get) in recovery < 10%", refuseLatePuts, run.LoadNotSent, ""},
 
-		{"a backlog has drained", safe, singleQueueStore(17200_000, 4*s), run.Held, ""},
-		{"a backlog still drains", safe, singleQueueStore(19*ms, 4*s), run.TooLittle, "lengthen timeline.recovery"},
-		{"wedged for as long", safe, singleQueueStore(ms/10, 10*s), run.Hang, ""},
+		{"a backlog has drained", safe, withStalledSingleQueueStore(17200_000, 4*s), run.Held, ""},
+		{"a backlog still drains", safe, withStalledSingleQueueStore(19*ms, 4*s), run.TooLittle, "lengthen timeline.recovery"},
+		{"wedged for as long", safe, withStalledSingleQueueStore(ms/10, 10*s), run.Hang, ""},
 
-		{"OOM at the limit", safe, oomKill("disk.delay", 2*s, 48<<20), run.MemoryExceeded, "48 MiB (target.resources"},
-		{"OOM at a fault's limit", safe, oomKill("memory.limit", 6*s, 48<<20), run.MemoryExceeded, "f1 memory.limit"},
-		{"OOM under pressure", safe, oomKill("memory.pressure", 6*s, 48<<20), run.Held, ""},
-		{"OOM of the host", safe, oomKill("disk.delay", 2*s, 0), run.NodeEnded, "the host"},
+		{"OOM at the limit", safe, withOOMKill("disk.delay", 2*s, 48<<20), run.MemoryExceeded, "48 MiB (target.resources"},
+		{"OOM at a fault's limit", safe, withOOMKill("memory.limit", 6*s, 48<<20), run.MemoryExceeded, "f1 memory.limit"},
+		{"OOM under pressure", safe, withOOMKill("memory.pressure", 6*s, 48<<20), run.Held, ""},
+		{"OOM of the host", safe, withOOMKill("disk.delay", 2*s, 0), run.NodeEnded, "the host"},
 
-		{"client crash", safe, clientExits(100), run.ClientBroken, "KeyError; the request was put k0"},
-		{"client crash in a fault", safe, clientExits(301), run.Held, "KeyError"},
-		{"errors of the client", "errors = 0", clientExits(301), run.ClientBroken, "KeyError"},
+		{"client crash", safe, withClientCrashAtOp(100), run.ClientBroken, "KeyError; the request was put k0"},
+		{"client crash in a fault", safe, withClientCrashAtOp(301), run.Held, "KeyError"},
+		{"errors of the client", "errors = 0", withClientCrashAtOp(301), run.ClientBroken, "KeyError"},
 
-		{"tight quota", latency, throttledFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
-		{"short throttling", latency, throttledFrom(5*s, 0.02), run.HostBusy, "the quota"},
-		{"throttling at another time", latency, throttledFrom(9*s, 0.5), run.Missed, "the quota"},
+		{"tight quota", latency, withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
+		{"short throttling", latency, withCPUThrottlingFrom(5*s, 0.02), run.HostBusy, "the quota"},
+		{"throttling at another time", latency, withCPUThrottlingFrom(9*s, 0.5), run.Missed, "the quota"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 			tt.modify(st)
@@ -174,7 +174,7 @@ func TestReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 	}
 }
 
-func TestDiagnosisTextForQuotaClientCrashAndOOM(t *testing.T) {
+func TestDiagnosisTextMentionsCPUQuotaClientCrashOrOOMKill(t *testing.T) {
 	throttled := ""
 	for at := int64(0); at <= 12*s; at += 100 * ms {
 		throttled += fmt.Sprintf(`{"t_ns":%d,"node":"host","source":"host","values":{%q:%d}}`+"\n", at,
@@ -186,10 +186,10 @@ func TestDiagnosisTextForQuotaClientCrashAndOOM(t *testing.T) {
 	}{
 		{"clients were slowed down", "", func(*fakeRun) {}},
 		{"not checked: an outer CPU quota", throttled, func(*fakeRun) {}},
-		{"not checked: the client failed", "", clientExits(301)},
-		{"memory on n2", "", oomKill("disk.delay", 5*s, 48<<20)},
+		{"not checked: the client failed", "", withClientCrashAtOp(301)},
+		{"memory on n2", "", withOOMKill("disk.delay", 5*s, 48<<20)},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		tt.modify(st)
 		files := st.files(t)
 		files[run.TelemetryFile] = &fstest.MapFile{Data: []byte(tt.telemetry)}
@@ -199,7 +199,7 @@ func TestDiagnosisTextForQuotaClientCrashAndOOM(t *testing.T) {
 	}
 }
 
-func TestCPUStealOnIdleHostDoesNotExcuseErrors(t *testing.T) {
+func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 	for _, tt := range []struct {
 		expect string
 		cpus   int
@@ -210,7 +210,7 @@ func TestCPUStealOnIdleHostDoesNotExcuseErrors(t *testing.T) {
 		{"errors during f1 < 20%", 8, run.Inconclusive},
 		{"p99(put) during f1 < 10ms", 2, run.Inconclusive},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.manifest.Host.CPUs = tt.cpus
 		st.plan.Expect = st.plan.Expect[:1]
 		st.plan.Expect[0].Text = tt.expect

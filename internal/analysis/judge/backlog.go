@@ -9,9 +9,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// countAbandoned returns the number of requests that were sent in s and timed out. The store may still have them
+// countTimedOutRequests returns the number of requests that were sent in s and timed out. The store may still have them
 // queued.
-func (rec *record) countAbandoned(s span) (n int) {
+func (rec *record) countTimedOutRequests(s span) (n int) {
 	for o := range rec.opsDuring(s.start, s.end) {
 		if s.contains(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
 			n++
@@ -20,11 +20,11 @@ func (rec *record) countAbandoned(s span) (n int) {
 	return n
 }
 
-// drainedBacklog reports whether the store spent p, a period without acknowledged writes, working through requests that
+// wasDrainingBacklog reports whether the store spent p, a period without acknowledged writes, working through requests that
 // had already timed out. The first replies after p have waited in the store's queue, so they arrive at the store's full
 // rate. At that rate, serving the timed-out requests must take at least half of p. In contrast, a store that was stuck
 // replies to all waiting requests at once, or only to new requests.
-func (rec *record) drainedBacklog(p run.Progress) bool {
+func (rec *record) wasDrainingBacklog(p run.Progress) bool {
 	timeout := int64(rec.plan.Load.Timeout)
 	lastAck := int64(0) // time of the last acknowledgement before p
 	for o := range rec.opsDuring(0, p.Start) {
@@ -32,7 +32,7 @@ func (rec *record) drainedBacklog(p run.Progress) bool {
 			lastAck = max(lastAck, o.Return)
 		}
 	}
-	disruptedAt := rec.firstDisruption()
+	disruptedAt := rec.firstDisruptionTime()
 	if timeout == 0 || disruptedAt > p.Start {
 		return false
 	}
@@ -55,11 +55,11 @@ func (rec *record) drainedBacklog(p run.Progress) bool {
 	slices.Sort(replies)
 	middle := replies[len(replies)/4 : len(replies)-len(replies)/4]
 	timePerReply := (middle[len(middle)-1] - middle[0]) / int64(len(middle)-1)
-	return 2*timePerReply*int64(rec.countAbandoned(span{lastAck - timeout, p.End})) >= p.End-p.Start
+	return 2*timePerReply*int64(rec.countTimedOutRequests(span{lastAck - timeout, p.End})) >= p.End-p.Start
 }
 
-// firstDisruption returns the start of the first fault, action or load entry, or math.MaxInt64 if there is none.
-func (rec *record) firstDisruption() int64 {
+// firstDisruptionTime returns the start of the first fault, action or load entry, or math.MaxInt64 if there is none.
+func (rec *record) firstDisruptionTime() int64 {
 	first := allTime.end
 	for _, e := range rec.events {
 		if e.Type == run.FaultFired || e.Type == run.ActionStarted {
@@ -72,8 +72,8 @@ func (rec *record) firstDisruption() int64 {
 	return first
 }
 
-// busyAfterLoad returns the time from the end of the load to the first successful final read, or 0 if that is unknown.
-func (rec *record) busyAfterLoad() int64 {
+// timeToFirstFinalRead returns the time from the end of the load to the first successful final read, or 0 if that is unknown.
+func (rec *record) timeToFirstFinalRead() int64 {
 	if e, ok := rec.lastEvent(run.LoadEnded); ok {
 		return max(rec.history.firstFinalReadAt-e.T, 0)
 	}

@@ -18,16 +18,16 @@ import (
 // the host may have caused the failure. The limits are far higher than those for latencies, because brownout waits many
 // times longer than a correct store needs.
 const (
-	// maxWaitLostShare limits the fraction of the wait in which a node or brownout was stopped, or waited for a CPU or
+	// maxLostShareOfRecoveryWait limits the fraction of the wait in which a node or brownout was stopped, or waited for a CPU or
 	// the disk.
-	maxWaitLostShare = 0.50
-	// maxWaitForeignCPU limits the share of the host's CPU time that other programs used. It applies only if the time
+	maxLostShareOfRecoveryWait = 0.50
+	// maxOtherCPUShareInRecoveryWait limits the share of the host's CPU time that other programs used. It applies only if the time
 	// that the nodes waited for a CPU is unknown.
-	maxWaitForeignCPU = 0.75
+	maxOtherCPUShareInRecoveryWait = 0.75
 )
 
-// readFailure records in rec whether the store failed to start or recover, and which nodes exited unexpectedly.
-func (rec *record) readFailure(fsys fs.FS) {
+// readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited unexpectedly.
+func (rec *record) readStoreAndNodeFailures(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
 		case e.Type == run.NodeExited && isUnexpectedExit(e) && !rec.isFailedNode(e.Node):
@@ -36,14 +36,14 @@ func (rec *record) readFailure(fsys fs.FS) {
 			node.Exited = e.T
 			rec.failedNodes = append(rec.failedNodes, node)
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
-			rec.testbed.storeFailure = rec.legacyFailure(fsys, e)
+			rec.testbed.storeFailure = rec.convertLegacyFailure(fsys, e)
 		}
 	}
 }
 
-// confirmFailure discards the recorded store failure unless it is a failure to start or recover; see
+// confirmStoreFailure discards the recorded store failure unless it is a failure to start or recover; see
 // [record.isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.failedNodes.
-func (rec *record) confirmFailure(faults []run.Fault) {
+func (rec *record) confirmStoreFailure(faults []run.Fault) {
 	f := rec.testbed.storeFailure
 	if f == nil || !rec.isRecoveryFailure(f.Stage, faults) {
 		rec.testbed.storeFailure = nil
@@ -65,12 +65,12 @@ func isUnexpectedExit(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// legacyFailure converts the event that older runs record for a store that did not recover. Those runs did not measure
+// convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not measure
 // the host during the wait, so the measurements from the end of the load are used instead.
-func (rec *record) legacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
+func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
 	d := &run.FailureData{Still: run.Still{Start: rec.loadEnd(), End: e.T}, Stage: run.AtReady}
 	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
-	if hosts := rec.testbed.hosts; len(hosts) > 0 {
+	if hosts := rec.testbed.hostPhases; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
 		d.ForeignCPU = valueOrZero(h.ForeignCPU)
 		d.StolenCPU = valueOrZero(h.StolenCPU)
@@ -107,30 +107,30 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 	return maxShare
 }
 
-// storeFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
+// judgeStoreFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
 // is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
-// [judgement.runProblem].
-func (j *judgement) storeFailure(runProblem finding) (failed, inconclusive finding) {
+// [judgement.findRunProblem].
+func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive finding) {
 	f := j.rec.testbed.storeFailure
 	if f == nil {
 		return finding{}, finding{}
 	}
-	switch runProblem.kind {
+	switch runProblem.reason {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
 		return finding{}, runProblem
 	}
 	if failure := history.ClientFailureOf(f.RequestError); failure.Certain() {
-		crash, _ := j.rec.clientCrash()
+		crash, _ := j.rec.findClientCrash()
 		j.res.FailedNodes = nil
-		return finding{}, cmp.Or(crash, finding{clientReason(failure), f.RequestError})
+		return finding{}, cmp.Or(crash, finding{reasonForClientFailure(failure), f.RequestError})
 	}
 	failed = j.describeFailure(f)
-	excuse := cmp.Or(j.damagedFilesExcuse(f), hostExcuse(f), j.unhealedFault(), j.rec.nodesLeftDownExcuse())
+	excuse := cmp.Or(j.damagedFilesExcuse(f), hostExcuse(f), j.findUnhealedFault(), j.rec.nodesLeftDownExcuse())
 	if f.Advancing {
 		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
 	}
 	if excuse.why != "" {
-		return finding{}, finding{excuse.kind, run.WithCaveat(failed.why, excuse.why)}
+		return finding{}, finding{excuse.reason, run.WithCaveat(failed.why, excuse.why)}
 	}
 	return failed, finding{}
 }
@@ -179,7 +179,7 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 		if f.Contested > 0 {
 			claims += ", since " + quantity.At(f.Contested)
 		}
-		return finding{out.kind, claims + "; " + out.why}
+		return finding{out.reason, claims + "; " + out.why}
 	}
 	first := f.Nodes[0]
 	out.why += ": " + first.Node + " " + first.State
@@ -222,37 +222,37 @@ func hostExcuse(f *run.FailureData) finding {
 		why := fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)", what, 100*min(share, 1), 100*limit)
 		return finding{kind, why}
 	}
-	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxWaitForeignCPU)
+	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxOtherCPUShareInRecoveryWait)
 	if f.CPUWait != nil {
-		cpu = ifAboveLimit(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxWaitLostShare)
-		if cpu.why != "" && f.ForeignCPU > maxForeignCPU {
-			cpu.kind = run.HostBusy
+		cpu = ifAboveLimit(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxLostShareOfRecoveryWait)
+		if cpu.why != "" && f.ForeignCPU > maxOtherProgramsCPUShare {
+			cpu.reason = run.HostBusy
 		}
 	}
 	return cmp.Or(
 		ifAboveLimit(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped,
-			maxWaitLostShare),
-		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxWaitLostShare),
+			maxLostShareOfRecoveryWait),
+		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxLostShareOfRecoveryWait),
 		cpu,
-		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLostShare),
-		ifAboveLimit(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLostShare),
-		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxWaitLostShare),
+		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxLostShareOfRecoveryWait),
+		ifAboveLimit(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxLostShareOfRecoveryWait),
+		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxLostShareOfRecoveryWait),
 	)
 }
 
-// unhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its probe
+// findUnhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its probe
 // waits for the node to reply, and so cannot verify the heal while the node stays broken. For such a fault, the start
 // of a new process proves that the fault was healed.
-func (j *judgement) unhealedFault() finding {
+func (j *judgement) findUnhealedFault() finding {
 	for _, f := range j.res.Faults {
 		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {
 			continue
 		}
 		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
-			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlack && slices.Contains(f.Nodes, e.Node)
+			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
-		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage,
+		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskErrorFaultKind, plan.DiskDamage,
 			"memory.oom")
 		if !restarted || (probed && !endsProcess) {
 			return finding{

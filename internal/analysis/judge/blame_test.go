@@ -42,7 +42,7 @@ func refuseWrites(st *fakeRun, from, to int64) {
 	st.plan.Expect = st.plan.Expect[:2]
 }
 
-func TestVerdictWhenStoreDoesNotStartOrRecover(t *testing.T) {
+func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing.T) {
 	type data = run.FailureData
 	killed := func(st *fakeRun) { // The killed node never came back, so no heal is recorded.
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
@@ -124,7 +124,7 @@ func TestVerdictWhenStoreDoesNotStartOrRecover(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			if tt.modify != nil {
 				tt.modify(st)
 			}
@@ -147,13 +147,13 @@ func TestVerdictWhenStoreDoesNotStartOrRecover(t *testing.T) {
 	}
 }
 
-func TestLegacyUnsettledEventIsJudgedAsNotRecovered(t *testing.T) {
+func TestOldFormatEventForUnreadyNodeIsJudgedAsNotRecovered(t *testing.T) {
 	for text, node := range map[string]string{
 		"n3 is not ready: it says that it is not: not within 15s; the end of its log:\nn1 5": "n3",
 		"applied indexes still differ after 15s: n1 580, n2 580, n3 12":                      "n3",
 		"applied indexes still differ after 15s: n1 580, n2 580, n3 does not answer":         "n3",
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		text = "the nodes did not settle after the run: " + text
 		st.addEvent(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.Unsettled, Text: text})
 		files := st.files(t)
@@ -166,8 +166,8 @@ func TestLegacyUnsettledEventIsJudgedAsNotRecovered(t *testing.T) {
 	}
 }
 
-func TestChecksWithoutEvidenceReportNotChecked(t *testing.T) {
-	st := healthyRun()
+func TestRunWithoutSuccessfulWritesReportsChecksAsNotChecked(t *testing.T) {
+	st := newHealthyRun()
 	st.ops = nil
 	st.events = []run.Event{
 		{
@@ -197,7 +197,7 @@ func TestChecksWithoutEvidenceReportNotChecked(t *testing.T) {
 		t.Errorf("exit %d, host %s, node %+v", res.ExitCode, res.Host.Noise, n)
 	}
 
-	st = healthyRun()
+	st = newHealthyRun()
 	refuseWrites(st, 0, 12*s)
 	res = mustJudge(t, st.files(t))
 	if res.Consistency.Verdict != run.NotChecked || res.Durability.Verdict != run.NotChecked ||
@@ -225,7 +225,7 @@ func TestPassingRunWarnsAboutRefusedWrites(t *testing.T) {
 			"the store refused 250 of the 400 writes (62 %) of the run: space exceeded",
 		},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		refuseWrites(st, tt.from, tt.to)
 		if res := mustJudge(t, st.files(t)); res.Verdict != run.Pass || strings.Join(res.Warnings, "\n") != tt.want {
 			t.Errorf("%s: %s, warnings %q, want %q", tt.name, res.Verdict, res.Warnings, tt.want)
@@ -291,7 +291,7 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 		{"a value that no client wrote", phantom, no, no, broken},
 		{"a program that declares nothing", stale, open, open, run.GuaranteeUndeclared},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
 		tt.modify(st)
 		if res := mustJudge(t,
@@ -301,7 +301,7 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 	}
 }
 
-func TestStoreFilledByLoadIsNotReportedAsHang(t *testing.T) {
+func TestStoreThatRunsOutOfSpaceIsNotReportedAsHung(t *testing.T) {
 	for _, tt := range []struct {
 		name, errorText string
 		from            int64
@@ -311,7 +311,7 @@ func TestStoreFilledByLoadIsNotReportedAsHang(t *testing.T) {
 		{"it stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
 		{"it refuses for another reason", "no leader", 4 * s, run.Hang},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.event(run.FaultFired).T, st.event(run.FaultHealed).T = 2*s, 3*s
 		refuseWrites(st, tt.from, 12*s)
 		for i := range st.ops {

@@ -19,7 +19,7 @@ type catchUpTracker struct {
 	sampledAt                int64   // time of the leader's latest sample
 	// maxCatchUpTime is the longest time, in ns, that the node took to catch up, and numCatchUps is how often it caught
 	// up.
-	maxCatchUpTime, catchUps int64
+	maxCatchUpTime, numCatchUps int64
 }
 
 // measureCatchUp returns the longest time that any of the nodes selected by s took to catch up with the leader after a
@@ -58,7 +58,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 				caught := t == c.sampledAt && (v >= c.prevLeaderPos || v >= c.leaderPos)
 				for ; caught && len(c.pendingHeals) > 0 && c.pendingHeals[0] <= t; c.pendingHeals = c.pendingHeals[1:] {
 					c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], t))
-					c.catchUps++
+					c.numCatchUps++
 				}
 			}
 		}
@@ -82,7 +82,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 			}
 			c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], c.sampledAt))
 			high = math.Inf(1)
-		} else if c.catchUps == 0 {
+		} else if c.numCatchUps == 0 {
 			continue
 		}
 		if v := float64(c.maxCatchUpTime); out.Of == "" || high > out.High || (high == out.High && v > out.Value) {

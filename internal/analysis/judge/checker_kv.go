@@ -12,8 +12,8 @@ import (
 // acknowledge writes during that time.
 const maxCrashDetectionDelay = int64(250 * time.Millisecond)
 
-// keyValueChecker returns the checker for a run of the key-value (kv) workload.
-func keyValueChecker(r Run) checker.Checker {
+// newKeyValueChecker returns the checker for a run of the key-value (kv) workload.
+func newKeyValueChecker(r Run) checker.Checker {
 	k := newRegisterChecker(watchOptions(r))
 	var load run.LoadStartData
 	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.LoadStarted }); i >= 0 {

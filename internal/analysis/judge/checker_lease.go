@@ -10,9 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// leaseChecker returns the checker of the lease workload, configured with the periods of the run's faults, actions,
+// newLeaseChecker returns the checker of the lease workload, configured with the periods of the run's faults, actions,
 // elections and restarts.
-func leaseChecker(r Run) checker.Checker {
+func newLeaseChecker(r Run) checker.Checker {
 	opt := lease.Options{Monitored: true}
 	addDisturbance := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTxnCheckerSelectsIsolationLevels(t *testing.T) {
+func TestTxnCheckerUsesExpectedOrElseDefaultIsolationLevel(t *testing.T) {
 	for _, tt := range []struct {
 		requested, documented string
 		expect                []string
@@ -27,7 +27,7 @@ func TestTxnCheckerSelectsIsolationLevels(t *testing.T) {
 		for _, text := range tt.expect {
 			r.Plan.Expect = append(r.Plan.Expect, plan.Expectation{Text: text})
 		}
-		found, err := txnChecker(r).Findings(t.Context(), checker.Options{})
+		found, err := newTxnChecker(r).Findings(t.Context(), checker.Options{})
 		var names []string
 		for _, f := range found {
 			names = append(names, f.Name)
@@ -54,7 +54,7 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 		{"read uncommitted", run.WriteLost, run.GuaranteeUndeclared},
 	} {
 		j := &judgement{rec: &record{}, checks: []run.Check{{Reason: tt.other}}}
-		got := j.breachOfTransactions(g, run.Check{Strongest: tt.strongest, Violations: []run.Conflict{{}}})
+		got := j.assessTxnViolation(g, run.Check{Strongest: tt.strongest, Violations: []run.Conflict{{}}})
 		if got.Verdict != tt.want {
 			t.Errorf("%+v: %+v", tt, got)
 		}

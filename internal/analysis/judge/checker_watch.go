@@ -13,9 +13,9 @@ import (
 	"brownout/internal/selector"
 )
 
-func watchChecker(r Run) checker.Checker { return watch.New(watchOptions(r)) }
+func newWatchChecker(r Run) checker.Checker { return watch.New(watchOptions(r)) }
 
-func streamChecker(Run) checker.Checker { return stream.New(stream.Options{FinalReads: true}) }
+func newStreamChecker(Run) checker.Checker { return stream.New(stream.Options{FinalReads: true}) }
 
 // watchOptions returns the options of the watch checker for a run. They state what the checker may assume about the
 // history, given the run's plan and target.
@@ -32,13 +32,13 @@ func watchOptions(r Run) watch.Options {
 		!hasAction(p, plan.StoreCompact, plan.NodeRestart) &&
 		!strings.Contains(p.Target.Config["flags"], "auto-compaction")
 	opt.AllCuts = true
-	opt.Cuts = silentCuts(r)
+	opt.Cuts = findSilentDisconnects(r)
 	return opt
 }
 
-// silentCuts returns the periods in which a client's connection to a node may have been lost without the client
+// findSilentDisconnects returns the periods in which a client's connection to a node may have been lost without the client
 // receiving an error.
-func silentCuts(r Run) (all []watch.Cut) {
+func findSilentDisconnects(r Run) (all []watch.Cut) {
 	started := map[string]run.Event{} // the event that started each fault or action, by its id
 	active := map[string][]int{}      // for each active fault or action id, the indexes of its elements in all
 	for _, e := range r.Events {
@@ -48,7 +48,7 @@ func silentCuts(r Run) (all []watch.Cut) {
 				started[id] = e
 			}
 			for _, site := range e.Nodes {
-				node, ok := silentlyCutNode(started[id], site)
+				node, ok := silentlyDisconnectedNode(started[id], site)
 				if !ok {
 					continue
 				}
@@ -70,14 +70,14 @@ func silentCuts(r Run) (all []watch.Cut) {
 	return all
 }
 
-// minCuttingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last longer
+// minDisconnectingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last longer
 // than the timeout after which a watch counts as stalled.
-const minCuttingLossPercent = 20
+const minDisconnectingLossPercent = 20
 
-// silentlyCutNode returns the node whose client connections a fault can break without the clients receiving an error.
+// silentlyDisconnectedNode returns the node whose client connections a fault can break without the clients receiving an error.
 // start is the event that started the fault, and site is the node or link that the fault acts on. ok is false for a
 // process kill or a connection reset, for example, because the client receives an error.
-func silentlyCutNode(start run.Event, site string) (node string, ok bool) {
+func silentlyDisconnectedNode(start run.Event, site string) (node string, ok bool) {
 	// These faults do not break TCP connections.
 	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true {
 		return "", false
@@ -87,7 +87,7 @@ func silentlyCutNode(start run.Event, site string) (node string, ok bool) {
 		return site, true
 	case "net.loss", "net.corrupt":
 		p := plan.Params(start.Requested)
-		if p.Has("percent") && p.Float("percent") < minCuttingLossPercent && !p.Has("burst") && !p.Has("profile") {
+		if p.Has("percent") && p.Float("percent") < minDisconnectingLossPercent && !p.Has("burst") && !p.Has("profile") {
 			return "", false
 		}
 	case "net.partition", "net.halfopen", "net.mtu":

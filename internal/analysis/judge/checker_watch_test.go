@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSilentConnectionCutsByFaultKind(t *testing.T) {
+func TestOnlySomeFaultKindsDisconnectClientsSilently(t *testing.T) {
 	for _, tt := range []struct {
 		kind, site string
 		percent    float64
@@ -28,7 +28,7 @@ func TestSilentConnectionCutsByFaultKind(t *testing.T) {
 	} {
 		fired := run.Event{T: 3, Type: run.FaultFired, Fault: "f1", Kind: tt.kind, Nodes: []string{tt.site}}
 		fired.Requested = map[string]any{"percent": tt.percent}
-		got := silentCuts(Run{Plan: &plan.Plan{}, Events: []run.Event{fired, {T: 5, Type: run.FaultHealed, Fault: "f1"}}})
+		got := findSilentDisconnects(Run{Plan: &plan.Plan{}, Events: []run.Event{fired, {T: 5, Type: run.FaultHealed, Fault: "f1"}}})
 		var want []watch.Cut
 		if tt.cuts {
 			want = []watch.Cut{{Span: checker.Span{Start: 3, End: 5}, Node: "n2", Fault: tt.kind}}
@@ -39,11 +39,11 @@ func TestSilentConnectionCutsByFaultKind(t *testing.T) {
 	}
 }
 
-func TestFaultThatLeavesTCPWorkingCutsNoConnection(t *testing.T) {
+func TestFaultThatLeavesTCPWorkingDoesNotDisconnectClients(t *testing.T) {
 	for kind, requested := range map[string]plan.Params{
 		"net.partition": {"protocol": "udp"}, "net.mtu": {"icmp": true},
 	} {
-		if _, cuts := silentlyCutNode(run.Event{Kind: kind, Requested: requested}, "client>n2"); cuts {
+		if _, cuts := silentlyDisconnectedNode(run.Event{Kind: kind, Requested: requested}, "client>n2"); cuts {
 			t.Errorf("%s with %v excuses a stalled watch", kind, requested)
 		}
 	}

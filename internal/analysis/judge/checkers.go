@@ -27,11 +27,11 @@ type Run struct {
 
 // Checkers maps the name of each workload to the constructor of its checker.
 var Checkers = map[string]func(Run) checker.Checker{
-	"kv":     keyValueChecker,
-	"watch":  watchAndKeysChecker,
-	"lease":  leaseChecker,
-	"stream": streamChecker,
-	"txn":    txnChecker,
+	"kv":     newKeyValueChecker,
+	"watch":  newWatchAndKeysChecker,
+	"lease":  newLeaseChecker,
+	"stream": newStreamChecker,
+	"txn":    newTxnChecker,
 	"queue":  func(Run) checker.Checker { return queue.New() },
 }
 
@@ -53,8 +53,8 @@ func (rec *record) openChecker() error {
 	return nil
 }
 
-// hasKind reports whether the plan's workload has operations of the given kind.
-func (rec *record) hasKind(kind history.Kind) bool {
+// workloadHasOpKind reports whether the plan's workload has operations of the given kind.
+func (rec *record) workloadHasOpKind(kind history.Kind) bool {
 	if !rec.plan.Load.Source().Adjustable {
 		return kind == history.ToolRequest || kind == history.IntervalMean
 	}
@@ -85,15 +85,15 @@ func newRegisterChecker(opt watch.Options) registerChecker {
 	return registerChecker{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
 }
 
-// watchAndKeysChecker returns the checker for the watch workload. If linearizability or durability is expected, the
+// newWatchAndKeysChecker returns the checker for the watch workload. If linearizability or durability is expected, the
 // checker also checks each key as a register.
-func watchAndKeysChecker(r Run) checker.Checker {
+func newWatchAndKeysChecker(r Run) checker.Checker {
 	needsRegisters := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
 	if !slices.ContainsFunc(parseExpectations(r.Plan), needsRegisters) {
-		return watchChecker(r)
+		return newWatchChecker(r)
 	}
-	k := keyValueChecker(r).(registerChecker)
-	k.revisions = watchChecker(r)
+	k := newKeyValueChecker(r).(registerChecker)
+	k.revisions = newWatchChecker(r)
 	k.hasWatches = true
 	return k
 }
@@ -131,11 +131,11 @@ func (k registerChecker) Findings(ctx context.Context, opt checker.Options) ([]c
 
 // checkFromFinding converts a checker's finding to the form that a run's result stores. If a main check of the workload
 // had no operations to examine, its verdict is inconclusive.
-func checkFromFinding(f checker.Finding) run.Check { return checkWithTimes(f, true) }
+func checkFromFinding(f checker.Finding) run.Check { return convertFinding(f, true) }
 
-// checkWithTimes is like checkFromFinding, but omits times from the output if timed is false. That is the case for a
+// convertFinding is like checkFromFinding, but omits times from the output if timed is false. That is the case for a
 // history without timestamps, in which line numbers stand in for times.
-func checkWithTimes(f checker.Finding, timed bool) run.Check {
+func convertFinding(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
 	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}
 	switch f.Verdict {

@@ -30,7 +30,7 @@ func violatedChecks(t *testing.T, workload string, r Run, file string) (names []
 	for i := range ops {
 		c.Add(&ops[i])
 	}
-	checks, err := findingsAndClose(t.Context(), c)
+	checks, err := runChecksAndClose(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func violatedChecks(t *testing.T, workload string, r Run, file string) (names []
 	return names
 }
 
-func TestLeaseViolationIsExcusedOnlyByFaultOrElection(t *testing.T) {
+func TestWrongLeaseExpiryIsToleratedOnlyDuringRelevantFaultOrElection(t *testing.T) {
 	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
 	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
 	late := acquired
@@ -79,7 +79,7 @@ func TestLeaseViolationIsExcusedOnlyByFaultOrElection(t *testing.T) {
 	}
 }
 
-func TestWatchRunChecksLinearizabilityOnlyIfExpected(t *testing.T) {
+func TestWatchWorkloadChecksLinearizabilityOnlyIfPlanExpectsIt(t *testing.T) {
 	writes := opLine(1, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(2, "txn", `"value":"v2","data":{"reply":{"revision":2}}`)
 	for _, tt := range []struct {
@@ -98,7 +98,7 @@ func TestWatchRunChecksLinearizabilityOnlyIfExpected(t *testing.T) {
 	}
 }
 
-func TestWatchOptionsAreDerivedFromPlan(t *testing.T) {
+func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T) {
 	var m run.Manifest
 	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
 	for _, tt := range []struct {
@@ -118,9 +118,9 @@ func TestWatchOptionsAreDerivedFromPlan(t *testing.T) {
 	}
 }
 
-func TestSilentCutAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
+func TestSilentDisconnectAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
 	lost := run.Event{Type: run.FaultFired, Fault: "f1", Kind: "power.loss", Nodes: []string{"n2"}}
-	got := silentCuts(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
+	got := findSilentDisconnects(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
 	if len(got) != 1 || got[0].Node != "" {
 		t.Errorf("%+v, want one cut without a node", got)
 	}
@@ -138,7 +138,7 @@ func TestNodeRestartWithDataLossIsNotCountedAsCrash(t *testing.T) {
 	}
 }
 
-func TestParseAssumptions(t *testing.T) {
+func TestParseAssumptionsAcceptsOnlyKnownNames(t *testing.T) {
 	for name, want := range map[string]Assumptions{
 		"consecutive-revisions": {Consecutive: true},
 		"all-compactions":       {SoleCompactor: true},

@@ -48,18 +48,18 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		}
 		res.Checks = checks
 		res.Consistency = run.Consistency{
-			Verdict: run.NotChecked, Why: why, Ops: rec.history.n,
+			Verdict: run.NotChecked, Why: why, Ops: rec.history.numOps,
 			Violations: []run.Conflict{},
 		}
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
 		return
 	}
 	c := kv.Consistency()
-	res.Consistency = consistencyOf(c)
-	res.Durability = durabilityOf(kv.Durability())
+	res.Consistency = convertConsistency(c)
+	res.Durability = convertDurability(kv.Durability())
 	res.Durability.Losses = rec.lossesByNode(res.Durability.Lost)
 	if c.Verdict == checker.Illegal {
-		res.Consistency.Levels = levelsOf(kv.Levels(ctx, rec.readMode()))
+		res.Consistency.Levels = convertConsistencyLevels(kv.Levels(ctx, rec.newReadModeLabeler()))
 	}
 	for i := range c.Conflicts {
 		rec.explainConflict(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
@@ -95,7 +95,7 @@ func addEvidence(c *run.Consistency, check run.Check) {
 	}
 }
 
-func consistencyOf(c checker.Result) run.Consistency {
+func convertConsistency(c checker.Result) run.Consistency {
 	out := run.Consistency{
 		Model: c.Model, Verdict: string(c.Verdict), Engine: c.Engine, Ops: c.Ops, Keys: c.Keys, CPU: int64(c.CPU),
 		Why: c.Why, Violations: []run.Conflict{},
@@ -132,8 +132,8 @@ func consistencyOf(c checker.Result) run.Consistency {
 	return out
 }
 
-// levelsOf converts the checker's results for the weaker consistency levels. It returns nil if err is set.
-func levelsOf(all []checker.Level, err error) (out []run.Level) {
+// convertConsistencyLevels converts the checker's results for the weaker consistency levels. It returns nil if err is set.
+func convertConsistencyLevels(all []checker.Level, err error) (out []run.Level) {
 	convert := func(g checker.Guarantee) run.Guarantee {
 		v := verdictUnknown
 		switch {
@@ -158,9 +158,9 @@ func levelsOf(all []checker.Level, err error) (out []run.Level) {
 	return out
 }
 
-// readMode returns a function that labels a read with the target's read mode and the role of the node that served it,
+// newReadModeLabeler returns a function that labels a read with the target's read mode and the role of the node that served it,
 // such as "readindex by the leader".
-func (rec *record) readMode() func(*history.Op) string {
+func (rec *record) newReadModeLabeler() func(*history.Op) string {
 	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
 	if reads == "" && rec.plan.Target.Kind == "kvserver" {
 		reads = "readindex" // This is kvserver's default read mode, which older manifests do not record.
@@ -178,7 +178,7 @@ func (rec *record) readMode() func(*history.Op) string {
 	return func(o *history.Op) string {
 		leaderTerms := all[shardOf(&rec.plan.Target, o.Key)]
 		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
-			func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
+			func(r leaderTerm, t int64) int { return cmp.Compare(r.since, t) })
 		if n > 0 && leaderTerms[n-1].node == o.Node {
 			return label("the leader")
 		}
@@ -186,7 +186,7 @@ func (rec *record) readMode() func(*history.Op) string {
 	}
 }
 
-func durabilityOf(d checker.DurabilityResult) run.Durability {
+func convertDurability(d checker.DurabilityResult) run.Durability {
 	out := run.Durability{Verdict: string(d.Verdict), Acknowledged: d.Acknowledged, Lost: []run.LostWrite{}, Why: d.Why}
 	out.Kept = d.Kept
 	out.Unlisted = d.Unlisted

@@ -20,9 +20,9 @@ const (
 	// maxQueuedShare is the fraction of a period in which requests may wait for a free client. Above it, the load
 	// counts as a closed loop.
 	maxQueuedShare = 0.5
-	// clientTurnaround is the time, in ns, that a client may take between receiving a reply and sending its next
+	// clientTurnaroundNanos is the time, in ns, that a client may take between receiving a reply and sending its next
 	// operation.
-	clientTurnaround = int64(2e6)
+	clientTurnaroundNanos = int64(2e6)
 )
 
 // findQueuedSpans returns the sorted, disjoint spans in which a request of an open loop waited in brownout's queue. A
@@ -37,11 +37,11 @@ func (rec *record) findQueuedSpans() (out []span) {
 	}
 	stalled := mergeSpans(stalls)
 	for o := range rec.opsByCallTime() {
-		if o.ID >= history.Again || o.Call-o.Due-overlapWith(stalled, o.Due, o.Call) <= clientTurnaround {
+		if o.ID >= history.Again || o.Call-o.Due-overlapWith(stalled, o.Due, o.Call) <= clientTurnaroundNanos {
 			continue
 		}
 		wait := span{o.Due, o.Call}
-		for n := len(out); n > 0 && wait.start <= out[n-1].end+clientTurnaround; n-- {
+		for n := len(out); n > 0 && wait.start <= out[n-1].end+clientTurnaroundNanos; n-- {
 			wait.start = min(wait.start, out[n-1].start)
 			out = out[:n-1]
 		}
@@ -79,7 +79,7 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 		}
 		due := 0
 		sent := 0
-		for o := range rec.withUnsentMode(asSlowest).opsWithDropped(span{p.Start, p.End}) {
+		for o := range rec.withUnsentMode(unsentAsSlowest).opsWithDropped(span{p.Start, p.End}) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
 				if isUnsent(o) {
@@ -108,7 +108,7 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 		p, _ := findPhase(phases, w.Phase)
 		spans = append(spans, span{p.Start, p.End})
 		awaited := fmt.Sprintf("one of the %d clients", rec.plan.Load.PoolSize())
-		if rec.poolNeverFull(spans[len(spans)-1:]) {
+		if rec.poolWasNeverFull(spans[len(spans)-1:]) {
 			awaited = internalWaitsText + ","
 		}
 		text := fmt.Sprintf("in %s, %.0f/s were scheduled and %.0f/s were sent: "+
@@ -118,7 +118,7 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 		}
 		where = append(where, text)
 	}
-	if rec.poolNeverFull(spans) {
+	if rec.poolWasNeverFull(spans) {
 		return strings.Join(where, "; ") + ". Latency includes that wait, and service times do not"
 	}
 	advice := rec.clientWaitAdvice(spans)
@@ -146,7 +146,7 @@ func (rec *record) newMoreClientsModel(waiting, periods []span) *moreClientsMode
 			due++
 		}
 		if o.Return > o.Call && c.covers(o.Call) &&
-			overlapWith(waiting, o.Call-clientTurnaround, o.Call+clientTurnaround) > 0 {
+			overlapWith(waiting, o.Call-clientTurnaroundNanos, o.Call+clientTurnaroundNanos) > 0 {
 			sent++
 		}
 	}
@@ -215,7 +215,7 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 		// A client pool that grows on demand gives each shard its own clients, so this applies only to a fixed pool.
 		why = fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
 			"all shards share; %s", load.Clients, j.rec.clientWaitAdvice(periods))
-	case load.Retries == 0 && j.rec.poolNeverFull(periods):
+	case load.Retries == 0 && j.rec.poolWasNeverFull(periods):
 		// With retries, service times omit the earlier attempts, so they are no substitute for the response times.
 		why = "the service times meet the limit, and requests waited for " + internalWaitsText +
 			"; expect the service time"
@@ -233,9 +233,9 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 // full.
 const internalWaitsText = "brownout's audit read of their key, or for a new client"
 
-// poolNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are
+// poolWasNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are
 // several shards, because a shard may have used up its own part of the pool.
-func (rec *record) poolNeverFull(periods []span) bool {
+func (rec *record) poolWasNeverFull(periods []span) bool {
 	if rec.testbed.load == nil || rec.testbed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSaturatedTestbedCPUsExcuseMissedExpectation(t *testing.T) {
+func TestMissedExpectationIsInconclusiveIfTestbedCPUsAreSaturated(t *testing.T) {
 	timeouts := func(st *fakeRun) { st.setOutcomes(1*s, 5*s, history.Unknown, 200*ms, "i/o timeout") }
 	closed := func(st *fakeRun) { st.plan.Load.Closed = true }
 	const errors, ratio = "errors in baseline < 1%", "p99(put) during disk.delay < 5x baseline"
@@ -43,7 +43,7 @@ func TestSaturatedTestbedCPUsExcuseMissedExpectation(t *testing.T) {
 		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.Missed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}

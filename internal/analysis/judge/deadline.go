@@ -15,12 +15,12 @@ type Deadline struct {
 	timeout int64
 	shardOf func(key string) int
 	// outages returns the outages of each shard's reads and writes. A key is missing if no such operation was sent.
-	outages func() map[shardService][]outage
+	outages func() map[shardReadsOrWrites][]outage
 }
 
-// A shardService identifies either the reads or the writes of one shard. Each can be unavailable independently of the
+// A shardReadsOrWrites identifies either the reads or the writes of one shard. Each can be unavailable independently of the
 // others.
-type shardService struct {
+type shardReadsOrWrites struct {
 	shard int
 	reads bool
 }
@@ -36,7 +36,7 @@ type outage struct {
 // late.
 func NewDeadline(ops *history.Table, p *plan.Plan) Deadline {
 	d := Deadline{timeout: int64(p.Load.Timeout), shardOf: func(key string) int { return shardOf(&p.Target, key) }}
-	d.outages = sync.OnceValue(func() map[shardService][]outage { return d.findOutages(ops) })
+	d.outages = sync.OnceValue(func() map[shardReadsOrWrites][]outage { return d.findOutages(ops) })
 	return d
 }
 
@@ -47,12 +47,12 @@ func (d Deadline) Late(o *history.Op) bool {
 
 // Queued reports whether an operation is an error only because it waited for one of brownout's clients.
 func (d Deadline) Queued(o *history.Op) bool {
-	return d.sentLateOrNever(o) && d.outcomeIfSentOnTime(o) == history.OK
+	return d.wasSentLateOrNever(o) && d.outcomeIfSentOnTime(o) == history.OK
 }
 
-// sentLateOrNever reports whether an operation was never sent, or was sent too late to get its reply within the
+// wasSentLateOrNever reports whether an operation was never sent, or was sent too late to get its reply within the
 // timeout.
-func (d Deadline) sentLateOrNever(o *history.Op) bool {
+func (d Deadline) wasSentLateOrNever(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
 	}
@@ -63,7 +63,7 @@ func (d Deadline) sentLateOrNever(o *history.Op) bool {
 func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 	outcome := history.OK
 	for _, reads := range []bool{true, false} {
-		all, sent := d.outages()[shardService{d.shardOf(o.Key), reads}]
+		all, sent := d.outages()[shardReadsOrWrites{d.shardOf(o.Key), reads}]
 		// A dropped operation has no kind, so it may have been a read or a write.
 		if !sent || (o.Kind != "" && o.Kind.IsRead() != reads) {
 			continue
@@ -80,10 +80,10 @@ func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 // findOutages returns the outages of each service, treating the sent operations as samples of the store's availability.
 // A time is in an outage if the previous sample failed, and the next sample either failed too or had no reply one
 // timeout after that time.
-func (d Deadline) findOutages(ops *history.Table) map[shardService][]outage {
-	out := map[shardService][]outage{}
-	open := map[shardService]outage{} // the outage that starts at the latest sample, if that sample failed
-	addOutage := func(service shardService, o outage) {
+func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outage {
+	out := map[shardReadsOrWrites][]outage{}
+	open := map[shardReadsOrWrites]outage{} // the outage that starts at the latest sample, if that sample failed
+	addOutage := func(service shardReadsOrWrites, o outage) {
 		all := out[service]
 		if n := len(all) - 1; n >= 0 && all[n].end == o.start && all[n].outcome == o.outcome {
 			all[n].end = o.end
@@ -96,7 +96,7 @@ func (d Deadline) findOutages(ops *history.Table) map[shardService][]outage {
 		if isUnsent(o) {
 			continue
 		}
-		service := shardService{d.shardOf(o.Key), o.Kind.IsRead()}
+		service := shardReadsOrWrites{d.shardOf(o.Key), o.Kind.IsRead()}
 		before := open[service]
 		before.end = o.Call
 		if o.Outcome == history.OK {

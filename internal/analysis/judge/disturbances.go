@@ -40,18 +40,18 @@ type disturbance struct {
 	electionTime int64 // how long the cluster took to elect a leader after nodes had stalled
 }
 
-func newStall(source disturbanceSource, s run.Still, why string) disturbance {
+func newStallDisturbance(source disturbanceSource, s run.Still, why string) disturbance {
 	return disturbance{span: span{s.Start, s.End}, source: source, why: why}
 }
 
-// faultTimeSlack is how long, in ns, a fault may act before its start event or after its end event.
-const faultTimeSlack = int64(300e6)
+// faultTimeSlackNanos is how long, in ns, a fault may act before its start event or after its end event.
+const faultTimeSlackNanos = int64(300e6)
 
 // These are the families of faults that can explain why a node was stopped, throttled or unreachable.
 var (
-	stopFaults      = []string{"process", "memory", "power"}
-	throttleFaults  = []string{"cpu", "memory", "neighbour"}
-	partitionFaults = []string{"net", "process", "power"}
+	stoppingFaultFamilies     = []string{"process", "memory", "power"}
+	throttlingFaultFamilies   = []string{"cpu", "memory", "neighbour"}
+	partitioningFaultFamilies = []string{"net", "process", "power"}
 )
 
 // findDisturbances returns the recorded stalls and slowdowns of the testbed, the host and the nodes that no planned
@@ -62,19 +62,19 @@ func (rec *record) findDisturbances() []disturbance {
 	}
 	out := rec.nodeStalls()
 	for _, s := range rec.testbed.load.Still {
-		out = append(out, newStall(sourceLoadGenerator, s, "the load generator stalled "+durationAndStartText(s)))
+		out = append(out, newStallDisturbance(sourceLoadGenerator, s, "the load generator stalled "+durationAndStartText(s)))
 	}
 	if w := rec.testbed.linkEmulator; w != nil {
 		for _, s := range w.Still {
-			out = append(out, newStall(sourceLinkEmulator, s, "the link emulator stalled "+durationAndStartText(s)))
+			out = append(out, newStallDisturbance(sourceLinkEmulator, s, "the link emulator stalled "+durationAndStartText(s)))
 		}
 	}
 	out = slices.Concat(out, rec.cpuDisturbances(), rec.quotaStalls())
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, s := range h.DiskStill {
-			if !rec.faultActive("", s, diskStallingFaults) {
-				d := newStall(sourceHostDisk, s, "the host's disk stalled "+durationAndStartText(s))
-				d.cause = newNoise(diskStalled, spanText(d.span), d.span, 1, 0).NoiseCause
+			if !rec.isFaultActive("", s, diskStallingFaultFamilies) {
+				d := newStallDisturbance(sourceHostDisk, s, "the host's disk stalled "+durationAndStartText(s))
+				d.cause = newNoiseMeasurement(diskStalledMetric, spanText(d.span), d.span, 1, 0).NoiseCause
 				out = append(out, d)
 			}
 		}
@@ -83,24 +83,24 @@ func (rec *record) findDisturbances() []disturbance {
 	return out
 }
 
-// maxBurst is the longest CPU contention, in ns, that counts as a complete stall, because other programs may have used
+// maxCPUBurstNanos is the longest CPU contention, in ns, that counts as a complete stall, because other programs may have used
 // all CPUs at once for such a short time. Longer contention counts as a slowdown in proportion to the CPU time that it
 // took. The same duration is used as the tolerance for effects that occur shortly after a fault or an OOM kill.
-const maxBurst = int64(1e9)
+const maxCPUBurstNanos = int64(1e9)
 
 // cpuDisturbances returns the periods in which other programs or the hypervisor took too much of the host's CPU time.
-// Adjacent periods that together last about maxBurst or less count as complete stalls.
+// Adjacent periods that together last about maxCPUBurstNanos or less count as complete stalls.
 func (rec *record) cpuDisturbances() (out []disturbance) {
 	var parts []disturbance
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.Parts {
 			s := span{p.Start, p.End}
-			var n noise
+			var n noiseMeasurement
 			switch {
-			case p.ForeignCPU > maxForeignCPU:
-				n = newNoise(foreignCPU, spanText(s), s, p.ForeignCPU, maxForeignCPU)
-			case p.StolenCPU > maxStolenCPU && !rec.faultActive("", p.Still, cpuHeavyFaults):
-				n = newNoise(stolenCPU, spanText(s), s, p.StolenCPU, maxStolenCPU)
+			case p.ForeignCPU > maxOtherProgramsCPUShare:
+				n = newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, p.ForeignCPU, maxOtherProgramsCPUShare)
+			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies):
+				n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, p.StolenCPU, maxStolenCPUShare)
 			default:
 				continue
 			}
@@ -113,10 +113,10 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 	}
 	for len(parts) > 0 {
 		n := 1
-		for n < len(parts) && parts[n].start-parts[n-1].end < maxBurst/10 {
+		for n < len(parts) && parts[n].start-parts[n-1].end < maxCPUBurstNanos/10 {
 			n++
 		}
-		if parts[n-1].end-parts[0].start <= maxBurst+maxBurst/10 {
+		if parts[n-1].end-parts[0].start <= maxCPUBurstNanos+maxCPUBurstNanos/10 {
 			for i := range n {
 				parts[i].lostCPUShare = 0
 			}
@@ -140,15 +140,15 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			continue // an unexpected exit is judged separately
 		}
 		families := map[run.Standstill][]string{
-			run.NodeStopped: stopFaults, run.NodeFrozen: stopFaults, run.NodeThrottled: throttleFaults,
-			run.NodeUnreachable: partitionFaults, run.NodesUnwatched: cpuHeavyFaults,
+			run.NodeStopped: stoppingFaultFamilies, run.NodeFrozen: stoppingFaultFamilies, run.NodeThrottled: throttlingFaultFamilies,
+			run.NodeUnreachable: partitioningFaultFamilies, run.NodesUnwatched: cpuHeavyFaultFamilies,
 		}[n.How]
-		if rec.faultActive(n.node, n.Still, families) {
+		if rec.isFaultActive(n.node, n.Still, families) {
 			continue
 		}
 		if n.How == run.NodesUnwatched {
 			why := "brownout itself stalled " + durationAndStartText(n.Still) + " and could not monitor the nodes"
-			out = append(out, newStall(sourceSupervisor, n.Still, why))
+			out = append(out, newStallDisturbance(sourceSupervisor, n.Still, why))
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
@@ -166,7 +166,7 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		d := newStall(sourceNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
+		d := newStallDisturbance(sourceNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
 			joinWithAnd(g.nodes), describeStall(g.How, len(g.nodes) > 1), durationAndStartText(g.Still)))
 		d.electionTime = rec.electionTimeAfter(g.End)
 		out = append(out, d)
@@ -351,10 +351,10 @@ func (c *correction) measurableTime(spans []metric.Span) (ns int64) {
 	return ns
 }
 
-// decisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero value if
+// findDecisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero value if
 // there is none. A disturbance does not count if it lies outside the expectation's periods, or if it is too short to
 // move the measured value past the limit.
-func (j *judgement) decisiveDisturbance(p expectation, v run.Verdict) disturbance {
+func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) disturbance {
 	all := j.rec.index().disturbances()
 	if p.err != nil || len(all) == 0 {
 		return disturbance{}
@@ -421,8 +421,8 @@ func (j *judgement) verdictWithChange(p expectation, change func(*record)) run.V
 	return e.Verdict
 }
 
-// reasonFor returns the reason code for a disturbance from the given source.
-func reasonFor(source disturbanceSource) run.Reason {
+// reasonForDisturbance returns the reason code for a disturbance from the given source.
+func reasonForDisturbance(source disturbanceSource) run.Reason {
 	switch source {
 	case sourceNodes:
 		return run.NodesStood
@@ -435,7 +435,7 @@ func reasonFor(source disturbanceSource) run.Reason {
 // excuseIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict during
 // its periods, and reports whether it did so.
 func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
-	markHost := func(n noise) {
+	markHost := func(n noiseMeasurement) {
 		n.Expectation = e.Text
 		n.markNoisy(&j.res.Host)
 	}
@@ -447,7 +447,7 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 	// generator late.
 	if p.err == nil && e.Verdict == run.Fail {
 		own, _ := expect.Periods(p.Sentence, j.metricSource())
-		if n, ok := j.rec.throttlingIn(mergeSpans(own), busyThrottled); ok && favorsFastPeriod(p.Sentence) {
+		if n, ok := j.rec.measureQuotaThrottling(mergeSpans(own), heavyThrottlingShare); ok && isHarderIfSlow(p.Sentence) {
 			markHost(n)
 			markInconclusive(e, finding{run.HostBusy, n.why})
 			return true
@@ -469,16 +469,16 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 		markInconclusive(e, finding{run.NoPercentiles, why})
 		return true
 	}
-	d := j.decisiveDisturbance(p, e.Verdict)
+	d := j.findDecisiveDisturbance(p, e.Verdict)
 	if p.err == nil && d.why == "" && e.Verdict == run.Fail {
 		slow, base := expect.Periods(p.Sentence, j.metricSource())
-		if !favorsFastPeriod(p.Sentence) {
+		if !isHarderIfSlow(p.Sentence) {
 			slow = base
 		}
 		// CPU contention adds latency at any load. However, it causes errors only through an overload or through a
 		// stall, and decisiveDisturbance has already looked for stalls.
 		harmless := p.countsErrors() && j.rec.fitsOnOneCPU(mergeSpans(slow))
-		if n, ok := j.rec.contentionIn(mergeSpans(slow)); ok && !harmless {
+		if n, ok := j.rec.measureCPUContention(mergeSpans(slow)); ok && !harmless {
 			d = disturbance{source: sourceHostCPU, why: n.why, cause: n.NoiseCause}
 		}
 	}
@@ -489,8 +489,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 	case sourceLoadGenerator:
 		markLoad(d.why)
 	case sourceHostCPU, sourceHostDisk, sourceQuota:
-		markHost(noise{d.cause, d.why})
+		markHost(noiseMeasurement{d.cause, d.why})
 	}
-	markInconclusive(e, finding{reasonFor(d.source), d.why})
+	markInconclusive(e, finding{reasonForDisturbance(d.source), d.why})
 	return true
 }

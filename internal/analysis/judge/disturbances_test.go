@@ -210,7 +210,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *fakeRun) { st.limitClients(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect, Line: 22, Col: 5}}
 			tt.modify(st)
@@ -231,12 +231,12 @@ func withoutOpsDueIn(ops []history.Op, from, to int64) (out []history.Op) {
 	return out
 }
 
-func TestLoadResultReportsWaitForFreeClients(t *testing.T) {
-	st := healthyRun()
+func TestResultReportsPhasesInWhichRequestsWaitedForFreeClient(t *testing.T) {
+	st := newHealthyRun()
 	st.enableStallRecording()
 	st.limitClients(4, 200*ms, 5*s, 8*s)
 	got := mustJudge(t, st.files(t)).Load
-	if got.Verdict != loadWaited || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
+	if got.Verdict != loadWaitedForClients || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
 		"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
 	}
@@ -276,7 +276,7 @@ func (st *fakeRun) markUnsent(from, to int64) {
 }
 
 // An operation that was never sent could have had any latency and any outcome.
-func TestEffectOfUnsentOperationsOnExpectations(t *testing.T) {
+func TestExpectationIsInconclusiveIfUnsentOperationsCouldChangeVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		expect string
@@ -292,7 +292,7 @@ func TestEffectOfUnsentOperationsOnExpectations(t *testing.T) {
 		{"is of another phase than errors are asked of", "errors during disk.delay = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Pass},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect, Line: 22, Col: 5}}
 			tt.modify(st)
@@ -301,7 +301,7 @@ func TestEffectOfUnsentOperationsOnExpectations(t *testing.T) {
 			if e.Verdict != tt.want || (e.Reason == run.LoadNotSent) != (tt.want == run.Inconclusive) {
 				t.Errorf("%s (%s): %s", e.Verdict, e.Reason, e.Why)
 			}
-			if res.Load.Verdict != loadWaited || len(res.Load.Waited) != 1 || res.Load.Waited[0].NeverSent == 0 {
+			if res.Load.Verdict != loadWaitedForClients || len(res.Load.Waited) != 1 || res.Load.Waited[0].NeverSent == 0 {
 				t.Errorf("load = %+v", res.Load)
 			}
 		})
@@ -309,7 +309,7 @@ func TestEffectOfUnsentOperationsOnExpectations(t *testing.T) {
 }
 
 func TestUnmeasuredHostNoiseMakesRunInconclusive(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	st.enableStallRecording()
 	for i := range st.events {
 		if e := &st.events[i]; e.Type == run.HostNoise && e.Phase == "fault" {
@@ -323,7 +323,7 @@ func TestUnmeasuredHostNoiseMakesRunInconclusive(t *testing.T) {
 }
 
 func TestNodesStoppedWithoutAFaultAreNotReportedAsHang(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	st.enableStallRecording()
 	st.plan.Phases[3].End = 16 * time.Second
 	st.extendLoad()

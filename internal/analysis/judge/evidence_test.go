@@ -18,8 +18,8 @@ func (st *fakeRun) setExpectations(texts ...string) {
 	}
 }
 
-func TestFirstAnswerLatencyEndsAtFirstRefusal(t *testing.T) {
-	st := healthyRun()
+func TestTimeToFirstReplyExcludesRetriesAfterRefusal(t *testing.T) {
+	st := newHealthyRun()
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Return-o.Call > 10*ms {
 			o.Resent = &history.Resent{Sends: 3, FirstAnswer: o.Call + ms, FirstError: "busy"}
@@ -35,11 +35,11 @@ func TestFirstAnswerLatencyEndsAtFirstRefusal(t *testing.T) {
 	}
 }
 
-func TestLateRestartMakesOnlyTimingExpectationsInconclusive(t *testing.T) {
+func TestDelayedNodeRestartMakesOnlyTimingExpectationsInconclusive(t *testing.T) {
 	for expectation, want := range map[string]run.Verdict{
 		"linearizable": run.Pass, "p50 in recovery < 1s": run.Inconclusive,
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.setExpectations(expectation)
 		measured := st.event(run.FaultMeasured)
 		measured.Bit = run.BitNo
@@ -52,7 +52,7 @@ func TestLateRestartMakesOnlyTimingExpectationsInconclusive(t *testing.T) {
 
 func TestHealthyShardIsNotBlamedForQueueingBehindFailedShard(t *testing.T) {
 	for _, expectation := range []string{"errors of shard 1 during f1 < 1%", "p50 of shard 1 during f1 < 50ms"} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Target.Config = map[string]string{"shards": "3"}
 		st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
@@ -71,7 +71,7 @@ func TestHealthyShardIsNotBlamedForQueueingBehindFailedShard(t *testing.T) {
 
 func TestStoreIsNotBlamedForQueueingWhileClientPoolIsNotFull(t *testing.T) {
 	for fullFor, want := range map[int64]run.Verdict{0: run.Inconclusive, s: run.Fail} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Load.Clients = 8
 		st.event(run.LoadEnded).Data["pool"] = run.Pack(run.PoolData{Step: 12 * s, FullFor: []int64{fullFor}})
@@ -89,7 +89,7 @@ func TestStoreIsNotBlamedForQueueingWhileClientPoolIsNotFull(t *testing.T) {
 
 func TestWarnsAboutReplicaThatServedNothingAfterItsFault(t *testing.T) {
 	for returned, want := range map[bool]bool{true: false, false: true} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Load.Endpoints = plan.RouteAny
 		for i := range st.ops {
 			if o := &st.ops[i]; o.Due >= 5*s && !returned {

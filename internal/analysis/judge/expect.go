@@ -10,13 +10,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A subject is what an expectation measures. It determines which disturbances can make the expectation inconclusive.
-type subject int
+// A expectationSubject is what an expectation measures. It determines which disturbances can make the expectation inconclusive.
+type expectationSubject int
 
 const (
-	aboutHistory  subject = iota // linearizability or durability, which do not depend on timing
-	aboutRun                     // a latency or a count, compared with a fixed limit
-	aboutBaseline                // a latency or a count that needs the baseline
+	subjectHistory        expectationSubject = iota // linearizability or durability, which do not depend on timing
+	subjectMetric                                   // a latency or a count, compared with a fixed limit
+	subjectRelativeMetric                           // a latency or a count that needs the baseline
 )
 
 // An expectation is one line of the plan's expect section, together with its parsed form.
@@ -36,27 +36,27 @@ func parseExpectations(pl *plan.Plan) []expectation {
 }
 
 // evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
-func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
+func (j *judgement) evaluate(p expectation) (run.Expectation, expectationSubject) {
 	if p.err != nil {
 		return run.Expectation{
 			Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive,
 			Reason: run.NotUnderstood, Why: oneLine(p.err.Error()),
-		}, aboutRun
+		}, subjectMetric
 	}
 	if e, ok := j.evaluateNamedCheck(p); ok {
-		return e, aboutHistory
+		return e, subjectHistory
 	}
-	e := expect.Eval(p.Sentence, j.forSeries(p).metricSource())
+	e := expect.Eval(p.Sentence, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
 	e.File = j.rec.plan.File
 	e.Line = p.Line
 	switch {
 	case p.Check == expect.Linearizable || p.Check == expect.Durable:
-		return e, aboutHistory
+		return e, subjectHistory
 	case p.NeedsBaseline():
-		return e, aboutBaseline
+		return e, subjectRelativeMetric
 	}
-	return e, aboutRun
+	return e, subjectMetric
 }
 
 // evaluateNamedCheck evaluates an expectation that refers to a check by name. It returns false for any other
@@ -75,17 +75,17 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	if p.Check != expect.Named && name != checker.Durable {
 		e.Text = name // Show the name of the check that actually ran.
 	}
-	if broken := j.runProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
+	if broken := j.findRunProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
 		markInconclusive(&e, broken)
 	}
 	return e, true
 }
 
-// forSeries returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry series that
+// adjustedForTelemetry returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry series that
 // was below the limit despite the disturbances; then it is a copy of j without the disturbance correction. The
 // correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
 // durations and lag.
-func (j *judgement) forSeries(p expectation) *judgement {
+func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
 	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
@@ -98,20 +98,20 @@ func (j *judgement) forSeries(p expectation) *judgement {
 	return j
 }
 
-// addTimeline sets the functions of source that read telemetry. It also adds the load entries and actions to
+// addTelemetryAndEntries sets the functions of source that read telemetry. It also adds the load entries and actions to
 // source.Faults, so that an expectation can refer to their periods.
-func (j *judgement) addTimeline(n *metric.Source) {
-	n.Series = j.rec.measureSeries
-	n.CatchUp = j.rec.measureCatchUp
-	entries := slices.Concat(j.rec.entries, actionsAsLoadEntries(j.res.Actions))
+func (j *judgement) addTelemetryAndEntries(source *metric.Source) {
+	source.Series = j.rec.measureSeries
+	source.CatchUp = j.rec.measureCatchUp
+	entries := slices.Concat(j.rec.loadEntries, actionsAsLoadEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		// Recompute the recovery times, because the caller may be correcting for disturbances, or using only a part of
 		// the baseline.
 		entries = j.rec.withRecoveryTimes(entries, j.res.Phases)
 	}
-	n.Faults = append(n.Faults, metric.OfLoad(entries)...)
+	source.Faults = append(source.Faults, metric.OfLoad(entries)...)
 	for i, a := range j.res.Actions {
-		f := &n.Faults[len(n.Faults)-len(j.res.Actions)+i]
+		f := &source.Faults[len(source.Faults)-len(j.res.Actions)+i]
 		f.Kind = a.Kind
 		f.Nodes = a.Nodes
 	}

@@ -54,9 +54,9 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 
 // A leaderTerm records which node was the leader in a term, and since when.
 type leaderTerm struct {
-	node string
-	term int64
-	from int64
+	node  string
+	term  int64
+	since int64
 }
 
 // leaderTerms returns the leaders of a shard in chronological order.
@@ -73,11 +73,11 @@ func (rec *record) leaderTerms(shard int) []leaderTerm {
 func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 	all := rec.leaderTerms(shard)
 	for i, r := range all {
-		if r.from > to || (i+1 < len(all) && all[i+1].from < from) {
+		if r.since > to || (i+1 < len(all) && all[i+1].since < from) {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardSuffix(shard),
-			r.term, quantity.At(r.from)))
+			r.term, quantity.At(r.since)))
 	}
 	return out
 }
@@ -93,7 +93,7 @@ func (rec *record) isSplitBrain(c *checker.Conflict, shard int, byID map[int64]*
 	all := rec.leaderTerms(shard)
 	lastTermOf := func(node string, t int64) (r leaderTerm, ok bool) {
 		for _, x := range all {
-			if x.node == node && x.from <= t {
+			if x.node == node && x.since <= t {
 				r = x
 				ok = true
 			}
@@ -112,7 +112,7 @@ func (rec *record) isSplitBrain(c *checker.Conflict, shard int, byID map[int64]*
 			}
 			older, ok1 := lastTermOf(y.Node, y.Return)
 			newer, ok2 := lastTermOf(x.Node, x.Return)
-			if ok1 && ok2 && older.term < newer.term && y.Return > newer.from {
+			if ok1 && ok2 && older.term < newer.term && y.Return > newer.since {
 				return true
 			}
 		}

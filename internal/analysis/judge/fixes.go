@@ -37,7 +37,7 @@ func (rec *record) fixResults(phases []run.Phase) (out []run.Fix) {
 	for i := range out {
 		until := rec.measureFixEffect(&out[i], byTime, phases)
 		if out[i].Kind == "load.thin" && out[i].Done > 0 {
-			rec.verifyLoadThin(&out[i], until)
+			rec.verifyLoadReduction(&out[i], until)
 		}
 	}
 	return out
@@ -125,9 +125,9 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 	return "", nil
 }
 
-// verifyLoadThin verifies a load.thin fix, which reduces the load. It checks that less load was offered from the end of
+// verifyLoadReduction verifies a load.thin fix, which reduces the load. It checks that less load was offered from the end of
 // the fix to the time until, and records the outcome in f.
-func (rec *record) verifyLoadThin(f *run.Fix, until int64) {
+func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 	share := float64(0)
 	for _, p := range rec.plan.Fixes {
 		if p.ID == f.ID {
@@ -187,8 +187,8 @@ func (rec *record) countActiveClients(start, end int64) int {
 	return len(seen) - renamed
 }
 
-// unverifiedFix returns a finding if a fix was not verified to have taken effect.
-func unverifiedFix(f *run.Fix) finding {
+// unverifiedFixFinding returns a finding if a fix was not verified to have taken effect.
+func unverifiedFixFinding(f *run.Fix) finding {
 	name := f.ID + " " + f.Kind
 	if f.Why != "" {
 		name += ": " + f.Why

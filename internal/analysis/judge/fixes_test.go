@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRegainedFraction(t *testing.T) {
+func TestRegainedFractionMeasuresHowMuchSlowdownAFixUndid(t *testing.T) {
 	pace := func(p50, p99 int64, rate float64) *run.Pace {
 		return &run.Pace{P50: p50, P99: p99, Throughput: rate, N: 500}
 	}
@@ -34,9 +34,9 @@ func TestRegainedFraction(t *testing.T) {
 	}
 }
 
-// healthyRunWithFix returns a healthy run whose fault lasts 3 s and is fixed after 1.5 s.
-func healthyRunWithFix() *fakeRun {
-	st := healthyRun()
+// newHealthyRunWithFix returns a healthy run whose fault lasts 3 s and is fixed after 1.5 s.
+func newHealthyRunWithFix() *fakeRun {
+	st := newHealthyRun()
 	st.plan.Phases = []plan.Phase{
 		{Name: "warmup", End: time.Second},
 		{Name: "baseline", Start: time.Second, End: 5 * time.Second},
@@ -63,7 +63,7 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 		{"it did not", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
 		{"nobody looked", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
 	} {
-		st := healthyRunWithFix()
+		st := newHealthyRunWithFix()
 		tt.edit(st)
 		res := mustJudge(t, st.files(t))
 		if len(res.Fixes) != 1 {

@@ -12,9 +12,9 @@ import (
 	"brownout/internal/run"
 )
 
-// guaranteeBreach compares the run's violations with the guarantees that the store documents. It returns nil if the run
+// assessGuarantees compares the run's violations with the guarantees that the store documents. It returns nil if the run
 // did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
-func (j *judgement) guaranteeBreach() *run.Breach {
+func (j *judgement) assessGuarantees() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
 	if g == nil {
 		return nil
@@ -33,11 +33,11 @@ func (j *judgement) guaranteeBreach() *run.Breach {
 		switch {
 		case c.Verdict != run.Violation:
 		case j.rec.workloadName() == "txn":
-			all = append(all, j.breachOfTransactions(g, c))
+			all = append(all, j.assessTxnViolation(g, c))
 		case claim != nil:
-			all = append(all, j.breachOfClaim(*claim, at))
+			all = append(all, j.assessAgainstGuarantee(*claim, at))
 		default:
-			all = append(all, j.breachOfClaim(run.Claim{
+			all = append(all, j.assessAgainstGuarantee(run.Claim{
 				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workloadName(),
 			}, 0))
 		}
@@ -45,23 +45,23 @@ func (j *judgement) guaranteeBreach() *run.Breach {
 	for _, v := range j.res.Consistency.Violations {
 		switch v.Label {
 		case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
-			all = append(all, j.breachOfStaleRead(g, v.At))
+			all = append(all, j.assessStaleRead(g, v.At))
 		case "phantom value", "read from the future":
-			all = append(all, j.breachOfUnwrittenValue(g, v.At))
+			all = append(all, j.assessUnwrittenValue(g, v.At))
 		case "lost acknowledged write", "lost append", "missing append", "resurrected value":
-			all = append(all, j.breachOfMissingWrite(g, v))
+			all = append(all, j.assessMissingWrite(g, v))
 		default:
-			all = append(all, j.breachOfClaim(g.Durability, v.At))
+			all = append(all, j.assessAgainstGuarantee(g.Durability, v.At))
 		}
 	}
 	if len(all) == 0 && j.res.Consistency.Verdict == string(checker.Illegal) {
-		all = append(all, j.breachOfStaleRead(g, math.MaxInt64))
+		all = append(all, j.assessStaleRead(g, math.MaxInt64))
 	}
 	if len(j.res.Durability.Lost) > 0 {
-		all = append(all, j.breachOfMissingWrite(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
+		all = append(all, j.assessMissingWrite(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
 	}
 	if j.res.Replicas.Verdict == replicasDiverged {
-		all = append(all, j.breachOfClaim(g.Durability, math.MaxInt64))
+		all = append(all, j.assessAgainstGuarantee(g.Durability, math.MaxInt64))
 	}
 	if len(all) == 0 {
 		return nil
@@ -70,14 +70,14 @@ func (j *judgement) guaranteeBreach() *run.Breach {
 	worst := slices.MinFunc(all, func(a, b run.Breach) int {
 		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
 	})
-	return new(qualifyForStrictModel(worst, faultsBeforeViolation(j.res)))
+	return new(withStrictPowerLossCaveat(worst, faultsBeforeViolation(j.res)))
 }
 
-// breachOfStaleRead decides whether an anomaly that looks like a stale read breaks a guarantee. A lost write would look
+// assessStaleRead decides whether an anomaly that looks like a stale read breaks a guarantee. A lost write would look
 // the same, so the anomaly breaks a guarantee only if the store guarantees both consistency and durability.
-func (j *judgement) breachOfStaleRead(g *run.Guarantees, at int64) run.Breach {
-	reads := j.breachOfClaim(g.Consistency, at)
-	writes := j.breachOfClaim(g.Durability, at)
+func (j *judgement) assessStaleRead(g *run.Guarantees, at int64) run.Breach {
+	reads := j.assessAgainstGuarantee(g.Consistency, at)
+	writes := j.assessAgainstGuarantee(g.Durability, at)
 	if reads.Verdict != run.GuaranteeNotPromised && writes.Verdict == run.GuaranteeNotPromised {
 		return writes
 	}
@@ -87,17 +87,17 @@ func (j *judgement) breachOfStaleRead(g *run.Guarantees, at int64) run.Breach {
 	return reads
 }
 
-// breachOfMissingWrite decides whether a write that later reads did not find breaks a guarantee. If the store allows
+// assessMissingWrite decides whether a write that later reads did not find breaks a guarantee. If the store allows
 // stale reads, the write is proven lost only if the final reads miss it after the nodes have caught up.
-func (j *judgement) breachOfMissingWrite(g *run.Guarantees, v run.Conflict) run.Breach {
-	writes := j.breachOfClaim(g.Durability, v.At)
-	if writes.Verdict != run.GuaranteeBroken || j.breachOfClaim(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
+func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Breach {
+	writes := j.assessAgainstGuarantee(g.Durability, v.At)
+	if writes.Verdict != run.GuaranteeBroken || j.assessAgainstGuarantee(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
 		return writes
 	}
 	final := slices.ContainsFunc(j.res.Durability.Lost, func(l run.LostWrite) bool { return l.Key == v.Key })
 	switch {
 	case !final:
-		return j.breachOfClaim(g.Consistency, v.At)
+		return j.assessAgainstGuarantee(g.Consistency, v.At)
 	case j.rec.testbed.storeFailure != nil && j.rec.testbed.storeFailure.Stage != run.AtWrites:
 		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}
@@ -105,23 +105,23 @@ func (j *judgement) breachOfMissingWrite(g *run.Guarantees, v run.Conflict) run.
 	return writes
 }
 
-// breachOfUnwrittenValue decides whether a read of a value that no client wrote breaks a guarantee. Even the weakest
+// assessUnwrittenValue decides whether a read of a value that no client wrote breaks a guarantee. Even the weakest
 // guarantee forbids such a read.
-func (j *judgement) breachOfUnwrittenValue(g *run.Guarantees, at int64) run.Breach {
+func (j *judgement) assessUnwrittenValue(g *run.Guarantees, at int64) run.Breach {
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
-		return j.breachOfClaim(g.Consistency, at)
+		return j.assessAgainstGuarantee(g.Consistency, at)
 	}
-	return j.breachOfClaim(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"},
+	return j.assessAgainstGuarantee(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"},
 		at)
 }
 
-// breachOfClaim decides whether an anomaly at the given time breaks the documented guarantee c, and explains why.
-func (j *judgement) breachOfClaim(c run.Claim, at int64) run.Breach {
+// assessAgainstGuarantee decides whether an anomaly at the given time breaks the documented guarantee c, and explains why.
+func (j *judgement) assessAgainstGuarantee(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
 		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store: " + c.Text}
 	case run.PromisedYes:
-		if by := j.rec.voidingEvent(c, at); by != "" {
+		if by := j.rec.describeGuaranteeVoidingEvent(c, at); by != "" {
 			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store after " + by}
 		}
 		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee: " + c.Text}
@@ -155,13 +155,13 @@ func (rec *record) isWipeBeforeLoad(t int64) bool {
 	return len(exited) >= rec.plan.Target.Nodes
 }
 
-// voidingEvent describes the first event, up to the time at, after which the guarantee c does not apply, and gives the
+// describeGuaranteeVoidingEvent describes the first event, up to the time at, after which the guarantee c does not apply, and gives the
 // reason. It returns "" if there is no such event.
-func (rec *record) voidingEvent(c run.Claim, at int64) string {
+func (rec *record) describeGuaranteeVoidingEvent(c run.Claim, at int64) string {
 	for _, e := range rec.index().sortedEvents {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
 		switch {
-		case e.T-faultTimeSlack > at:
+		case e.T-faultTimeSlackNanos > at:
 			return ""
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)

@@ -20,7 +20,7 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 	file := newHistoryFile(kv, format.Model, opt.Assume)
 	defer file.rangeReads.Close()
 	format.NegativeBalances = opt.Assume.NegativeBalances
-	transactions := &txnFile{format: format, addOther: file.add}
+	transactions := &txnHistoryFile{format: format, addOther: file.add}
 	h, err := historyformat.Stream(r, format, transactions.add)
 	if err == nil {
 		err = transactions.finish(&h)
@@ -64,7 +64,7 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 	if err != nil {
 		return run.Consistency{}, err
 	}
-	c := consistencyOf(res)
+	c := convertConsistency(res)
 	c.Model = string(h.Model)
 	c.Format = string(h.Format)
 	c.Untimed = h.Untimed
@@ -81,7 +81,7 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 		}
 	}
 	if res.Verdict == checker.Illegal && !h.Untimed {
-		c.Levels = levelsOf(weaker(ctx, func(*history.Op) string { return "all" }))
+		c.Levels = convertConsistencyLevels(weaker(ctx, func(*history.Op) string { return "all" }))
 	}
 	addEvidence(&c, checkFromFinding(findings[0]))
 	return c, ctx.Err()

@@ -56,11 +56,11 @@ func (a Assumptions) watchOptions() watch.Options {
 // watches, leases and so on) may become clear only at the end of the file, so every operation is kept: range reads in
 // rangeReads, and all others in the key-value checker.
 type historyFile struct {
-	kv     *checker.KeyValue
-	model  historyformat.Model // the data model; "" as long as all operations belong to the key-value workload
-	assume Assumptions
+	kv          *checker.KeyValue
+	model       historyformat.Model // the data model; "" as long as all operations belong to the key-value workload
+	assumptions Assumptions
 
-	n              int
+	numOps         int
 	rangePositions []int // positions of the range reads in the file
 	rangeReads     history.Store
 	// revisions checks the revision numbers. Its state is valid only if unsorted is false.
@@ -75,7 +75,7 @@ type historyFile struct {
 
 func newHistoryFile(kv *checker.KeyValue, model historyformat.Model, a Assumptions) *historyFile {
 	return &historyFile{
-		kv: kv, model: model, assume: a, revisions: watch.NewRevisions(a.watchOptions()), lastCall: math.MinInt64,
+		kv: kv, model: model, assumptions: a, revisions: watch.NewRevisions(a.watchOptions()), lastCall: math.MinInt64,
 		hasWatches: model == historyformat.Watch,
 	}
 }
@@ -93,10 +93,10 @@ func (f *historyFile) add(op *history.Op) {
 	}
 	if op.Kind == history.Range {
 		f.rangeReads.Add(op)
-		f.rangePositions = append(f.rangePositions, f.n)
+		f.rangePositions = append(f.rangePositions, f.numOps)
 	}
 	f.kv.Add(op)
-	f.n++
+	f.numOps++
 }
 
 // filePosition returns the position in the file of the operation that has index i in the key-value checker, which does
@@ -122,16 +122,16 @@ func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
 // checkRevisions checks the revision numbers of a key-value history, if the history has any.
 func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 	if f.unsorted && f.hasData {
-		f.revisions = watch.NewRevisions(f.assume.watchOptions())
+		f.revisions = watch.NewRevisions(f.assumptions.watchOptions())
 		f.replay(f.revisions, f.kv.All())
 	}
-	return findingsAndClose(ctx, f.revisions)
+	return runChecksAndClose(ctx, f.revisions)
 }
 
 // checkWorkload checks a history of watches, leases or streams. Its verdict is that of the worst check.
 func (f *historyFile) checkWorkload(ctx context.Context, h *historyformat.History) (run.Consistency, error) {
 	ops := f.kv.All()
-	if len(ops)+len(f.rangePositions) != f.n || f.rangeReads.Err() != nil {
+	if len(ops)+len(f.rangePositions) != f.numOps || f.rangeReads.Err() != nil {
 		return run.Consistency{}, errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
 	}
 	keys := map[string]bool{}
@@ -153,11 +153,11 @@ func (f *historyFile) checkWorkload(ctx context.Context, h *historyformat.Histor
 	}
 	c := f.newWorkloadChecker()
 	f.replay(c, ops)
-	checks, err := findingsAndClose(ctx, c)
+	checks, err := runChecksAndClose(ctx, c)
 	out := consistencyOfChecks(checks)
 	out.Format = string(h.Format)
 	out.Model = string(f.model)
-	out.Ops = f.n
+	out.Ops = f.numOps
 	out.Keys = len(keys)
 	return out, err
 }
@@ -182,20 +182,20 @@ func consistencyOfChecks(checks []run.Check) run.Consistency {
 func (f *historyFile) newWorkloadChecker() checker.Checker {
 	switch f.model {
 	case historyformat.Lease:
-		return lease.New(lease.Options{Monitored: f.assume.NoFaults})
+		return lease.New(lease.Options{Monitored: f.assumptions.NoFaults})
 	case historyformat.Queue:
 		return queue.New()
 	case historyformat.Messages:
 		return stream.New(stream.Options{})
 	default:
-		opt := f.assume.watchOptions()
+		opt := f.assumptions.watchOptions()
 		opt.Unwatched = !f.hasWatches
 		return watch.New(opt)
 	}
 }
 
-// findingsAndClose returns a checker's findings as checks, and closes the checker.
-func findingsAndClose(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
+// runChecksAndClose returns a checker's findings as checks, and closes the checker.
+func runChecksAndClose(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
 	defer c.Close()
 	findings, err := c.Findings(ctx, checker.Options{})
 	for _, f := range findings {

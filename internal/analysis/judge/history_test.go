@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHistoryDetectsModelAndRequiresEvidenceToPass(t *testing.T) {
+func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *testing.T) {
 	line := func(ms int, kind, key, rest string) string {
 		return fmt.Sprintf(`{"op":%d,"client":0,"key":%q,"kind":%q,"outcome":"ok","due_ns":0,"call_ns":%[1]d000000,`+
 			`"return_ns":%[1]d000001,"node":"n1",%[4]s}`+"\n", ms, key, kind, rest)
@@ -51,10 +51,10 @@ func TestHistoryDetectsModelAndRequiresEvidenceToPass(t *testing.T) {
 	}
 }
 
-func TestExpectationsCanNameEveryCheck(t *testing.T) {
+func TestEveryCheckIsKnownToExpectationParserAndDoesNotPassOnEmptyHistory(t *testing.T) {
 	p := &plan.Plan{Load: plan.Load{Settings: map[string]string{"watchers": "1"}}}
 	for workload, open := range Checkers {
-		checks, err := findingsAndClose(t.Context(), open(Run{Plan: p, Manifest: &run.Manifest{}}))
+		checks, err := runChecksAndClose(t.Context(), open(Run{Plan: p, Manifest: &run.Manifest{}}))
 		if err != nil || worstCheck(checks).Verdict != run.Inconclusive {
 			t.Errorf("an empty history of %s: %+v, error %v", workload, checks, err)
 		}

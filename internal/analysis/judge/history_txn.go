@@ -13,19 +13,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnFile receives the operations of a history in brownout's own format. The first operation determines whether the
+// A txnHistoryFile receives the operations of a history in brownout's own format. The first operation determines whether the
 // history consists of transactions. Transactions go directly to their checker, without being copied or sorted.
-type txnFile struct {
+type txnHistoryFile struct {
 	format    historyformat.Options
 	addOther  func(*history.Op) // receives the operations if the history is not transactional
 	checker   *txn.Checker      // nil if the history is not transactional
-	n         int
+	numOps    int
 	invalidOp *checker.InvalidError
 }
 
-func (f *txnFile) add(op *history.Op) {
+func (f *txnHistoryFile) add(op *history.Op) {
 	isTxn := op.Kind == history.Transact || op.Kind == history.Query
-	if f.n == 0 && (f.format.Model == historyformat.ListAppend || (f.format.Model == "" && isTxn)) {
+	if f.numOps == 0 && (f.format.Model == historyformat.ListAppend || (f.format.Model == "" && isTxn)) {
 		f.checker = txn.New(txn.Options{Levels: []txn.Level{cmp.Or(f.format.Isolation, txn.Serializable)}})
 	}
 	switch {
@@ -35,21 +35,21 @@ func (f *txnFile) add(op *history.Op) {
 		f.addOther(op)
 	case f.invalidOp == nil:
 		why := fmt.Sprintf("kind %q: transact and query need model list-append, which has no other kind", op.Kind)
-		f.invalidOp = &checker.InvalidError{Index: f.n, Op: op.ID, Why: why}
+		f.invalidOp = &checker.InvalidError{Index: f.numOps, Op: op.ID, Why: why}
 	}
-	f.n++
+	f.numOps++
 }
 
 // finish attaches the transaction checker to h if the history is transactional. It returns an error for a mixed history
 // or a misplaced --isolation flag.
-func (f *txnFile) finish(h *historyformat.History) error {
+func (f *txnHistoryFile) finish(h *historyformat.History) error {
 	switch {
 	case f.invalidOp != nil:
 		return &history.LineError{Line: h.Line(f.invalidOp.Index), Err: errors.New(f.invalidOp.Why)}
 	case f.checker != nil:
 		h.Model = historyformat.ListAppend
 		h.Own = historyformat.CheckOfTransactions(f.checker)
-	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.n > 0 || len(h.Ops) > 0 || h.Own != nil):
+	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.numOps > 0 || len(h.Ops) > 0 || h.Own != nil):
 		return errors.New("--isolation applies only to list-append transactions, and this history has none: " +
 			"remove the flag")
 	}
@@ -64,7 +64,7 @@ func checkWithOwnChecker(ctx context.Context, h *historyformat.History) (run.Con
 	}
 	var checks []run.Check
 	for _, f := range findings {
-		c := checkWithTimes(f, !h.Untimed)
+		c := convertFinding(f, !h.Untimed)
 		for _, v := range c.Violations {
 			if v.Label == "negative balance" {
 				c.Output = append(c.Output, "if transfers may overdraw an account, add --assume negative-balances")

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHistoryOfTransactionsIsCheckedAtTheRequestedLevel(t *testing.T) {
+func TestTransactionHistoryIsCheckedAtRequestedIsolationLevel(t *testing.T) {
 	// All transactions are concurrent. Each transaction reads one list, finds it empty, and appends its id to a list.
 	readThenAppend := func(id int, readKey, appendKey string) string {
 		return fmt.Sprintf(`{"op":%d,"client":%[1]d,"key":%[2]q,"kind":"transact","outcome":"ok","due_ns":0,"call_ns":1,`+

@@ -17,15 +17,15 @@ type requestTally struct {
 	lastOK     int64 // call time of the last success
 	// failureStreak counts the failures since the last success that did not overlap a fault. maxStreakBeforeFault is
 	// the longest such streak before the first fault.
-	streak, longest int
-	from, to        int64 // call times of the first and the last failure of the current streak
-	lastError       string
+	failureStreak, maxStreakBeforeFault int
+	streakStart, streakEnd              int64 // call times of the first and the last failure of the current streak
+	lastError                           string
 }
 
 // keptFailing reports whether the request failed up to the end of the load, for longer than a restart explains, and
 // more often in a row than before the first fault.
 func (t *requestTally) keptFailing() bool {
-	return t.streak >= minHangAttempts && t.streak > t.longest && t.to-t.from >= int64(resumeTimeout)/2
+	return t.failureStreak >= minHangAttempts && t.failureStreak > t.maxStreakBeforeFault && t.streakEnd-t.streakStart >= int64(loadResumeTimeout)/2
 }
 
 // httpProgress judges the progress of an HTTP load. The verdict is stalled if any request never succeeded, or kept
@@ -38,11 +38,11 @@ func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 		t := tallies[history.Kind(name)]
 		p := run.Progress{Verdict: progressStalled, Start: t.lastOK, End: rec.loadEnd()}
 		switch {
-		case t.ok == 0 && (t.streak >= minHangAttempts || (t.failed > 0 && !anyOK)):
+		case t.ok == 0 && (t.failureStreak >= minHangAttempts || (t.failed > 0 && !anyOK)):
 			p.Why = fmt.Sprintf("request %s never succeeded in %d attempts (%s)", name, t.failed, t.lastError)
 		case t.keptFailing():
 			p.Why = fmt.Sprintf("request %s did not succeed from %s to the end, and failed %d times with no fault active (%s)",
-				name, quantity.At(t.lastOK), t.streak, t.lastError)
+				name, quantity.At(t.lastOK), t.failureStreak, t.lastError)
 		default:
 			continue
 		}
@@ -69,19 +69,19 @@ func (rec *record) tallyRequests(faultFree []span) map[history.Kind]*requestTall
 			t.ok++
 			t.lastOK = o.Call
 			if o.Call < first {
-				t.longest = max(t.longest, t.streak)
+				t.maxStreakBeforeFault = max(t.maxStreakBeforeFault, t.failureStreak)
 			}
-			t.streak = 0
-			t.from = 0
+			t.failureStreak = 0
+			t.streakStart = 0
 			continue
 		}
 		t.failed++
 		t.lastError = strings.TrimPrefix(o.Error, string(o.Kind)+": ")
 		if until := min(o.Return+1, rec.loadEnd()); until > o.Call &&
 			overlapWith(faultFree, o.Call, until) == until-o.Call {
-			t.streak++
-			t.from = cmp.Or(t.from, o.Call)
-			t.to = o.Call
+			t.failureStreak++
+			t.streakStart = cmp.Or(t.streakStart, o.Call)
+			t.streakEnd = o.Call
 		}
 	}
 	return tallies

@@ -9,14 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// httpRun returns a healthy run with two HTTP requests, browse and checkout. Checkout fails in [from, to).
-func httpRun(from, to int64) *fakeRun {
-	st := healthyRun()
+// newHTTPRun returns a healthy run with two HTTP requests, browse and checkout. Checkout fails in [from, to).
+func newHTTPRun(from, to int64) *fakeRun {
+	st := newHealthyRun()
 	st.plan.Expect = nil
 	st.plan.Load.Kind = plan.HTTPKind
 	st.plan.Load.Mix = []plan.Share{{Kind: "browse", P: 0.5}, {Kind: "checkout", P: 0.5}}
 	st.plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Name: "browse"}, {Name: "checkout"}}}
-	st.ops = toolRun(run.Tool{}).ops
+	st.ops = newLoadToolRun(run.Tool{}).ops
 	for i := range st.ops {
 		o := &st.ops[i]
 		o.Kind = history.Kind(st.plan.Load.Mix[i%2].Kind)
@@ -28,8 +28,8 @@ func httpRun(from, to int64) *fakeRun {
 	return st
 }
 
-func TestEachHTTPRequestMustSucceed(t *testing.T) {
-	down := httpRun(6*s, 12*s)
+func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
+	down := newHTTPRun(6*s, 12*s)
 	down.addEvent(run.Event{T: 28 * s, Type: run.StoreFailed, Data: run.Pack(run.FailureData{
 		Stage: run.AtWrites, Still: run.Still{Start: 12 * s, End: 28 * s},
 		Nodes: []run.FailedNode{{Node: "n1", State: "serves no checkout"}},
@@ -40,9 +40,9 @@ func TestEachHTTPRequestMustSucceed(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"errors during the fault", httpRun(5*s, 8*s), run.Held, "consistency not checked"},
-		{"a wrong path", httpRun(0, 12*s), run.RequestFailing, "checkout never succeeded"},
-		{"no success after the fault", httpRun(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
+		{"errors during the fault", newHTTPRun(5*s, 8*s), run.Held, "consistency not checked"},
+		{"a wrong path", newHTTPRun(0, 12*s), run.RequestFailing, "checkout never succeeded"},
+		{"no success after the fault", newHTTPRun(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
 		{"nor of the probe", down, run.NotRecovered, "serves no checkout"},
 	} {
 		res := mustJudge(t, tt.input.files(t))
@@ -52,9 +52,9 @@ func TestEachHTTPRequestMustSucceed(t *testing.T) {
 	}
 }
 
-func TestClosedLoopLoadEntryIsVerifiedByOperationMix(t *testing.T) {
+func TestClosedLoopLoadChangeIsVerifiedOnlyIfOperationMixMatches(t *testing.T) {
 	for share, want := range map[float64]run.Reason{0.5: run.Held, 1: run.LoadNotSent} {
-		st := httpRun(0, 0)
+		st := newHTTPRun(0, 0)
 		st.plan.Load.Closed = true
 		st.plan.Load.Rate = 0
 		mix := []plan.Share{{Kind: "browse", P: share}, {Kind: "checkout", P: 1 - share}}

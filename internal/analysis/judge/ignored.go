@@ -11,10 +11,10 @@ import (
 // maxListedIgnoredKeys is the maximum number of ignored Docker Compose keys that a verdict's message lists.
 const maxListedIgnoredKeys = 4
 
-// withIgnoredKeys extends the finding for a failed start with a possible cause: the keys in the Docker Compose file
+// withIgnoredComposeKeys extends the finding for a failed start with a possible cause: the keys in the Docker Compose file
 // that brownout ignored. The keys of the failed services are listed first.
-func (rec *record) withIgnoredKeys(found finding) finding {
-	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
+func (rec *record) withIgnoredComposeKeys(found finding) finding {
+	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.reason) &&
 		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.AtStart) {
 		return found
 	}

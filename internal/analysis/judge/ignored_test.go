@@ -19,7 +19,7 @@ func TestFailedStartListsIgnoredComposeKeys(t *testing.T) {
 		run.NeverReady: "db exited; possible cause: brownout ignores pid of db, a of app, b of app, c of app, 1 more",
 		run.Hang:       "db exited",
 	} {
-		if got := rec.withIgnoredKeys(finding{kind, "db exited"}).why; got != want {
+		if got := rec.withIgnoredComposeKeys(finding{kind, "db exited"}).why; got != want {
 			t.Errorf("%s: %q, want %q", kind, got, want)
 		}
 	}

@@ -12,36 +12,36 @@ import (
 	"brownout/internal/stats"
 )
 
-// An index caches data that is derived from a record and needed in many places, so that the time to judge a run stays
+// An recordIndex caches data that is derived from a record and needed in many places, so that the time to judge a run stays
 // linear in the number of faults and events. The cached data does not depend on a [correction].
-type index struct {
-	sortedEvents []run.Event            // events by time; equal times keep the file's order
-	byFault      map[string][]run.Event // events of each fault id, by time
-	lastByType   map[run.EventType]int  // position in record.events of the last event of each type
-	deadline     Deadline
-	bands        map[span]stats.Band // cached results of baselineBand, by baseline span
+type recordIndex struct {
+	sortedEvents  []run.Event            // events by time; equal times keep the file's order
+	byFault       map[string][]run.Event // events of each fault id, by time
+	lastByType    map[run.EventType]int  // position in record.events of the last event of each type
+	deadline      Deadline
+	baselineBands map[span]stats.Band // cached results of baselineBand, by baseline span
 
 	// Each of these functions computes its result on the first call and caches it.
 	loadEnd          func() int64
 	activeFaults     func() []activeFault
 	queuedSpans      func() []span
 	disturbances     func() []disturbance
-	starvedParts     func() []cpuUsage
+	starvedIntervals func() []cpuUsage
 	summaryIntervals func() map[int]span
 }
 
 // index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
 // share the index.
-func (rec *record) index() *index {
+func (rec *record) index() *recordIndex {
 	if rec.cachedIndex != nil {
 		return rec.cachedIndex
 	}
-	x := &index{
+	x := &recordIndex{
 		sortedEvents: slices.Clone(rec.events), byFault: map[string][]run.Event{}, lastByType: map[run.EventType]int{},
-		bands:   map[span]stats.Band{},
-		loadEnd: sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
+		baselineBands: map[span]stats.Band{},
+		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
-		starvedParts: sync.OnceValue(rec.findStarvedParts), summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
+		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals), summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
 	}
 	x.deadline = NewDeadline(rec.measuredOps, &rec.plan)
 	slices.SortStableFunc(x.sortedEvents, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
@@ -84,18 +84,18 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 		f := run.Fault{ID: p.ID}
 		fired, healed := rec.readFaultEvents(&f)
 		if !healed {
-			f.End = math.MaxInt64 - faultTimeSlack
+			f.End = math.MaxInt64 - faultTimeSlackNanos
 		}
 		if family, _, _ := strings.Cut(p.Kind, "."); fired {
 			out = append(out, activeFault{
-				span{f.Start - faultTimeSlack, f.End + faultTimeSlack},
+				span{f.Start - faultTimeSlackNanos, f.End + faultTimeSlackNanos},
 				family, f.Nodes,
-				f.End + faultTimeSlack,
+				f.End + faultTimeSlackNanos,
 			})
 		}
 		// A trigger that fired may keep its node stopped until the fault has been injected.
 		if t := f.Trigger; t != nil && t.At != 0 {
-			held := span{t.At - faultTimeSlack, f.Start + faultTimeSlack}
+			held := span{t.At - faultTimeSlackNanos, f.Start + faultTimeSlackNanos}
 			out = append(out, activeFault{held, "process", []string{t.Node}, held.end})
 		}
 	}
@@ -106,9 +106,9 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 	return out
 }
 
-// faultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some time
+// isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some time
 // in s.
-func (rec *record) faultActive(node string, s run.Still, families []string) bool {
+func (rec *record) isFaultActive(node string, s run.Still, families []string) bool {
 	all := rec.index().activeFaults()
 	// at is a node, or a link such as "n1>n2".
 	isOnNode := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) }

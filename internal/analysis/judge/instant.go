@@ -6,10 +6,10 @@ import (
 	"brownout/internal/run"
 )
 
-// countInstantOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation was
+// countInstantFaultOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation was
 // in flight. It counts the next operation as overlapping the fault, because such a fault affects the next operation
 // that uses the connection, the cache or the process.
-func (rec *record) countInstantOverlaps(faults []run.Fault) {
+func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]
 		if kind, _ := plan.KindNamed(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {

@@ -16,7 +16,7 @@ func TestNextOperationCountsAsOverlappingInstantaneousFault(t *testing.T) {
 		{"net.reset", 12*s - 10*ms, false},
 		{"net.delay", 8*s + 10*ms, false},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Expect = nil
 		st.plan.Faults[0].Kind = tt.kind
 		st.event(run.FaultFired).T = tt.at

@@ -52,22 +52,22 @@ type record struct {
 	durabilityFinding checker.Finding // the checker's finding on durability, if any
 	measuredOps       *history.Table  // the operations that the load scheduled
 	backgroundOps     *history.Table  // the background operations, and the latencies that the checker derives
-	cachedIndex       *index
+	cachedIndex       *recordIndex
 	fsys              fs.FS
 	events            []run.Event
-	testbed           testbed
+	testbed           testbedEvents
 	// cleanupResidue describes the resources that the run's cleanup left behind.
-	residue     []string
-	entries     []run.LoadEntry
-	failedNodes []run.FailedNode
-	correction  *correction       // removes disturbances from the metrics; nil for the measured values
-	moreClients *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
+	cleanupResidue []string
+	loadEntries    []run.LoadEntry
+	failedNodes    []run.FailedNode
+	correction     *correction       // removes disturbances from the metrics; nil for the measured values
+	moreClients    *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
 
 	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
 	// They have only estimated times and a failed outcome.
-	dropped      *history.Table
-	assumeServed []span     // periods whose operations count as having succeeded instantly
-	unsentMode   unsentMode // how operations that were never sent are counted
+	dropped        *history.Table
+	assumeServedIn []span     // periods whose operations count as having succeeded instantly
+	unsentMode     unsentMode // how operations that were never sent are counted
 }
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error
@@ -136,7 +136,7 @@ func (rec *record) read() (err error) {
 		return explainMissingFile(err)
 	}
 	if rec.plan.Search != nil {
-		expectFailStops(rec.events)
+		markDiskErrorExitsExpected(rec.events)
 	}
 	if rec.testbed, err = parseTestbedEvents(rec.events); err != nil {
 		return err
@@ -147,8 +147,8 @@ func (rec *record) read() (err error) {
 	if err := rec.readHistory(); err != nil {
 		return explainMissingFile(err)
 	}
-	rec.residue = run.Residue(fsys)
-	rec.readFailure(fsys)
+	rec.cleanupResidue = run.Residue(fsys)
+	rec.readStoreAndNodeFailures(fsys)
 	if err := rec.checkHistoryComplete(rec.measuredOps.Len()); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
@@ -195,27 +195,27 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 		Seed:       rec.plan.Seed,
 		Target:     rec.effectiveTarget(),
 		Phases:     rec.phaseResults(),
-		Cleanup:    run.Cleanup{Residue: rec.residue},
+		Cleanup:    run.Cleanup{Residue: rec.cleanupResidue},
 		Wire:       rec.linkEmulatorMetrics(),
 		Overhead:   rec.testbed.overhead,
 		Downstream: rec.downstreamMetrics(),
 	}
-	rec.findDropped()
+	rec.estimateDroppedOps()
 	res.Load = rec.assessLoad(res.Phases)
 	res.Host = rec.assessHost(res.Phases)
 	res.Faults = rec.faultResults(res.Phases)
-	rec.entries = rec.verifyLoadEntries(res.Phases)
-	res.LoadEntries = rec.entries
-	rec.confirmFailure(res.Faults)
+	rec.loadEntries = rec.verifyLoadEntries(res.Phases)
+	res.LoadEntries = rec.loadEntries
+	rec.confirmStoreFailure(res.Faults)
 	rec.markNotRecovered(res.Faults)
 	res.FailedNodes = rec.failedNodes
 	res.Actions = rec.actionResults(res.Phases)
-	res.Periods = rec.entryPeriods(&res)
+	res.Periods = rec.timelineEntryMetrics(&res)
 	rec.addPlannedDetails(res.Faults)
 	res.Fixes = rec.fixResults(res.Phases)
 	res.Resources = rec.resourceResults()
-	rec.countOverlaps(res.Faults)
-	rec.countInstantOverlaps(res.Faults)
+	rec.countOpsOverlappingFaults(res.Faults)
+	rec.countInstantFaultOverlaps(res.Faults)
 	rec.addChecks(ctx, &res, checks)
 	res.Progress = rec.assessProgress(res.Faults)
 	rec.classifyRecovery(&res)
@@ -231,10 +231,10 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 		res.Diagnosis = diagnosis()
 	}
 	rec.markUnchecked(&res)
-	j := judgement{rec: rec, res: &res, checks: checks, commands: rec.commandChecks()}
-	res.Checks = append(res.Checks, j.commands...)
+	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: rec.commandChecks()}
+	res.Checks = append(res.Checks, j.commandChecks...)
 	j.assessTool()
-	j.decide()
+	j.decideVerdict()
 	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))
 	}

@@ -32,7 +32,7 @@ const (
 	s  = int64(time.Second)
 )
 
-// A fakeRun is the content of a run directory that a test builds in memory. Tests start from [healthyRun] and modify
+// A fakeRun is the content of a run directory that a test builds in memory. Tests start from [newHealthyRun] and modify
 // it.
 type fakeRun struct {
 	manifest run.Manifest
@@ -41,9 +41,9 @@ type fakeRun struct {
 	events   []run.Event
 }
 
-// healthyRun returns a run of 12 s on a correct store: 1 s of warm-up, 4 s of baseline, a fault from 5 s to 8 s that
+// newHealthyRun returns a run of 12 s on a correct store: 1 s of warm-up, 4 s of baseline, a fault from 5 s to 8 s that
 // slows down puts, and 4 s of recovery.
-func healthyRun() *fakeRun {
+func newHealthyRun() *fakeRun {
 	st := &fakeRun{
 		manifest: run.Manifest{Schema: run.ManifestSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2", Scenario: "slow-leader-disk", Seed: 7},
 		plan: plan.Plan{
@@ -156,9 +156,9 @@ func mustJudge(t *testing.T, fsys fs.FS) run.Result {
 	return res
 }
 
-// storedRuns maps the name of each run in testdata to the function that turns a healthy run into that run. There is one
+// goldenRunEdits maps the name of each run in testdata to the function that turns a healthy run into that run. There is one
 // run for each verdict.
-var storedRuns = map[string]func(*fakeRun){
+var goldenRunEdits = map[string]func(*fakeRun){
 	"pass": func(*fakeRun) {},
 	"fail": func(st *fakeRun) {
 		st.plan.Expect[2].Text = "p99(put) during disk.delay < 3x baseline"
@@ -185,11 +185,11 @@ var compactJSON = cmp.Transformer("compact", func(m json.RawMessage) string {
 })
 
 func TestJudgeMatchesGoldenResults(t *testing.T) {
-	for name, modify := range storedRuns {
+	for name, modify := range goldenRunEdits {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join("testdata", name)
 			if *update {
-				st := healthyRun()
+				st := newHealthyRun()
 				modify(st)
 				if err := os.MkdirAll(dir, 0o755); err != nil {
 					t.Fatal(err)
@@ -221,7 +221,7 @@ func TestJudgeMatchesGoldenResults(t *testing.T) {
 	}
 }
 
-// wantReasons maps the names of some cases of TestVerdict to their expected reason codes.
+// wantReasons maps the names of some cases of TestJudgeReturnsVerdictAndReasonForEachKindOfRun to their expected reason codes.
 var wantReasons = map[string]run.Reason{
 	"a healthy run passes":                                             run.Held,
 	"an expectation is missed":                                         run.Missed,
@@ -244,7 +244,7 @@ var wantReasons = map[string]run.Reason{
 	"an expectation that nobody understands":                           run.NotUnderstood,
 }
 
-func TestVerdict(t *testing.T) {
+func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 	starved := func(st *fakeRun) {
 		for i := range st.ops {
 			if st.ops[i].Phase == "" && st.ops[i].Outcome == history.OK {
@@ -345,10 +345,10 @@ func TestVerdict(t *testing.T) {
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
 		{
-			"a crash on a node whose fault another program undid", func(st *fakeRun) { crashAfterUndo(st, "n2") },
+			"a crash on a node whose fault another program undid", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n2") },
 			run.Inconclusive, "n2 exited unexpectedly at 7s",
 		},
-		{"a crash on another node", func(st *fakeRun) { crashAfterUndo(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
+		{"a crash on another node", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
 		{"a node that something else killed died", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
 		}, run.Inconclusive, "n2 exited unexpectedly at 6s: killed by SIGKILL; its log is in nodes/n2/"},
@@ -425,7 +425,7 @@ func TestVerdict(t *testing.T) {
 		{"an expectation that nobody understands", func(st *fakeRun) { st.plan.Expect[2].Text = "p99(put) is nice" }, run.Inconclusive, "p99(put) is nice: "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			tt.modify(st)
 			res := mustJudge(t, st.files(t))
 			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") ||
@@ -444,7 +444,7 @@ func TestVerdict(t *testing.T) {
 
 // The command that repeats a run includes the flags that changed its scenario.
 func TestViolationIncludesRerunCommand(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	st.ops[420].Result = st.ops[400].Value
 	st.manifest.Argv = []string{"/opt/brownout", "run", "x.yaml", "--out", "o", "--set", "workload.load.rate=50% of max", "--nodes=5", "--keep", "--set", "a.b=it's"}
 	res := mustJudge(t, st.files(t))
@@ -456,8 +456,8 @@ func TestViolationIncludesRerunCommand(t *testing.T) {
 
 // If a violation stopped the run, the result reports how quickly, and the last phase ends at the stop. If the checker
 // does not confirm the violation, the run is inconclusive.
-func TestResultOfRunStoppedEarlyByViolation(t *testing.T) {
-	st := healthyRun()
+func TestResultReportsWhenViolationStoppedRunEarly(t *testing.T) {
+	st := newHealthyRun()
 	st.addEvent(run.Event{T: 7*s + 3*ms, Type: run.Violated, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
 	st.event(run.RunEnded).Text = "a violation was seen"
 	res := mustJudge(t, st.files(t))
@@ -473,8 +473,8 @@ func TestResultOfRunStoppedEarlyByViolation(t *testing.T) {
 	}
 }
 
-func TestPhaseAndFaultMetricsOfHealthyRun(t *testing.T) {
-	res := mustJudge(t, healthyRun().files(t))
+func TestHealthyRunReportsLatencyPerPhaseAndRecoveryPerFault(t *testing.T) {
+	res := mustJudge(t, newHealthyRun().files(t))
 	names := []string{}
 	for _, p := range res.Phases {
 		names = append(names, p.Name)
@@ -505,7 +505,7 @@ func TestPhaseAndFaultMetricsOfHealthyRun(t *testing.T) {
 }
 
 func TestLeaderChangesCountFromTheStartOfTheLoad(t *testing.T) {
-	st := healthyRun() // n2 leads in term 2
+	st := newHealthyRun() // n2 leads in term 2
 	// The events are: a repeated report, no leader, a new leader, a repeated report, no leader, a re-election and a new
 	// leader.
 	for i, e := range []struct {
@@ -520,8 +520,8 @@ func TestLeaderChangesCountFromTheStartOfTheLoad(t *testing.T) {
 }
 
 // In this test, only the keys of one shard are slow during the fault.
-func TestPerShardMetricsAndExpectations(t *testing.T) {
-	st := healthyRun()
+func TestLatencyExpectationFailsOnlyForTheSlowShard(t *testing.T) {
+	st := newHealthyRun()
 	useThreeShards(st)
 	slow := slots.ShardOf(st.ops[0].Key, 3)
 	for i := range st.ops {
@@ -574,7 +574,7 @@ func TestPerShardMetricsAndExpectations(t *testing.T) {
 }
 
 func TestLeaderChangesAreTrackedPerShard(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	useThreeShards(st)
 	for i, e := range []struct {
 		shard float64
@@ -589,7 +589,7 @@ func TestLeaderChangesAreTrackedPerShard(t *testing.T) {
 }
 
 func TestJudgeIsDeterministic(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	st.ops[420].Result = nil
 	fsys := st.files(t)
 	a, b := mustJudge(t, fsys), mustJudge(t, fsys)
@@ -648,7 +648,7 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 		}, "trailing data after the document"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			fsys := healthyRun().files(t)
+			fsys := newHealthyRun().files(t)
 			tt.modify(fsys)
 			_, err := Judge(t.Context(), fsys, Options{})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -660,7 +660,7 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 
 // This test removes whole lines from the history, so the file is still well-formed.
 func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	st.event(run.LoadEnded).Data["sent"], st.event(run.LoadEnded).Data["unsent"] = 590, 10
 	mustJudge(t, st.files(t))
 	st.ops = st.ops[5:]
@@ -673,8 +673,8 @@ func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
 	mustJudge(t, st.files(t))
 }
 
-func TestResidueListsCleanupJournalEntriesNotReverted(t *testing.T) {
-	fsys := healthyRun().files(t)
+func TestResultListsResourcesThatCleanupDidNotRemove(t *testing.T) {
+	fsys := newHealthyRun().files(t)
 	if left := mustJudge(t, fsys).Cleanup.Residue; len(left) != 0 {
 		t.Errorf("without a journal: %q", left)
 	}
@@ -692,7 +692,7 @@ func TestResidueListsCleanupJournalEntriesNotReverted(t *testing.T) {
 	}
 }
 
-func TestStandaloneHistoryVerdicts(t *testing.T) {
+func TestHistoryFileIsJudgedAsPassViolationOrInconclusive(t *testing.T) {
 	const put = `{"op":1,"client":1,"key":"k","kind":"put","value":"a","outcome":"ok","due_ns":0,"call_ns":0,"return_ns":1,"node":"n1"}` + "\n"
 	get := func(v string) string {
 		return `{"op":2,"client":1,"key":"k","kind":"get","result":` + v +
@@ -727,7 +727,7 @@ func TestStandaloneHistoryVerdicts(t *testing.T) {
 }
 
 // A conflict shows values in the notation of the history file.
-func TestConflictTextUsesNotationOfHistoryFile(t *testing.T) {
+func TestViolationMessageShowsValuesAsWrittenInHistoryFile(t *testing.T) {
 	opPair := func(process int, f, asked, answered string) string {
 		return fmt.Sprintf("{:process %[1]d :type :invoke :f :%[2]s :value %[3]s}\n{:process %[1]d :type :ok :f :%[2]s :value %[4]s}\n", process, f, asked, answered)
 	}
@@ -748,7 +748,7 @@ func TestConflictTextUsesNotationOfHistoryFile(t *testing.T) {
 }
 
 func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
-	st := healthyRun()
+	st := newHealthyRun()
 	if got := mustJudge(t, st.files(t)).Downstream; got != nil {
 		t.Errorf("without a cache: %+v", got)
 	}
@@ -762,7 +762,7 @@ func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
 	}
 }
 
-func TestSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
+func TestDetectsWhetherSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 	for _, tt := range []struct {
 		text, phase string
 		want        bool
@@ -784,15 +784,15 @@ func TestSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := harderIfSlowIn(s, tt.phase); got != tt.want {
+		if got := isHarderIfPhaseIsSlow(s, tt.phase); got != tt.want {
 			t.Errorf("%s, slow in %s: harder = %v, want %v", tt.text, tt.phase, got, tt.want)
 		}
 	}
 }
 
-// crashAfterUndo marks the run's fault, which is on n2, as reverted by another program, and then adds a crash of the
+// crashNodeAfterExternalRevert marks the run's fault, which is on n2, as reverted by another program, and then adds a crash of the
 // given node.
-func crashAfterUndo(st *fakeRun, node string) {
+func crashNodeAfterExternalRevert(st *fakeRun, node string) {
 	e := st.event(run.FaultMeasured)
 	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)
 	st.addEvent(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1})})

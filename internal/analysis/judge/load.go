@@ -17,35 +17,35 @@ import (
 
 // Limits above which the testbed or the host distorts the measurements too much.
 const (
-	// maxLateness is the maximum p99 of the load generator's own delay in sending operations.
-	maxLateness = 10 * time.Millisecond
-	// maxLatenessFraction raises maxLateness to this fraction of the baseline's p99 latency of puts, if that is larger.
-	maxLatenessFraction = 0.5
+	// maxGeneratorLateness is the maximum p99 of the load generator's own delay in sending operations.
+	maxGeneratorLateness = 10 * time.Millisecond
+	// maxGeneratorLatenessFraction raises maxGeneratorLateness to this fraction of the baseline's p99 latency of puts, if that is larger.
+	maxGeneratorLatenessFraction = 0.5
 	// maxDroppedShare is the maximum fraction of the operations that were due but never sent.
 	maxDroppedShare = 0.001
-	// maxForeignCPU is the share of the CPU time that other programs may use in a phase. Above it, no timing is
+	// maxOtherProgramsCPUShare is the share of the CPU time that other programs may use in a phase. Above it, no timing is
 	// trusted.
-	maxForeignCPU = 0.30
-	// busyForeignCPU is the share of the CPU time above which other programs may explain a missed expectation.
-	busyForeignCPU = 0.15
-	// maxStolenCPU is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work takes
+	maxOtherProgramsCPUShare = 0.30
+	// busyOtherProgramsCPUShare is the share of the CPU time above which other programs may explain a missed expectation.
+	busyOtherProgramsCPUShare = 0.15
+	// maxStolenCPUShare is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work takes
 	// twice as long.
-	maxStolenCPU = 0.50
-	// busyStolenCPU is the fraction of the demanded CPU time above which CPU steal may explain a missed expectation.
-	busyStolenCPU = 0.15
-	// maxDiskStalled is the maximum fraction of a phase in which the host's disk may stall. More can change a p99.
-	maxDiskStalled = 0.01
+	maxStolenCPUShare = 0.50
+	// busyStolenCPUShare is the fraction of the demanded CPU time above which CPU steal may explain a missed expectation.
+	busyStolenCPUShare = 0.15
+	// maxDiskStalledShare is the maximum fraction of a phase in which the host's disk may stall. More can change a p99.
+	maxDiskStalledShare = 0.01
 	// maxLinkEmulatorLateness is the maximum p99 of the link emulator's own delay in delivering packets.
 	maxLinkEmulatorLateness = 5 * time.Millisecond
 )
 
 // Values of run.Load.Verdict and run.Noise.Noise.
 const (
-	loadOK      = "ok"
-	loadStarved = "starved"
-	loadWaited  = "waited" // requests waited for free clients, so the load was not an open loop
-	hostQuiet   = "quiet"
-	hostNoisy   = "noisy" // If the host's noise was not measured, the value is verdictUnknown.
+	loadOK               = "ok"
+	loadStarved          = "starved"
+	loadWaitedForClients = "waited" // requests waited for free clients, so the load was not an open loop
+	hostQuiet            = "quiet"
+	hostNoisy            = "noisy" // If the host's noise was not measured, the value is verdictUnknown.
 )
 
 // assessLoad judges whether the load generator kept to its schedule, using the lateness that the generator reported. An
@@ -54,7 +54,7 @@ const (
 //
 // If the report is missing because the run was cut short, lateness is estimated from the operations of the baseline,
 // where clients are mostly free. If the generator also recorded when it stalled, each expectation is checked against
-// those stalls instead; see [judgement.decisiveDisturbance].
+// those stalls instead; see [judgement.findDecisiveDisturbance].
 func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
 	if b := rec.testbed.loadStart; b != nil {
@@ -83,11 +83,11 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	if !ok {
 		puts = b.Ops[allKinds]
 	}
-	limit := max(maxLateness, time.Duration(maxLatenessFraction*float64(puts.Response.P99)))
+	limit := max(maxGeneratorLateness, time.Duration(maxGeneratorLatenessFraction*float64(puts.Response.P99)))
 	late := time.Duration(out.Lateness.P99)
 	total := int64(rec.measuredOps.Len()) + out.Dropped
 	out.Waited = rec.clientLimitedPhases(phases)
-	starvation, starved := rec.starvedBaseline(phases)
+	starvation, starved := rec.findStarvationInBaseline(phases)
 	switch {
 	case starved:
 		out.Verdict = loadStarved
@@ -101,7 +101,7 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
 			maxDroppedShare*100)
 	case len(out.Waited) > 0:
-		out.Verdict = loadWaited
+		out.Verdict = loadWaitedForClients
 		out.Why = rec.explainClientLimit(out.Waited, phases)
 	}
 	return out
@@ -114,20 +114,20 @@ func (rec *record) diskStallExcuse(p expectation) finding {
 	if p.err != nil || p.Check != expect.Compare || rec.testbed.hasStallTimes() {
 		return finding{}
 	}
-	for _, h := range rec.testbed.hosts {
-		if f := valueOrZero(h.DiskStalled); f > maxDiskStalled &&
-			rec.judgedWithoutFaults(h.phase, diskStallingFaults) && harderIfSlowIn(p.Sentence, h.phase) {
+	for _, h := range rec.testbed.hostPhases {
+		if f := valueOrZero(h.DiskStalled); f > maxDiskStalledShare &&
+			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) && isHarderIfPhaseIsSlow(p.Sentence, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
-				f*100, phaseText(h.phase), maxDiskStalled*100, quantity.Time(valueOrZero(h.FsyncMax)))}
+				f*100, phaseText(h.phase), maxDiskStalledShare*100, quantity.Time(valueOrZero(h.FsyncMax)))}
 		}
 	}
 	return finding{}
 }
 
-// harderIfSlowIn reports whether a comparison is harder to meet if everything is slower in the given phase.
-func harderIfSlowIn(s expect.Sentence, phase string) bool {
-	favorsFast := favorsFastPeriod(s)
+// isHarderIfPhaseIsSlow reports whether a comparison is harder to meet if everything is slower in the given phase.
+func isHarderIfPhaseIsSlow(s expect.Sentence, phase string) bool {
+	favorsFast := isHarderIfSlow(s)
 	switch {
 	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
 		return !favorsFast
@@ -141,21 +141,21 @@ func harderIfSlowIn(s expect.Sentence, phase string) bool {
 	return phase == "fault"
 }
 
-// favorsFastPeriod reports whether slowness in the period that an expectation measures makes the expectation harder to
+// isHarderIfSlow reports whether slowness in the period that an expectation measures makes the expectation harder to
 // meet, as for an upper limit on latency or a lower limit on throughput.
-func favorsFastPeriod(s expect.Sentence) bool {
+func isHarderIfSlow(s expect.Sentence) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
 // These are the families of faults that can themselves cause CPU steal, or stall the host's disk.
 var (
-	cpuHeavyFaults     = []string{"cpu", "memory", "gc", "codec", "neighbour"}
-	diskStallingFaults = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
+	cpuHeavyFaultFamilies     = []string{"cpu", "memory", "gc", "codec", "neighbour"}
+	diskStallingFaultFamilies = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
-// judgedWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can explain why
+// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can explain why
 // the host was slow in that phase.
-func (rec *record) judgedWithoutFaults(phase string, families []string) bool {
+func (rec *record) isJudgedPhaseWithoutFaults(phase string, families []string) bool {
 	return phase == "baseline" ||
 		(isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
 			family, _, _ := strings.Cut(f.Kind, ".")
@@ -200,10 +200,10 @@ func (rec *record) linkEmulatorMetrics() run.Wire {
 	return w
 }
 
-// timingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
+// findTimingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
 // stalled, stalls and host noise are checked for each expectation instead.
-func (rec *record) timingProblem(res *run.Result) finding {
-	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
+func (rec *record) findTimingProblem(res *run.Result) finding {
+	if n, ok := rec.findStarvationAtUnverifiedFault(res.Faults); ok && res.Load.Verdict != loadStarved {
 		n.markNoisy(&res.Host)
 		res.Load.Verdict = loadStarved
 		res.Load.Why = n.why

@@ -16,15 +16,15 @@ import (
 
 // These are the tolerances for verifying a load entry, which is a change of the load that the timeline schedules.
 const (
-	// entryTolerance is the allowed relative error of the number of operations over the whole entry.
-	entryTolerance = 0.03
+	// loadEntryTolerance is the allowed relative error of the number of operations over the whole entry.
+	loadEntryTolerance = 0.03
 	// perSecondTolerance is the allowed relative error of the number of operations in one second. A stall of 100 ms can
 	// move that fraction of the operations into the next second.
 	perSecondTolerance = 0.10
 	// shareTolerance is the allowed absolute error of a fraction of the operations, in addition to its sampling error.
 	shareTolerance = 0.01
-	// hotShare names the fraction of the operations that use the hot key, in tallies and messages.
-	hotShare = "hot key"
+	// hotKeyShareName names the fraction of the operations that use the hot key, in tallies and messages.
+	hotKeyShareName = "hot key"
 )
 
 // verifyLoadEntries verifies the plan's load entries against the history.
@@ -40,7 +40,7 @@ func (rec *record) verifyLoadEntries(phases []run.Phase) (out []run.LoadEntry) {
 		}
 		if rec.testbed.loadStart != nil && int64(p.Start) < end {
 			e.Start, e.End = int64(p.Start), min(int64(p.End), end)
-			rec.verifyEntry(&e, load, p)
+			rec.verifyLoadEntry(&e, load, p)
 		}
 		out = append(out, e)
 	}
@@ -54,29 +54,29 @@ func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase
 		return nil
 	}
 	entries = slices.Clone(entries)
-	var ended []recoveryTime
+	var ended []recoveryTimeTarget
 	for i := range entries {
 		e := &entries[i]
 		e.Recovery = -1
 		if e.End > e.Start {
-			ended = append(ended, recoveryTime{e.End, &e.Recovery})
+			ended = append(ended, recoveryTimeTarget{e.End, &e.Recovery})
 		}
 	}
 	rec.setRecoveryTimes(ended, phases)
 	return entries
 }
 
-// An entryTally counts the operations of a load entry.
-type entryTally struct {
+// An loadEntryTally counts the operations of a load entry.
+type loadEntryTally struct {
 	start, end int64
 	seconds    []struct{ requested, offered, sent float64 }
-	requested  map[string]float64 // requested operations by kind, and those on the hot key under [hotShare]
+	requested  map[string]float64 // requested operations by kind, and those on the hot key under [hotKeyShareName]
 	observed   map[string]float64
 	due        float64 // number of operations that were due during the entry
 }
 
 // secondIndex returns the index in t.seconds of the second that contains at, or -1.
-func (t *entryTally) secondIndex(at int64) int {
+func (t *loadEntryTally) secondIndex(at int64) int {
 	if at < t.start || at >= t.end {
 		return -1
 	}
@@ -84,7 +84,7 @@ func (t *entryTally) secondIndex(at int64) int {
 }
 
 // addRequested adds up the operations that the load's schedule requests during the entry.
-func (t *entryTally) addRequested(load plan.Load) {
+func (t *loadEntryTally) addRequested(load plan.Load) {
 	schedule := load.Schedule(time.Duration(t.start))
 	for slot := schedule.Next(); int64(slot.Start) < t.end; slot = schedule.Next() {
 		from, to := int64(slot.Start), min(int64(slot.End), t.end)
@@ -97,7 +97,7 @@ func (t *entryTally) addRequested(load plan.Load) {
 
 // addRequestedClosedLoop is like addRequested for a closed loop. A closed loop has no target rate, so the operations
 // that actually occurred in each slot of the schedule count as requested.
-func (t *entryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*history.Op]) {
+func (t *loadEntryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*history.Op]) {
 	schedule := load.Schedule(time.Duration(t.start))
 	slot := schedule.Next()
 	for o := range ops {
@@ -115,7 +115,7 @@ func (t *entryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*histor
 
 // addRequestedShares divides the requested operations of one slot of the schedule among the operation kinds and the hot
 // key. ops is the number of those operations.
-func (t *entryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
+func (t *loadEntryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
 	mixLeft := ops
 	keysLeft := mixLeft
 	for _, l := range slices.Backward(slot.Layers) {
@@ -126,20 +126,20 @@ func (t *entryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops floa
 			mixLeft *= 1 - l.Severity
 		}
 		if l.Dist != "" {
-			t.requested[hotShare] += keysLeft * l.Severity * l.Hot
+			t.requested[hotKeyShareName] += keysLeft * l.Severity * l.Hot
 			keysLeft *= 1 - l.Severity
 		}
 	}
 	for _, m := range load.Mix {
 		t.requested[m.Kind] += mixLeft * m.P
 	}
-	t.requested[hotShare] += keysLeft * load.Hot
+	t.requested[hotKeyShareName] += keysLeft * load.Hot
 }
 
 // add counts o if it is the first attempt of an operation. stalls are the load generator's stalls, sorted by time. An
 // operation that was due during a stall counts as offered at the end of the stall. A wait for a free client is ignored,
 // because it is part of the target's latency.
-func (t *entryTally) add(o *history.Op, stalls []run.Still) {
+func (t *loadEntryTally) add(o *history.Op, stalls []run.Still) {
 	if o.ID >= history.Again {
 		return
 	}
@@ -158,15 +158,15 @@ func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 		t.due++
 		t.observed[string(o.Kind)]++
 		if o.Key == plan.HotKey {
-			t.observed[hotShare]++
+			t.observed[hotKeyShareName]++
 		}
 	}
 }
 
-// verifyEntry compares the operations in the history with those that the load entry p requests, and records the rates
+// verifyLoadEntry compares the operations in the history with those that the load entry p requests, and records the rates
 // and the outcome in e.
-func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
-	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
+func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
+	t := loadEntryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
 	if load.Source().Scheduled {
 		t.addRequested(load)
@@ -205,7 +205,7 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 	}
 	e.LoadRates = rates(e.Start, e.End, requested, offered, sent)
 	if mismatch == "" && !withinTolerance(offered, requested,
-		max(entryTolerance, perSecondTolerance/float64(len(t.seconds)))) {
+		max(loadEntryTolerance, perSecondTolerance/float64(len(t.seconds)))) {
 		mismatch = describeRates(e.LoadRates)
 	}
 	if mismatch != "" {
@@ -243,7 +243,7 @@ func describeRates(r run.LoadRates) string {
 
 // verifyShares records in e the requested and the offered fraction of each operation kind and of the hot key, as far as
 // the load entry p sets them. It describes the first fraction that differs from the request, or returns "".
-func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (mismatch string) {
+func (t *loadEntryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (mismatch string) {
 	if t.due == 0 || requested == 0 {
 		return ""
 	}
@@ -252,7 +252,7 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 		names = append(names, m.Kind)
 	}
 	if p.Hot > 0 {
-		names = append(names, hotShare)
+		names = append(names, hotKeyShareName)
 	}
 	for _, name := range names {
 		s := run.LoadShare{
@@ -261,7 +261,7 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 		}
 		e.Shares = append(e.Shares, s)
 		off := s.Offered - s.Requested
-		if name == hotShare {
+		if name == hotKeyShareName {
 			// Other key distributions also choose the hot key, so more operations on it than requested are acceptable.
 			off = min(off, 0)
 		}
@@ -273,8 +273,8 @@ func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested 
 	return mismatch
 }
 
-// unverifiedLoad returns a finding for the first load entry that was not verified, or the zero finding if all were.
-func unverifiedLoad(entries []run.LoadEntry) finding {
+// findUnverifiedLoadEntry returns a finding for the first load entry that was not verified, or the zero finding if all were.
+func findUnverifiedLoadEntry(entries []run.LoadEntry) finding {
 	for _, e := range entries {
 		if e.Verified != run.BitYes {
 			return finding{run.LoadNotSent, fmt.Sprintf("%s was not verified: %s", e.Label(), e.Why)}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLoadEntriesAreVerifiedAgainstTheHistory(t *testing.T) {
+func TestPlannedLoadChangeIsVerifiedAgainstRecordedOperations(t *testing.T) {
 	// The healthy run offers 50 operations per second, of which two thirds are puts.
 	for name, c := range map[string]struct {
 		change plan.LoadChange
@@ -24,7 +24,7 @@ func TestLoadEntriesAreVerifiedAgainstTheHistory(t *testing.T) {
 		"no hot key":   {plan.LoadChange{Rate: 50, Dist: plan.HotDist, Hot: 0.9}, nil, run.BitNo, "hot key was 20"},
 		"late":         {plan.LoadChange{Rate: 50}, []run.Still{{Start: 6500 * ms, End: 7 * s}}, run.BitNo, "from 6s"},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Load.Rate = 25
 		st.plan.Load.Entries = []plan.LoadEntry{
 			{ID: "l1", Name: "burst", Start: 5 * time.Second, End: 8 * time.Second, LoadChange: c.change},

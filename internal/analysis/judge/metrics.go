@@ -14,35 +14,35 @@ import (
 // metricSource returns the source from which expectations are evaluated. Its metrics are always computed from the
 // individual operations.
 func (j *judgement) metricSource() metric.Source {
-	n := metric.Source{
+	source := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
 		Length: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
 		Diagnosis: j.res.Diagnosis,
 	}
-	n.Recovery = j.res.Recovery
-	n.Load = j.rec.plan.Load.Source()
-	n.Load.PerRequest = j.res.Load.PerRequest()
+	source.Recovery = j.res.Recovery
+	source.Load = j.rec.plan.Load.Source()
+	source.Load.PerRequest = j.res.Load.PerRequest()
 	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
-		n.Interval = t.Interval
-		j.rec.useWholeIntervals(&n)
-		j.rec.useRoundTrips(&n)
+		source.Interval = t.Interval
+		j.rec.useOnlyWholeSummaries(&source)
+		j.rec.useCapturedLatencies(&source)
 	}
 	faults := slices.Clone(j.res.Faults)
 	// Mark the faults again, because they may have been recomputed, for example to correct for disturbances.
 	j.rec.markNotRecovered(faults)
 	for _, f := range faults {
-		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.faultFired(f.ID)})
+		source.Faults = append(source.Faults, metric.Fault{Fault: f, Fired: j.rec.faultFired(f.ID)})
 	}
-	j.addTimeline(&n)
-	return n
+	j.addTelemetryAndEntries(&source)
+	return source
 }
 
 func (rec *record) faultFired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
 // opFilter returns a function that reports whether ops selects an operation.
 func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
-	if ops.Kind == roundTrips {
+	if ops.Kind == capturedRequestsKind {
 		ops.Kind = allKinds
 	}
 	shard, err := strconv.Atoi(ops.Shard)
@@ -74,7 +74,7 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 				until = min(until, o.FirstAnswer())
 			}
 			ns := max(until-from, 0)
-			if rec.unsentMode == asSlowest && isUnsent(o) {
+			if rec.unsentMode == unsentAsSlowest && isUnsent(o) {
 				ns = math.MaxInt64
 			}
 			if !yield(ns) {
@@ -90,7 +90,7 @@ func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Cou
 	scheduled := !rec.isBackgroundKind(ops.Kind)
 	due := rec
 	if ops == (metric.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
-		due = rec.withUnsentMode(asSlowest)
+		due = rec.withUnsentMode(unsentAsSlowest)
 	}
 	selected := rec.opFilter(ops)
 	for o := range due.dueOpsOfKind(ops, spans) {
@@ -103,7 +103,7 @@ func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Cou
 		outcome := rec.correction.outcome(o)
 		switch {
 		case !scheduled:
-		case rec.unsentMode == asSentOnTime && deadline.sentLateOrNever(o):
+		case rec.unsentMode == unsentAsSentOnTime && deadline.wasSentLateOrNever(o):
 			outcome = deadline.outcomeIfSentOnTime(o)
 		case deadline.Late(o) && rec.correction.returnTime(o)-o.Due > deadline.timeout:
 			c.Late++
@@ -183,8 +183,8 @@ func (rec *record) countLeaderChanges(shard string, spans []metric.Span) int {
 	periods := mergeSpans(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
-			return rec.faultActive("", run.Still{Start: c.at - int64(hangThreshold), End: c.at},
-				slices.Concat(stopFaults, partitionFaults))
+			return rec.isFaultActive("", run.Still{Start: c.at - int64(hangThreshold), End: c.at},
+				slices.Concat(stoppingFaultFamilies, partitioningFaultFamilies))
 		}
 		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&
 			(shard == "" || shard == c.shard) {

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestMeanLatency(t *testing.T) {
+func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
 	rec := &record{
 		measuredOps: history.NewTable([]history.Op{
 			{Kind: history.Put, Due: 0, Call: 2, Return: 10},
@@ -24,11 +24,11 @@ func TestMeanLatency(t *testing.T) {
 		never   unsentMode
 		ns, n   int64
 	}{
-		{"put", false, asRecorded, 20, 2},
-		{"put", true, asRecorded, 17, 2},
-		{"all", false, asRecorded, 14, 3},
-		{"cas", false, asRecorded, 0, 0},
-		{"put", false, asSlowest, math.MaxInt64, 3},
+		{"put", false, unsentAsRecorded, 20, 2},
+		{"put", true, unsentAsRecorded, 17, 2},
+		{"all", false, unsentAsRecorded, 14, 3},
+		{"cas", false, unsentAsRecorded, 0, 0},
+		{"put", false, unsentAsSlowest, math.MaxInt64, 3},
 	} {
 		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
 		src := metric.Source{Latencies: rec.withUnsentMode(tt.never).latencies}

@@ -12,35 +12,35 @@ import (
 
 // These are the values of the Metric field of a [run.NoiseCause].
 const (
-	foreignCPU  = "foreign_cpu"
-	stolenCPU   = "stolen_cpu"
-	testbedCPU  = "testbed_cpu"
-	diskStalled = "disk_stalled"
+	otherProgramsCPUMetric = "foreign_cpu"
+	stolenCPUMetric        = "stolen_cpu"
+	testbedCPUMetric       = "testbed_cpu"
+	diskStalledMetric      = "disk_stalled"
 )
 
-// A noise is one measurement of interference on the host, such as the CPU use of other programs. It has a period, a
+// A noiseMeasurement is one measurement of interference on the host, such as the CPU use of other programs. It has a period, a
 // threshold and a message that describes it.
-type noise struct {
+type noiseMeasurement struct {
 	run.NoiseCause
 	why string
 }
 
-func newNoise(metric, period string, s span, share, limit float64) noise {
-	return noise{NoiseCause: run.NoiseCause{
+func newNoiseMeasurement(metric, period string, s span, share, limit float64) noiseMeasurement {
+	return noiseMeasurement{NoiseCause: run.NoiseCause{
 		Metric: metric, Period: period, Start: s.start, End: s.end, Share: share, Limit: limit,
 	}}
 }
 
 // describe formats the measurement. periodText describes its period.
-func (n noise) describe(periodText string) string {
+func (n noiseMeasurement) describe(periodText string) string {
 	percent := fmt.Sprintf("%.0f %%", n.Share*100)
 	if math.Round(n.Share*100) == math.Round(n.Limit*100) { // add a digit to avoid "30 % (limit 30 %)"
 		percent = fmt.Sprintf("%.1f %%", n.Share*100)
 	}
 	switch n.Metric {
-	case stolenCPU:
+	case stolenCPUMetric:
 		return fmt.Sprintf("CPU steal was %s of the demanded CPU time %s", percent, periodText)
-	case testbedCPU:
+	case testbedCPUMetric:
 		return fmt.Sprintf("brownout itself used %s of the CPU time %s", percent, periodText)
 	}
 	return fmt.Sprintf("other programs used %s of the host's CPU time %s", percent, periodText)
@@ -48,13 +48,13 @@ func (n noise) describe(periodText string) string {
 
 // withLimitMessage returns n with the message for a measurement above its threshold. limitLabel precedes the threshold
 // in the message.
-func (n noise) withLimitMessage(periodText, limitLabel string) noise {
+func (n noiseMeasurement) withLimitMessage(periodText, limitLabel string) noiseMeasurement {
 	n.why = fmt.Sprintf("%s (%s %.0f %%)", n.describe(periodText), limitLabel, n.Limit*100)
 	return n
 }
 
 // markNoisy records n as the cause of a noisy host in h, unless h already has a cause.
-func (n noise) markNoisy(h *run.Noise) {
+func (n noiseMeasurement) markNoisy(h *run.Noise) {
 	if h.Noise == hostNoisy {
 		return
 	}
@@ -74,7 +74,7 @@ func spanText(s span) string {
 func (rec *record) assessHost(phases []run.Phase) run.Noise {
 	out := run.Noise{Noise: hostQuiet}
 	for _, p := range phases {
-		known := slices.ContainsFunc(rec.testbed.hosts, func(h hostNoise) bool {
+		known := slices.ContainsFunc(rec.testbed.hostPhases, func(h hostPhaseData) bool {
 			return h.phase == p.Name && h.ForeignCPU != nil && h.StolenCPU != nil
 		})
 		if !known && isJudgedPhase(p.Name) && p.End > p.Start && rec.testbed.hasStallTimes() {
@@ -83,26 +83,26 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 			break
 		}
 	}
-	var foreign, stolen, testbed noise
-	for _, h := range rec.testbed.hosts {
+	var foreign, stolen, testbed noiseMeasurement
+	for _, h := range rec.testbed.hostPhases {
 		p, _ := findPhase(phases, h.phase)
-		keepWorst := func(worst *noise, metric string, share, limit float64) {
+		keepWorst := func(worst *noiseMeasurement, metric string, share, limit float64) {
 			if share > worst.Share {
-				*worst = newNoise(metric, h.phase, span{p.Start, p.End}, share, limit)
+				*worst = newNoiseMeasurement(metric, h.phase, span{p.Start, p.End}, share, limit)
 			}
 		}
 		out.CPUPressure = max(out.CPUPressure, valueOrZero(h.CPUPressure))
 		if isJudgedPhase(h.phase) {
-			keepWorst(&foreign, foreignCPU, valueOrZero(h.ForeignCPU), maxForeignCPU)
-			keepWorst(&testbed, testbedCPU, meanCPUUsage(rec.cpuUsages(h)).host.Testbed, maxTestbedCPU)
+			keepWorst(&foreign, otherProgramsCPUMetric, valueOrZero(h.ForeignCPU), maxOtherProgramsCPUShare)
+			keepWorst(&testbed, testbedCPUMetric, meanCPUUsage(rec.cpuUsages(h)).host.Testbed, maxTestbedCPUShare)
 		}
-		if rec.judgedWithoutFaults(h.phase, cpuHeavyFaults) {
-			keepWorst(&stolen, stolenCPU, valueOrZero(h.StolenCPU), maxStolenCPU)
+		if rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
+			keepWorst(&stolen, stolenCPUMetric, valueOrZero(h.StolenCPU), maxStolenCPUShare)
 		}
 		if f := valueOrZero(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
 			out.FsyncP50 = f
 		}
-		if rec.judgedWithoutFaults(h.phase, diskStallingFaults) {
+		if rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) {
 			out.DiskStalled = max(out.DiskStalled, valueOrZero(h.DiskStalled))
 			out.FsyncMax = max(out.FsyncMax, valueOrZero(h.FsyncMax))
 		}
@@ -110,17 +110,17 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 	out.ForeignCPU = foreign.Share
 	out.StolenCPU = stolen.Share
 	out.TestbedCPU = testbed.Share
-	quota, exceeded := rec.throttlingIn([]span{{0, rec.loadEnd()}}, maxThrottled)
+	quota, exceeded := rec.measureQuotaThrottling([]span{{0, rec.loadEnd()}}, maxThrottledShare)
 	out.Throttled = quota.Share
 	if exceeded {
 		quota.markNoisy(&out)
 	}
-	for _, n := range []noise{foreign, stolen} {
+	for _, n := range []noiseMeasurement{foreign, stolen} {
 		if n.Share > n.Limit {
 			n.withLimitMessage(phaseText(n.Period), "limit").markNoisy(&out)
 		}
 	}
-	if n, ok := rec.starvedBaseline(phases); ok {
+	if n, ok := rec.findStarvationInBaseline(phases); ok {
 		n.markNoisy(&out)
 	}
 	if out.Noise == hostQuiet {
@@ -131,20 +131,20 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 
 // describeToleratedNoise describes the measurements that were too low to make the host count as noisy in this run, but
 // high enough to matter in another run.
-func describeToleratedNoise(foreign, stolen, testbed noise) string {
+func describeToleratedNoise(foreign, stolen, testbed noiseMeasurement) string {
 	var all []string
-	note := func(n noise, busy float64) {
+	note := func(n noiseMeasurement, busy float64) {
 		if n.Share > busy {
 			all = append(all, fmt.Sprintf(
 				"%s (limit %.0f %% for a phase, %.0f %% for the period of a missed expectation)",
 				n.describe(phaseText(n.Period)), n.Limit*100, busy*100))
 		}
 	}
-	note(foreign, busyForeignCPU)
-	note(stolen, busyStolenCPU)
-	if testbed.Share > maxTestbedCPU {
+	note(foreign, busyOtherProgramsCPUShare)
+	note(stolen, busyStolenCPUShare)
+	if testbed.Share > maxTestbedCPUShare {
 		all = append(all, fmt.Sprintf("%s (limit %.0f %%, only where saturated CPUs may explain a missed expectation)",
-			testbed.describe(phaseText(testbed.Period)), maxTestbedCPU*100))
+			testbed.describe(phaseText(testbed.Period)), maxTestbedCPUShare*100))
 	}
 	return strings.Join(all, "; ")
 }
@@ -152,12 +152,12 @@ func describeToleratedNoise(foreign, stolen, testbed noise) string {
 // busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in any phase to explain a missed
 // expectation on timing. Its thresholds are lower than those above which even a met expectation becomes inconclusive.
 func (rec *record) busyHostExcuse() finding {
-	for _, h := range rec.testbed.hosts {
-		var n noise
-		if f := valueOrZero(h.ForeignCPU); f > busyForeignCPU && isJudgedPhase(h.phase) {
-			n = newNoise(foreignCPU, h.phase, span{}, f, busyForeignCPU)
-		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPU && rec.judgedWithoutFaults(h.phase, cpuHeavyFaults) {
-			n = newNoise(stolenCPU, h.phase, span{}, f, busyStolenCPU)
+	for _, h := range rec.testbed.hostPhases {
+		var n noiseMeasurement
+		if f := valueOrZero(h.ForeignCPU); f > busyOtherProgramsCPUShare && isJudgedPhase(h.phase) {
+			n = newNoiseMeasurement(otherProgramsCPUMetric, h.phase, span{}, f, busyOtherProgramsCPUShare)
+		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPUShare && rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
+			n = newNoiseMeasurement(stolenCPUMetric, h.phase, span{}, f, busyStolenCPUShare)
 		} else {
 			continue
 		}
@@ -166,16 +166,16 @@ func (rec *record) busyHostExcuse() finding {
 	return finding{}
 }
 
-// contentionIn measures the CPU time that other programs, CPU steal or a CPU quota on brownout took in spans, and
+// measureCPUContention measures the CPU time that other programs, CPU steal or a CPU quota on brownout took in spans, and
 // reports whether it is enough to explain a missed expectation. It finds nothing in runs that did not record when
-// contention occurred. It is not used for met expectations: [judgement.decisiveDisturbance] finds those that were met
+// contention occurred. It is not used for met expectations: [judgement.findDecisiveDisturbance] finds those that were met
 // only because of contention.
-func (rec *record) contentionIn(spans []span) (noise, bool) {
-	if n, ok := rec.throttlingIn(spans, busyThrottled); ok {
+func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
+	if n, ok := rec.measureQuotaThrottling(spans, heavyThrottlingShare); ok {
 		return n, true
 	}
 	var all, foreign, stolen float64
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.Parts {
 			d := float64(overlapWith(spans, p.Start, p.End))
 			if d == 0 {
@@ -183,18 +183,18 @@ func (rec *record) contentionIn(spans []span) (noise, bool) {
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.faultActive("", p.Still, cpuHeavyFaults) {
+			if !rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies) {
 				stolen += d * p.StolenCPU
 			}
 		}
 	}
 	if all == 0 {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
 	s := span{spans[0].start, spans[len(spans)-1].end}
-	n := newNoise(foreignCPU, spanText(s), s, foreign/all, busyForeignCPU)
+	n := newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, foreign/all, busyOtherProgramsCPUShare)
 	if n.Share <= n.Limit {
-		n = newNoise(stolenCPU, spanText(s), s, stolen/all, busyStolenCPU)
+		n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, stolen/all, busyStolenCPUShare)
 	}
 	return n.withLimitMessage(n.Period, "more than"), n.Share > n.Limit
 }

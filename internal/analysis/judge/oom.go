@@ -9,10 +9,10 @@ import (
 	"brownout/internal/run"
 )
 
-// oomKills returns findings for two OOM kills. declared is the first kill at a memory limit that the scenario sets,
+// findOOMKills returns findings for two OOM kills. declared is the first kill at a memory limit that the scenario sets,
 // which fails the run. outside is the first kill caused from outside the run, which makes the run inconclusive. A kill
 // during a fault that itself consumes the memory is ignored.
-func (j *judgement) oomKills() (declared, outside finding) {
+func (j *judgement) findOOMKills() (declared, outside finding) {
 	for _, e := range j.rec.events {
 		if e.Type != run.NodeOOM {
 			continue
@@ -21,7 +21,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 		active := func(kinds ...string) int {
 			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 				return matchesKindOrFamily(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&
-					f.Start-faultTimeSlack <= e.T && e.T <= f.End+maxBurst
+					f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 			})
 		}
 		when := "at " + quantity.At(e.T)
@@ -42,7 +42,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 				source = "the compose file or " + source
 			}
 			victim := "one of its processes was"
-			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < maxBurst {
+			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < maxCPUBurstNanos {
 				victim = "was"
 			}
 			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(

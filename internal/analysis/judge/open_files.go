@@ -9,22 +9,22 @@ import (
 	"brownout/internal/run"
 )
 
-// ampleFileLimit is the limit on open files that servers usually request. A store that reaches this limit leaks file
+// ampleOpenFileLimit is the limit on open files that servers usually request. A store that reaches this limit leaks file
 // descriptors.
-const ampleFileLimit = 65535
+const ampleOpenFileLimit = 65535
 
 // excuseFileLimit makes a run inconclusive if a process ran out of open files under a low limit that it inherited from
 // brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
 func (j *judgement) excuseFileLimit() {
 	res := j.res
 	limit := j.rec.manifest.Host.FileLimit
-	if limit == 0 || limit >= ampleFileLimit || res.Verdict == run.Pass || res.Verdict == run.Violation {
+	if limit == 0 || limit >= ampleOpenFileLimit || res.Verdict == run.Pass || res.Verdict == run.Violation {
 		return
 	}
 	if res.Reason == run.WasInterrupted || res.Reason == run.DiskFull {
 		return
 	}
-	setByScenario := res.Reason != run.TestbedBroken && limitsFiles(j.rec.plan.Target)
+	setByScenario := res.Reason != run.TestbedBroken && setsOpenFileLimit(j.rec.plan.Target)
 	if setByScenario || !ranOutOfFiles(res) {
 		return
 	}
@@ -37,8 +37,8 @@ func (j *judgement) excuseFileLimit() {
 	j.makeRunInconclusive(finding{run.FileLimit, why})
 }
 
-// limitsFiles reports whether a scenario sets a limit of open files for any node.
-func limitsFiles(t plan.Target) bool {
+// setsOpenFileLimit reports whether a scenario sets a limit of open files for any node.
+func setsOpenFileLimit(t plan.Target) bool {
 	for _, r := range t.Resources {
 		if r.Files > 0 {
 			return true

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHostOpenFileLimitExcusesStoreFailure(t *testing.T) {
+func TestStoreFailureCausedByHostOpenFileLimitIsInconclusive(t *testing.T) {
 	crash := func(why string) func(*fakeRun) {
 		return func(st *fakeRun) {
 			st.addEvent(run.Event{
@@ -38,7 +38,7 @@ func TestHostOpenFileLimitExcusesStoreFailure(t *testing.T) {
 			st.setOutcomes(2*s, 3*s, history.Fail, ms, "dial tcp: socket: too many open files")
 		}, run.FileLimit},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.manifest.Host.FileLimit = tt.limit
 		tt.modify(st)
 		if res := mustJudge(t, st.files(t)); res.Reason != tt.want {

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRecoveryPhaseStartsAfterOverrunningFaultEnds(t *testing.T) {
+func TestRecoveryPhaseStartsLaterIfFaultOutlastsItsPlannedEnd(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		healed, want int64
@@ -19,7 +19,7 @@ func TestRecoveryPhaseStartsAfterOverrunningFaultEnds(t *testing.T) {
 		{"after the load", 12*s + 500*ms, 12 * s, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			e := st.event(run.FaultHealed)
 			e.T, e.Data = tt.healed, run.Pack(run.HealData{Overran: tt.overran})
 			phases := mustJudge(t, st.files(t)).Phases

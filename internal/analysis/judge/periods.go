@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// entryPeriods returns the operation metrics during each fault, load entry and action that started.
-func (rec *record) entryPeriods(res *run.Result) (out []run.Period) {
+// timelineEntryMetrics returns the operation metrics during each fault, load entry and action that started.
+func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
 	spans := map[string][]metric.Span{}
 	add := func(id, kind string, start, end int64) {
 		if end <= start {
@@ -51,7 +51,7 @@ func (rec *record) opMetricsIn(spans []metric.Span) run.Ops {
 			}
 		}
 	}
-	return rec.withRoundTrips(t.metrics(float64(rec.measurableTime(spans))/1e9), spans)
+	return rec.withCapturedLatencies(t.metrics(float64(rec.measurableTime(spans))/1e9), spans)
 }
 
 // addPlannedDetails adds the scenario's selector and planned time to faults, which must be in the plan's order.

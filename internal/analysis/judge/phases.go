@@ -30,7 +30,7 @@ func (rec *record) phaseResults() []run.Phase {
 		out[n-1].End = max(rec.loadEnd(), out[n-1].Start)
 	}
 	if i := len(out) - 1; i > 0 && out[i].Name == "recovery" && out[i-1].Name != "baseline" {
-		out[i].Start = min(max(out[i].Start, rec.overrunEnd()), out[i].End)
+		out[i].Start = min(max(out[i].Start, rec.lastOverrunningFaultEnd()), out[i].End)
 		out[i-1].End = out[i].Start
 	}
 	out = rec.extendBaselineToTrigger(withFaultPhase(out, rec.index().sortedEvents))
@@ -91,8 +91,8 @@ func (rec *record) extendBaselineToTrigger(phases []run.Phase) []run.Phase {
 	return phases
 }
 
-// overrunEnd returns the end of the last fault that was active well past its planned end, or 0.
-func (rec *record) overrunEnd() (end int64) {
+// lastOverrunningFaultEnd returns the end of the last fault that was active well past its planned end, or 0.
+func (rec *record) lastOverrunningFaultEnd() (end int64) {
 	for _, e := range rec.events {
 		if e.Type != run.FaultHealed {
 			continue
@@ -144,11 +144,11 @@ type opTally struct {
 	ok, fail, unknown, completed int64
 	late, queued, aborts         int64
 	// resent counts the requests that a client sent more than once, and resentSends is the total number of their sends.
-	resent, sends     int64
-	response, service stats.Hist
+	resent, resentSends int64
+	response, service   stats.Hist
 	// summarized counts the requests that were derived from a load tool's interval summaries, and summarizedLatency is
 	// the sum of their latencies in ns.
-	means, meanSum int64
+	summarized, summarizedLatency int64
 }
 
 func (t *opTally) add(o *history.Op, d Deadline) {
@@ -160,7 +160,7 @@ func (t *opTally) add(o *history.Op, d Deadline) {
 	}
 	if o.Resent != nil {
 		t.resent++
-		t.sends += int64(o.Resent.Sends)
+		t.resentSends += int64(o.Resent.Sends)
 	}
 	switch {
 	case o.Aborted():
@@ -173,8 +173,8 @@ func (t *opTally) add(o *history.Op, d Deadline) {
 		t.unknown++
 	}
 	if o.Kind == history.IntervalMean {
-		t.means++
-		t.meanSum = t.meanSum + o.Return - o.Due
+		t.summarized++
+		t.summarizedLatency = t.summarizedLatency + o.Return - o.Due
 		return
 	}
 	t.response.Record(o.Return - o.Due)
@@ -190,8 +190,8 @@ func (t *opTally) metrics(seconds float64) run.Ops {
 	out.Aborts = t.aborts
 	out.Queued = t.queued
 	out.Resent = t.resent
-	out.ResentSends = t.sends
-	out.Mean = t.meanSum / max(t.means, 1)
+	out.ResentSends = t.resentSends
+	out.Mean = t.summarizedLatency / max(t.summarized, 1)
 	if seconds > 0 {
 		out.Rate = float64(t.completed) / seconds
 	}
@@ -270,7 +270,7 @@ func findPhase(phases []run.Phase, name string) (run.Phase, bool) {
 // faultResults returns the outcome of each planned fault, in the plan's order.
 func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	out := make([]run.Fault, 0, len(rec.plan.Faults))
-	var ended []recoveryTime
+	var ended []recoveryTimeTarget
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
 			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
@@ -289,7 +289,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 		out = append(out, f)
 		if fired && healed {
 			// The pointer stays valid, because out was allocated with its final capacity.
-			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery})
+			ended = append(ended, recoveryTimeTarget{f.End, &out[len(out)-1].Recovery})
 		}
 	}
 	rec.setRecoveryTimes(ended, phases)
@@ -307,7 +307,7 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	started := map[string]int64{}
 	for _, e := range events[first:] {
 		switch at, starting := started[e.Node]; {
-		case e.T > f.End+faultTimeSlack:
+		case e.T > f.End+faultTimeSlackNanos:
 			return longest
 		case e.Type == run.NodeStarted && slices.Contains(f.Nodes, e.Node):
 			started[e.Node] = e.T

@@ -8,15 +8,15 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHostSecurityPolicyDenialExcusesRelatedFailure(t *testing.T) {
+func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) {
 	const text = "the AppArmor profile p denied an access"
-	denied := func(at int64, nodes bool) edit {
+	denied := func(at int64, nodes bool) runEdit {
 		data := run.DenialData{Policy: "AppArmor", Nodes: nodes}
 		return withEvent(run.Event{T: at, Type: run.PolicyDenied, Text: text, Data: run.Pack(data)})
 	}
 	var (
 		node, tool = true, false
-		down       = nodeNotReady("n1", "is not ready")
+		down       = withNodeNotReady("n1", "is not ready")
 		check      = withExpectation("check sum")
 	)
 	refusals := func(st *fakeRun) {
@@ -25,22 +25,22 @@ func TestHostSecurityPolicyDenialExcusesRelatedFailure(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name  string
-		edits []edit
+		edits []runEdit
 		want  run.Reason
 	}{
-		{"the run passes", []edit{denied(6*s, node)}, run.Held},
-		{"a denied node stays down", []edit{down, denied(6*s, node)}, run.HostPolicy},
-		{"the node tolerated a denial at its start", []edit{down, denied(-s, node)}, run.NotRecovered},
-		{"a node stays down, and the load tool was denied", []edit{down, denied(6*s, tool)}, run.NotRecovered},
-		{"a denied check fails", []edit{checkExits(1), check, denied(13*s, tool)}, run.HostPolicy},
-		{"a check fails, and the load tool was denied", []edit{checkExits(1), check, denied(s, tool)}, run.CheckFailed},
-		{"slow without errors", []edit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
-		{"errors, and a node was denied", []edit{refusals, denied(6*s, node)}, run.HostPolicy},
-		{"errors, and the load tool was denied", []edit{refusals, denied(6*s, tool)}, run.Missed},
-		{"errors, and a node was denied at its start", []edit{refusals, denied(-s, node)}, run.Missed},
+		{"the run passes", []runEdit{denied(6*s, node)}, run.Held},
+		{"a denied node stays down", []runEdit{down, denied(6*s, node)}, run.HostPolicy},
+		{"the node tolerated a denial at its start", []runEdit{down, denied(-s, node)}, run.NotRecovered},
+		{"a node stays down, and the load tool was denied", []runEdit{down, denied(6*s, tool)}, run.NotRecovered},
+		{"a denied check fails", []runEdit{withCheckExitCode(1), check, denied(13*s, tool)}, run.HostPolicy},
+		{"a check fails, and the load tool was denied", []runEdit{withCheckExitCode(1), check, denied(s, tool)}, run.CheckFailed},
+		{"slow without errors", []runEdit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
+		{"errors, and a node was denied", []runEdit{refusals, denied(6*s, node)}, run.HostPolicy},
+		{"errors, and the load tool was denied", []runEdit{refusals, denied(6*s, tool)}, run.Missed},
+		{"errors, and a node was denied at its start", []runEdit{refusals, denied(-s, node)}, run.Missed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			withExpectation("linearizable")(st)
 			for _, apply := range tt.edits {

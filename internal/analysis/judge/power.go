@@ -8,12 +8,12 @@ import (
 	"brownout/internal/run"
 )
 
-// withPowerModel extends the reason for a violation or failure with a note on whether it occurs only under the strict
+// withPowerLossModelNote extends the reason for a violation or failure with a note on whether it occurs only under the strict
 // power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model is a
 // POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
-func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
-	if v == run.Violation || (v == run.Fail && f.kind != run.Missed) {
-		f.why = joinReasons(f.why, describePowerModel(faults))
+func withPowerLossModelNote(v run.Verdict, f finding, faults []run.Fault) finding {
+	if v == run.Violation || (v == run.Fail && f.reason != run.Missed) {
+		f.why = joinReasons(f.why, describePowerLossModel(faults))
 	}
 	return f
 }
@@ -37,9 +37,9 @@ func faultsBeforeViolation(res *run.Result) []run.Fault {
 	return slices.DeleteFunc(slices.Clone(res.Faults), func(f run.Fault) bool { return f.Start > at })
 }
 
-// qualifyForStrictModel notes that a guarantee was broken under the strict power loss model (`names: synced`), if that
+// withStrictPowerLossCaveat notes that a guarantee was broken under the strict power loss model (`names: synced`), if that
 // model reverted directory entries that common file systems keep.
-func qualifyForStrictModel(b run.Breach, faults []run.Fault) run.Breach {
+func withStrictPowerLossCaveat(b run.Breach, faults []run.Fault) run.Breach {
 	strictOnly := func(f run.Fault) bool { n, _ := f.Measured["strict_only_n"].(float64); return n > 0 }
 	if b.Verdict == run.GuaranteeBroken && slices.ContainsFunc(faults, strictOnly) {
 		b.Text = "on a file system that keeps no more than POSIX requires (names: synced), " + b.Text
@@ -47,9 +47,9 @@ func qualifyForStrictModel(b run.Breach, faults []run.Fault) run.Breach {
 	return b
 }
 
-// describePowerModel explains under which power loss model the run's data loss occurs: the strict model or the default
+// describePowerLossModel explains under which power loss model the run's data loss occurs: the strict model or the default
 // one. It returns "" if the run had no power loss, or did not record that information.
-func describePowerModel(faults []run.Fault) string {
+func describePowerLossModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, defaultModelLoses bool
 	var names, files string
 	for _, f := range faults {

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestVerdictNamesThePowerLossModel(t *testing.T) {
+func TestVerdictStatesWhetherDataLossNeedsStrictPowerLossModel(t *testing.T) {
 	unmeasured := func(names string) run.Fault {
 		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: map[string]any{"names": names}}
 	}
@@ -65,9 +65,9 @@ func TestVerdictNamesThePowerLossModel(t *testing.T) {
 		{"a missed latency", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
 		{"a pass", run.Pass, run.Held, []run.Fault{loss("synced", 1, 0)}, ""},
 	} {
-		got := withPowerModel(tt.verdict, finding{tt.reason, "why"}, tt.faults)
+		got := withPowerLossModelNote(tt.verdict, finding{tt.reason, "why"}, tt.faults)
 		added := strings.TrimPrefix(got.why, "why")
-		if got.kind != tt.reason || !strings.HasPrefix(added, tt.want) || (tt.want == "" && added != "") {
+		if got.reason != tt.reason || !strings.HasPrefix(added, tt.want) || (tt.want == "" && added != "") {
 			t.Errorf("%s: got %+v, want why%s", tt.name, got, tt.want)
 		}
 	}
@@ -76,7 +76,7 @@ func TestVerdictNamesThePowerLossModel(t *testing.T) {
 func TestBrokenGuaranteeMentionsPOSIXUnderStrictPowerLossModel(t *testing.T) {
 	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee"}
 	for names, want := range map[float64]bool{0: false, 2: true} {
-		got := qualifyForStrictModel(broken,
+		got := withStrictPowerLossCaveat(broken,
 			[]run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
 		if strings.Contains(got.Text, "POSIX") != want {
 			t.Errorf("with %v names that only the strict model took: %q", names, got.Text)

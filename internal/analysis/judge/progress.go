@@ -42,8 +42,8 @@ func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 	severity := []string{verdictOK, progressStalled, verdictUnknown, progressHang}
 	found := false
 	wholeRun := rec.writeGapsByShard(span{allTime.start, rec.loadEnd()})
-	faultFreeGaps := make([][]writeGaps, len(wholeRun)) // the write gaps in each fault-free period, by shard
-	hasLongGap := slices.ContainsFunc(wholeRun, func(s writeGaps) bool {
+	faultFreeGaps := make([][]writeGapTracker, len(wholeRun)) // the write gaps in each fault-free period, by shard
+	hasLongGap := slices.ContainsFunc(wholeRun, func(s writeGapTracker) bool {
 		return s.longest.End-s.longest.Start >= int64(hangThreshold)
 	})
 	for _, period := range rec.faultFreeSpans(faults) {
@@ -89,7 +89,7 @@ func (rec *record) findWriteAtLoadEnd(shard int, match func(*history.Op) bool) *
 
 // shardProgress judges the progress of one shard by its periods without acknowledged writes, both in the whole run and
 // in the fault-free periods. noWrite is the phrase that begins the messages, such as "no write to shard 1".
-func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, noWrite string) run.Progress {
+func (rec *record) shardProgress(wholeRun writeGapTracker, faultFreeGaps []writeGapTracker, noWrite string) run.Progress {
 	var longest, excused, drained run.Progress
 	for _, s := range faultFreeGaps {
 		p := s.longest
@@ -97,7 +97,7 @@ func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, 
 		if gapLength < int64(hangThreshold) || p.Tried < minHangAttempts || rec.storeRanOutOfSpace(s) {
 			continue
 		}
-		if rec.drainedBacklog(p) {
+		if rec.wasDrainingBacklog(p) {
 			drained = p
 			continue
 		}
@@ -109,7 +109,7 @@ func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, 
 		}
 		stallTime := rec.generatorStallTime(span{p.Start, p.End})
 		starved := rec.starvedWriteTime(span{p.Start, p.End})
-		quota, _ := rec.throttlingIn([]span{{p.Start, p.End}}, 0)
+		quota, _ := rec.measureQuotaThrottling([]span{{p.Start, p.End}}, 0)
 		starved = max(starved, int64(quota.Share*float64(gapLength)))
 		if gapLength-stallTime-starved < int64(hangThreshold) {
 			excuse := "the load generator itself stalled"
@@ -172,8 +172,8 @@ func (rec *record) generatorStallTime(s span) (sum int64) {
 // A span is the half-open interval [start, end), in ns since the start of the run.
 type span struct{ start, end int64 }
 
-// A writeGaps tracks the longest time without an acknowledged write on one shard in a period.
-type writeGaps struct {
+// A writeGapTracker tracks the longest time without an acknowledged write on one shard in a period.
+type writeGapTracker struct {
 	// longest is the longest gap so far. A gap lasts from a write's call to the next acknowledgement, or to the end of
 	// the period.
 	longest            run.Progress
@@ -182,7 +182,7 @@ type writeGaps struct {
 	firstAck           int64
 }
 
-func (s *writeGaps) recordCall(at int64) {
+func (s *writeGapTracker) recordCall(at int64) {
 	if s.current.Tried == 0 {
 		s.current.Start = at
 	}
@@ -190,7 +190,7 @@ func (s *writeGaps) recordCall(at int64) {
 	s.anyAttempt = true
 }
 
-func (s *writeGaps) endGap(at int64) {
+func (s *writeGapTracker) endGap(at int64) {
 	s.current.End = at
 	if s.current.Tried > 0 && at-s.current.Start > s.longest.End-s.longest.Start {
 		s.longest = s.current
@@ -198,9 +198,9 @@ func (s *writeGaps) endGap(at int64) {
 	s.current = run.Progress{}
 }
 
-// merge updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a call and
+// addCallsAndAcks updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a call and
 // an acknowledgement have the same time, the acknowledgement is processed first.
-func (s *writeGaps) merge(calls, acks []int64) {
+func (s *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
 	if len(acks) > 0 && !s.anyAck {
 		s.anyAck = true
 		s.firstAck = acks[0]
@@ -217,11 +217,11 @@ func (s *writeGaps) merge(calls, acks []int64) {
 }
 
 // writeGapsByShard returns the write gaps of each shard in a period.
-func (rec *record) writeGapsByShard(period span) []writeGaps {
-	out := make([]writeGaps, rec.plan.Target.Shards())
+func (rec *record) writeGapsByShard(period span) []writeGapTracker {
+	out := make([]writeGapTracker, rec.plan.Target.Shards())
 	calls := make([][]int64, len(out))
 	acks := make([][]int64, len(out))
-	for part := range rec.sortableParts(period) {
+	for part := range rec.splitForSorting(period) {
 		for o := range rec.opsDuring(part.start, part.end) {
 			shard := shardOf(&rec.plan.Target, o.Key)
 			if part.contains(o.Return) && isAcknowledgedWrite(o) {
@@ -234,7 +234,7 @@ func (rec *record) writeGapsByShard(period span) []writeGaps {
 		for i := range out {
 			slices.Sort(calls[i])
 			slices.Sort(acks[i])
-			out[i].merge(calls[i], acks[i])
+			out[i].addCallsAndAcks(calls[i], acks[i])
 			calls[i] = calls[i][:0]
 			acks[i] = acks[i][:0]
 		}
@@ -345,8 +345,8 @@ func (rec *record) shardSuffix(shard int) string {
 	return fmt.Sprintf(" shard %d", shard)
 }
 
-// countOverlaps counts the operations that were in flight while each fault was active.
-func (rec *record) countOverlaps(faults []run.Fault) {
+// countOpsOverlappingFaults counts the operations that were in flight while each fault was active.
+func (rec *record) countOpsOverlappingFaults(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]
 		if f.End == 0 && f.Start == 0 {
@@ -360,7 +360,7 @@ func (rec *record) countOverlaps(faults []run.Fault) {
 				}
 			}
 		}
-		if f.Overlap == 0 && rec.toolActiveJustBefore(f) {
+		if f.Overlap == 0 && rec.wasToolActiveJustBefore(f) {
 			f.Overlap = 1
 		}
 	}

@@ -53,7 +53,7 @@ func shardDigestEvent(node string, shard, applied float64, sum string) run.Event
 	return e
 }
 
-func TestProgressAndReplicaVerdicts(t *testing.T) {
+func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		modify   func(*fakeRun)
@@ -155,7 +155,7 @@ func TestProgressAndReplicaVerdicts(t *testing.T) {
 		}, verdictOK, verdictUnknown, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			tt.modify(st)
 			res, err := Judge(t.Context(), st.files(t), Options{})
 			if err != nil {

@@ -11,16 +11,16 @@ import (
 // disks and their links while the host's CPUs look idle. These limits are fractions of a period in which the quota
 // throttled brownout.
 const (
-	maxThrottled  = 0.01 // More throttling than this can change a p99.
-	busyThrottled = 0.15 // More throttling than this lets queues grow, so it may explain any missed expectation.
+	maxThrottledShare    = 0.01 // More throttling than this can change a p99.
+	heavyThrottlingShare = 0.15 // More throttling than this lets queues grow, so it may explain any missed expectation.
 )
 
-// throttlingIn measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether that
+// measureQuotaThrottling measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether that
 // fraction exceeds limit. spans must be sorted and disjoint.
-func (rec *record) throttlingIn(spans []span, limit float64) (noise, bool) {
+func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMeasurement, bool) {
 	var all, lost float64
 	quota := ""
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.Parts {
 			d := float64(overlapWith(spans, p.Start, p.End))
 			all += d
@@ -31,15 +31,15 @@ func (rec *record) throttlingIn(spans []span, limit float64) (noise, bool) {
 		}
 	}
 	if lost == 0 {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
-	n := quotaNoise(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
+	n := newQuotaNoise(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
 	n.Limit = limit
 	return n, n.Share > limit
 }
 
-func quotaNoise(quota string, s span, lost, all float64) noise {
-	n := newNoise(run.OuterQuota, spanText(s), s, lost/all, maxThrottled)
+func newQuotaNoise(quota string, s span, lost, all float64) noiseMeasurement {
+	n := newNoiseMeasurement(run.OuterQuota, spanText(s), s, lost/all, maxThrottledShare)
 	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
 		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
 	return n
@@ -47,12 +47,12 @@ func quotaNoise(quota string, s span, lost, all float64) noise {
 
 // quotaStalls returns the periods in which a CPU quota on brownout throttled it.
 func (rec *record) quotaStalls() (out []disturbance) {
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.Parts {
-			if p.Throttled > maxThrottled {
+			if p.Throttled > maxThrottledShare {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)
-				n := quotaNoise(p.Quota, s, p.Throttled*length, length)
+				n := newQuotaNoise(p.Quota, s, p.Throttled*length, length)
 				out = append(out, disturbance{
 					span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled,
 					cause: n.NoiseCause,

@@ -37,8 +37,8 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	if err := rec.readForQueries(ctx, queries); err != nil {
 		return nil, errors.Join(explainMissingFile(err), r.Close())
 	}
-	rec.findDropped()
-	rec.entries = res.LoadEntries
+	rec.estimateDroppedOps()
+	rec.loadEntries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
 	// Time slices and trials split the intervals that a load tool summarizes, so parts of an interval must count.
 	r.Interval = 0
@@ -50,10 +50,12 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	}
 	r.Latencies = r.latencies
 	r.Means = r.latencies
-	rec.useRoundTrips(&r.Source)
-	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts { return rec.countOutcomes(ops, rec.ownSlices(s)) }
-	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, rec.ownSlices(s)) }
-	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownSlices(s)) }
+	rec.useCapturedLatencies(&r.Source)
+	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts {
+		return rec.countOutcomes(ops, rec.ownTimeSlices(s))
+	}
+	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, rec.ownTimeSlices(s)) }
+	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownTimeSlices(s)) }
 	return r, nil
 }
 
@@ -134,7 +136,7 @@ func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
 func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		selected := r.rec.opFilter(ops)
-		for o := range r.rec.dueOpsOfKind(ops, r.rec.ownSlices(spans)) {
+		for o := range r.rec.dueOpsOfKind(ops, r.rec.ownTimeSlices(spans)) {
 			if _, ns := r.Latency(o, service); selected(o) && !yield(ns) {
 				return
 			}
@@ -142,13 +144,13 @@ func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span)
 	}
 }
 
-// sliceHandoverTime is the time, in ns, that is not measured at the start of a time slice when two clusters take turns.
+// timeSliceHandoverNanos is the time, in ns, that is not measured at the start of a time slice when two clusters take turns.
 // The other cluster's last operations may still be in flight then.
-const sliceHandoverTime = int64(50 * time.Millisecond)
+const timeSliceHandoverNanos = int64(50 * time.Millisecond)
 
-// ownSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load. It
+// ownTimeSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load. It
 // returns spans unchanged if the load did not alternate with another load.
-func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
+func (rec *record) ownTimeSlices(spans []metric.Span) (own []metric.Span) {
 	turns := rec.plan.Load.Turns
 	if turns == nil {
 		return spans
@@ -156,7 +158,7 @@ func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
 	slice := int64(turns.Slice)
 	for _, s := range spans {
 		for at := s.Start / slice * slice; at < s.End; at += slice {
-			part := metric.Span{Start: max(at+sliceHandoverTime, s.Start), End: min(at+slice, s.End)}
+			part := metric.Span{Start: max(at+timeSliceHandoverNanos, s.Start), End: min(at+slice, s.End)}
 			if turns.Has(time.Duration(at)) && part.Start < part.End {
 				own = append(own, part)
 			}

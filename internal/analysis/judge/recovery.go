@@ -32,8 +32,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	r := recovery.Run{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: storeQueueLength(rec.fsys, after),
-		Busy: rec.busyAfterLoad(),
+		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
+		Busy: rec.timeToFirstFinalRead(),
 	}
 	var beforeFix *run.Recovery
 	for _, f := range slices.SortedFunc(slices.Values(res.Fixes),
@@ -45,7 +45,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 			until := r
 			until.End = f.At
 			until.Busy = 0
-			beforeFix = rec.unlessHostBusy(meter.Classify(until), base)
+			beforeFix = rec.markUnknownIfHostBusy(meter.Classify(until), base)
 		}
 		r.Start = f.At
 	}
@@ -54,7 +54,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		r.Stuck = "it was not serving when the run ended"
 	}
 	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
-	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
+	res.Recovery = rec.markUnknownIfHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	if res.Recovery.Class == run.Unavailable {
 		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
@@ -120,7 +120,7 @@ func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
 			leaderless = l.node == "" && l.allLeaders == nil && l.at > 0
 		}
 	}
-	return since, leaderless && since <= s.start && rec.testbed.shards == 1
+	return since, leaderless && since <= s.start && rec.testbed.numShards == 1
 }
 
 // firstEntryStart returns the start of the first fault, load entry or action, but no later than the time latest.
@@ -137,15 +137,15 @@ func firstEntryStart(res *run.Result, latest int64) int64 {
 	return latest
 }
 
-// unlessHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while the host
+// markUnknownIfHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while the host
 // had less CPU time available than in the baseline.
-func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
+func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.ByLostCapacity {
 		return &r
 	}
-	now, contended := rec.contentionIn([]span{{(r.Start + r.End) / 2, r.End}})
-	before, contendedBefore := rec.contentionIn([]span{{base.Start, base.End}})
-	if contended && (!contendedBefore || now.Share > before.Share+busyForeignCPU) {
+	now, contended := rec.measureCPUContention([]span{{(r.Start + r.End) / 2, r.End}})
+	before, contendedBefore := rec.measureCPUContention([]span{{base.Start, base.End}})
+	if contended && (!contendedBefore || now.Share > before.Share+busyOtherProgramsCPUShare) {
 		r.Class = run.RecoveryUnknown
 		r.SustainedBy = ""
 		r.Why = run.WithCaveat(r.Why, now.why)
@@ -167,7 +167,7 @@ func (rec *record) reclassifyHang(res *run.Result) {
 		p.Why += "; " + r.Why
 	}
 	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End &&
-		2*rec.countAbandoned(span{p.Start, p.End}) > p.Tried {
+		2*rec.countTimedOutRequests(span{p.Start, p.End}) > p.Tried {
 		p.Verdict = verdictUnknown
 		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": " + r.Why
 		if fixed {
@@ -193,9 +193,9 @@ func (rec *record) reclassifyHang(res *run.Result) {
 	}
 }
 
-// storeQueueLength returns a function that gives the mean length of the store's longest internal queue in a part of
+// newStoreQueueLengthFunc returns a function that gives the mean length of the store's longest internal queue in a part of
 // phase p. The function reads the telemetry on its first call, since few runs need it.
-func storeQueueLength(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
+func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
 	const step = int64(100e6)
 	type sum struct{ total, n float64 }
 	var series []map[int64]sum

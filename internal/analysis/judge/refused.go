@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// minWritesForShare is the minimum number of writes for which a failure rate is meaningful.
-const minWritesForShare = 10
+// minWritesForFailureRate is the minimum number of writes for which a failure rate is meaningful.
+const minWritesForFailureRate = 10
 
 // refusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
 // Otherwise it returns "". The warning matters because such a store passes every check of its history.
@@ -50,14 +50,14 @@ func (rec *record) refusedWritesWarning() string {
 			recent = recent | 1
 		}
 	}
-	recovered := writes >= minWritesForShare && 2*bits.OnesCount(recent%(1<<minWritesForShare)) <= minWritesForShare
+	recovered := writes >= minWritesForFailureRate && 2*bits.OnesCount(recent%(1<<minWritesForFailureRate)) <= minWritesForFailureRate
 	when := "of the run"
 	skip := 0
 	switch {
-	case !recovered && lead-onset.lead >= minWritesForShare && onset.index > 0:
+	case !recovered && lead-onset.lead >= minWritesForFailureRate && onset.index > 0:
 		when = "from " + quantity.At(onset.call) + " to the end of the load"
 		skip = onset.index
-	case lead <= 0 || writes < minWritesForShare:
+	case lead <= 0 || writes < minWritesForFailureRate:
 		return ""
 	}
 	writes -= skip
@@ -93,7 +93,7 @@ var storeFullPattern = sync.OnceValue(func() *regexp.Regexp {
 
 // storeRanOutOfSpace reports whether writes stopped because the load filled the store: the store had accepted writes
 // since the last fault, and then replied that it is full. A store that enforces its limit does not count as hung.
-func (rec *record) storeRanOutOfSpace(s writeGaps) bool {
+func (rec *record) storeRanOutOfSpace(s writeGapTracker) bool {
 	p := s.longest
 	if !s.anyAck || s.firstAck > p.Start {
 		return false

@@ -30,9 +30,9 @@ func (rec *record) resourceResults() (out []run.Resource) {
 	return out
 }
 
-// unverifiedResource returns a finding for the first of the plan's resource limits and link delays that no probe
+// findUnverifiedResource returns a finding for the first of the plan's resource limits and link delays that no probe
 // verified.
-func (rec *record) unverifiedResource() finding {
+func (rec *record) findUnverifiedResource() finding {
 	all := rec.resourceResults()
 	top := rec.plan.Network.Topology
 	if all == nil && (len(rec.plan.Target.Resources) > 0 || (top != nil && len(top.Delays) > 0)) {

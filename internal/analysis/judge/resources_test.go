@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAnUnverifiedResourceIsInconclusive(t *testing.T) {
+func TestUnverifiedResourceLimitMakesRunInconclusive(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		bits []run.Bit
@@ -18,7 +18,7 @@ func TestAnUnverifiedResourceIsInconclusive(t *testing.T) {
 		{"removed during the run", []run.Bit{run.BitYes, run.BitNo}, run.Inconclusive},
 		{"no event", nil, run.Inconclusive},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Target.Resources = plan.ResourceMap{"n1": {CPU: 50}}
 		for i, bit := range tt.bits {
 			st.addEvent(run.Event{

@@ -42,7 +42,7 @@ func (rec *record) countRestarts(res *run.Result) {
 // the node.
 func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
-		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxBurst && isPolicyRestart(e) &&
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxCPUBurstNanos && isPolicyRestart(e) &&
 			!isUnexpectedExit(e)
 	})
 }
@@ -53,7 +53,7 @@ func (j *judgement) restartHint(e run.Event) string {
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 		family, _, _ := strings.Cut(f.Kind, ".")
 		return (family == "disk" || family == "memory") && f.Kind != plan.DiskDamage &&
-			slices.Contains(f.Nodes, e.Node) && f.Start-faultTimeSlack <= e.T && e.T <= f.End+maxBurst
+			slices.Contains(f.Nodes, e.Node) && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
 		return ""

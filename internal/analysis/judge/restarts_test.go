@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-func TestPolicyRestartPassesOnlyIfExitWasExpected(t *testing.T) {
+func TestRunWithAutomaticNodeRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 	for expected, want := range map[bool]run.Verdict{true: run.Pass, false: run.Fail} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.events = append(st.events, run.Event{
 			T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 1",
 			Data: run.Pack(run.ExitData{Expected: expected, Code: 1, Restarted: true}),
@@ -21,7 +21,7 @@ func TestPolicyRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 	}
 }
 
-func TestNodesLeftDownExcuseFailureOnlyIfQuorumIsLost(t *testing.T) {
+func TestStoreIsNotBlamedIfNodesLeftDownCostItsQuorum(t *testing.T) {
 	sharded := map[string]string{"shards": "3"}
 	for _, tt := range []struct {
 		target  plan.Target

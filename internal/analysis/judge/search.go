@@ -14,17 +14,17 @@ import (
 // limits for their runs.
 
 const (
-	// diskError is the kind of the fault that makes a system call fail.
-	diskError = "disk.error"
-	// maxSearchForeignCPU is the share of the host's CPU time that other programs may use while a store has to recover.
-	maxSearchForeignCPU = 0.75
+	// diskErrorFaultKind is the kind of the fault that makes a system call fail.
+	diskErrorFaultKind = "disk.error"
+	// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to recover.
+	maxOtherCPUShareInSearch = 0.75
 )
 
-// expectFailStops marks each node exit during a disk.error fault as expected. A store that exits after a failed system
+// markDiskErrorExitsExpected marks each node exit during a disk.error fault as expected. A store that exits after a failed system
 // call is correct, provided that it starts again and has kept all acknowledged writes.
-func expectFailStops(events []run.Event) {
+func markDiskErrorExitsExpected(events []run.Event) {
 	for i, e := range events {
-		if e.Type != run.NodeExited || !isUnexpectedExit(e) || !underDiskError(events, e) {
+		if e.Type != run.NodeExited || !isUnexpectedExit(e) || !exitedDuringDiskError(events, e) {
 			continue
 		}
 		d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
@@ -33,11 +33,11 @@ func expectFailStops(events []run.Event) {
 	}
 }
 
-// underDiskError reports whether a disk.error fault may have affected the process that exited.
-func underDiskError(events []run.Event, exit run.Event) bool {
+// exitedDuringDiskError reports whether a disk.error fault may have affected the process that exited.
+func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 	reaches := map[string]bool{} // ids of the disk.error faults on the exited node
 	for _, e := range events {
-		if e.Kind == diskError && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
+		if e.Kind == diskErrorFaultKind && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
 			reaches[e.Fault] = true
 		}
 	}
@@ -47,7 +47,7 @@ func underDiskError(events []run.Event, exit run.Event) bool {
 		case e.T > exit.T:
 		case e.Type == run.NodeStarted && e.Node == exit.Node:
 			started = max(started, e.T)
-		case e.Kind != diskError || !reaches[e.Fault]:
+		case e.Kind != diskErrorFaultKind || !reaches[e.Fault]:
 		// A failed call can end a process before the fault's event is recorded, but not before the trigger's event.
 		case e.Type == run.TriggerFired, e.Type == run.FaultFired:
 			failing = max(failing, e.T)
@@ -74,8 +74,8 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	if p.Verdict != progressHang && !rec.stalledTooLong(*p) {
 		return
 	}
-	from := p.Start + rec.timeHeldDown(*p)
-	if n, _ := rec.contentionIn([]span{{from, from + int64(limits.Recover)}}); n.Share > maxSearchForeignCPU {
+	from := p.Start + rec.timeUntilLastNodeStart(*p)
+	if n, _ := rec.measureCPUContention([]span{{from, from + int64(limits.Recover)}}); n.Share > maxOtherCPUShareInSearch {
 		p.Verdict = verdictUnknown
 		p.Reason = run.HostBusy
 		p.Why = run.WithCaveat(p.Why, n.why)
@@ -90,13 +90,13 @@ func (rec *record) stalledTooLong(p run.Progress) bool {
 	if limits == nil || p.Verdict != progressStalled || rec.plan.Load.Kind == plan.HTTPKind {
 		return false
 	}
-	return time.Duration(p.End-p.Start-rec.timeHeldDown(p)) > limits.MaxStall
+	return time.Duration(p.End-p.Start-rec.timeUntilLastNodeStart(p)) > limits.MaxStall
 }
 
-// timeHeldDown returns the time from the start of a stall until the testbed last started a node during the stall. The
+// timeUntilLastNodeStart returns the time from the start of a stall until the testbed last started a node during the stall. The
 // store is not to blame for that time: a node that exits after a failed system call stays down until the plan restarts
 // it, and a crash during a recovery makes the recovery start over.
-func (rec *record) timeHeldDown(stall run.Progress) (held int64) {
+func (rec *record) timeUntilLastNodeStart(stall run.Progress) (held int64) {
 	for _, e := range rec.events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangThreshold {
 			break // The store should have recovered before this trial began, so later node starts do not count.

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// sampleInterval is the time between two samples of a node's telemetry, in ns.
-const sampleInterval = int64(100e6)
+// sampleIntervalNanos is the time between two samples of a node's telemetry, in ns.
+const sampleIntervalNanos = int64(100e6)
 
 // A seriesScan computes one statistic of a series in a single pass over the telemetry. It keeps the individual values
 // of a gauge only if the statistic is a percentile.
@@ -64,7 +64,7 @@ func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Re
 	}
 	var err error
 	if s.Source == run.PrometheusSource {
-		err = scan.readScraped()
+		err = scan.readPrometheusSeries()
 	} else {
 		err = run.ReadSeries(rec.fsys, scan.subscribe)
 	}
@@ -74,7 +74,7 @@ func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Re
 	for _, f := range scan.finishFuncs {
 		f()
 	}
-	return scan.reading()
+	return scan.combineReadings()
 }
 
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
@@ -92,7 +92,7 @@ func (rec *record) selectsNode(nodes selector.Selector, series run.Series, t int
 		case selector.Leader:
 			return rec.isLeaderAt(series.Node, 0, t)
 		case selector.Leaders:
-			for shard := range rec.testbed.shards {
+			for shard := range rec.testbed.numShards {
 				if rec.isLeaderAt(series.Node, shard, t) {
 					return true
 				}
@@ -133,7 +133,7 @@ func (s *seriesScan) subscribe(series run.Series) run.Sink {
 	switch {
 	case series.Source != s.Source:
 	case s.Name == metric.Fsync:
-		return s.fsyncSink(series)
+		return s.newFsyncSink(series)
 	case series.Name == s.Name:
 		return s.newSink(series, series.Node)
 	}
@@ -145,7 +145,7 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	if s.Stat == metric.RateOf || s.Stat == metric.Increase {
 		g := &seriesIncrease{}
 		s.increases = append(s.increases, g)
-		return differenceSink(s.Counter, func(from, to int64, delta float64) {
+		return newDifferenceSink(s.Counter, func(from, to int64, delta float64) {
 			if s.acceptSample(series, (from+to)/2, from, to) {
 				g.total += delta
 				g.duration = g.duration + to - from
@@ -157,7 +157,7 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	g := &gauge{min: math.Inf(1), max: math.Inf(-1)}
 	s.gauges[label] = g
 	return func(t int64, v float64) {
-		if !s.acceptSample(series, t, t-sampleInterval, t) {
+		if !s.acceptSample(series, t, t-sampleIntervalNanos, t) {
 			return
 		}
 		g.n++
@@ -171,9 +171,9 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	}
 }
 
-// differenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases is
+// newDifferenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases is
 // assumed to have restarted from 0.
-func differenceSink(counter bool, emit func(from, to int64, delta float64)) run.Sink {
+func newDifferenceSink(counter bool, emit func(from, to int64, delta float64)) run.Sink {
 	var at int64
 	last := math.NaN()
 	return func(t int64, v float64) {
@@ -188,9 +188,9 @@ func differenceSink(counter bool, emit func(from, to int64, delta float64)) run.
 	}
 }
 
-// fsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which it
+// newFsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which it
 // started, as precisely as the samples allow.
-func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
+func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 	h := s.histogram(series.Node)
 	add := func(t int64, b bucket, n float64) {
 		if t > h.lastSampleAt && h.lastSampleAt > 0 {
@@ -199,7 +199,7 @@ func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
 		h.lastSampleAt = t
 		// An fsync in a sample that straddles the start of the period may have started before the period.
 		started := t - int64(b.lo)
-		interval := max(h.minInterval, sampleInterval)
+		interval := max(h.minInterval, sampleIntervalNanos)
 		before := started > t-interval && overlapWith(s.spans, t-interval, t) < interval
 		if !before && s.acceptSample(series, started, started-interval, t) {
 			h.counts[b] += n
@@ -214,19 +214,19 @@ func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
 	}
 	switch series.Name { // Within a telemetry sample, the number of fsyncs comes before their total time.
 	case run.DeviceSyncs:
-		return differenceSink(true, func(_, _ int64, delta float64) { h.completed = delta > 0 })
+		return newDifferenceSink(true, func(_, _ int64, delta float64) { h.fsyncCompleted = delta > 0 })
 	case run.DeviceSync:
 		// An fsync that never completes is in no histogram bucket, but it makes the total fsync time grow.
 		var pending, until int64
 		s.finishFuncs = append(s.finishFuncs, func() {
-			if pending > sampleInterval {
+			if pending > sampleIntervalNanos {
 				add(until, bucket{float64(pending), math.Inf(1)}, 1)
 			}
 		})
-		return differenceSink(true, func(from, to int64, delta float64) {
+		return newDifferenceSink(true, func(from, to int64, delta float64) {
 			pending = pending + min(int64(delta), to-from)
 			until = to
-			if h.completed {
+			if h.fsyncCompleted {
 				pending = 0
 			}
 		})
@@ -241,8 +241,8 @@ func (s *seriesScan) histogram(node string) *histogram {
 	return s.hists[node]
 }
 
-// readScraped reads the Prometheus series that have the metric's name and labels.
-func (s *seriesScan) readScraped() error {
+// readPrometheusSeries reads the Prometheus series that have the metric's name and labels.
+func (s *seriesScan) readPrometheusSeries() error {
 	family, wanted, _ := run.ParseSeries(s.Name)
 	if !s.Counter {
 		family = strings.TrimSuffix(family, "_bucket")
@@ -268,7 +268,7 @@ func (s *seriesScan) readScraped() error {
 		sink, known := sinks[series]
 		if !known {
 			var cumulative bool
-			sink, cumulative = s.scrapedSink(series, family, wanted)
+			sink, cumulative = s.newPrometheusSink(series, family, wanted)
 			sinks[series] = sink
 			if cumulative && v.T > first[v.Node] {
 				sink(last[v.Node][0], 0) // many counters are exported only after their first increment
@@ -280,9 +280,9 @@ func (s *seriesScan) readScraped() error {
 	})
 }
 
-// scrapedSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or does
+// newPrometheusSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or does
 // not contribute to the statistic. cumulative reports whether the sink treats the series as a counter.
-func (s *seriesScan) scrapedSink(
+func (s *seriesScan) newPrometheusSink(
 	series run.Series, family string, wanted map[string]string,
 ) (_ run.Sink, cumulative bool) {
 	name, labels, _ := run.ParseSeries(series.Name)
@@ -294,7 +294,7 @@ func (s *seriesScan) scrapedSink(
 	// A histogram's observation counts only if the scrapes before and after it are both in the period.
 	observed := func(add func(h *histogram, delta float64)) (run.Sink, bool) {
 		h := s.histogram(series.Node)
-		return differenceSink(true, func(from, to int64, delta float64) {
+		return newDifferenceSink(true, func(from, to int64, delta float64) {
 			if overlapWith(s.spans, from, to) == to-from && s.acceptSample(series, (from+to)/2, from, to) {
 				add(h, delta)
 			}
@@ -322,9 +322,9 @@ func (s *seriesScan) scrapedSink(
 	return nil, false
 }
 
-// reading returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest value for
+// combineReadings returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest value for
 // min, and takes the highest value for all other statistics.
-func (s *seriesScan) reading() metric.Reading {
+func (s *seriesScan) combineReadings() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64
 	merge := func(label string, r metric.Reading) {
@@ -443,10 +443,10 @@ type bucket struct{ lo, hi float64 }
 
 // A histogram holds one node's observations in a period.
 type histogram struct {
-	counts     map[bucket]float64
-	cumulative map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
-	sum, count float64             // for a Prometheus histogram: the totals that give its mean
-	completed  bool                // an fsync completed in the node's latest sample
+	counts         map[bucket]float64
+	cumulative     map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
+	sum, count     float64             // for a Prometheus histogram: the totals that give its mean
+	fsyncCompleted bool                // an fsync completed in the node's latest sample
 	// lastSampleAt is the time of the latest sample with fsyncs, and minInterval the shortest time between such
 	// samples.
 	lastSampleAt, minInterval int64

@@ -11,9 +11,9 @@ import (
 	"brownout/internal/run"
 )
 
-// storeTelemetry returns telemetry for [healthyRun]. During the fault, n2 is the leader and has slow fsyncs, and n1 has
+// fakeStoreTelemetry returns telemetry for [newHealthyRun]. During the fault, n2 is the leader and has slow fsyncs, and n1 has
 // one fsync that hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
-func storeTelemetry(t *testing.T) *fstest.MapFile {
+func fakeStoreTelemetry(t *testing.T) *fstest.MapFile {
 	var file bytes.Buffer
 	for i := range int64(120) {
 		at := i*100*ms + 50*ms
@@ -57,7 +57,7 @@ func storeTelemetry(t *testing.T) *fstest.MapFile {
 	return &fstest.MapFile{Data: file.Bytes()}
 }
 
-func TestExpectationsOnTelemetry(t *testing.T) {
+func TestExpectationsOnNodeMetricsAreEvaluatedFromTelemetryFile(t *testing.T) {
 	cases := []struct {
 		text string
 		want run.Verdict
@@ -90,13 +90,13 @@ func TestExpectationsOnTelemetry(t *testing.T) {
 		{`rate(rpc_total{code="OK"}) in baseline < 11/s`, run.Pass, ""},
 		{"max(wal_secnds) < 1", run.Inconclusive, "no such metric"},
 	}
-	st := healthyRun()
+	st := newHealthyRun()
 	st.plan.Expect = nil
 	for _, c := range cases {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: c.text})
 	}
 	files := st.files(t)
-	files[run.TelemetryFile] = storeTelemetry(t)
+	files[run.TelemetryFile] = fakeStoreTelemetry(t)
 	for i, e := range mustJudge(t, files).Expectations {
 		if c := cases[i]; e.Verdict != c.want || !strings.Contains(e.Why, c.why) {
 			t.Errorf("%s: %s, %s; want %s, %q", c.text, e.Verdict, e.Why, c.want, c.why)

@@ -7,17 +7,17 @@ import (
 	"brownout/internal/run"
 )
 
-// A diskShortage records that the host's disk ran out of space during a run.
-type diskShortage struct {
+// A diskSpaceShortage records that the host's disk ran out of space during a run.
+type diskSpaceShortage struct {
 	since int64 // the last time at which there was enough space
 	// stoppedRun is true if brownout stopped the run because of the shortage.
-	stopped bool
-	why     string
+	stoppedRun bool
+	why        string
 }
 
-func (rec *record) findDiskShortage() (s diskShortage, ok bool) {
+func (rec *record) findDiskShortage() (s diskSpaceShortage, ok bool) {
 	for _, e := range rec.events {
-		if e.Type != run.SpaceShort || s.stopped {
+		if e.Type != run.SpaceShort || s.stoppedRun {
 			continue
 		}
 		d, _ := run.Unpack[run.SpaceData](e) // the event was validated when it was read
@@ -25,7 +25,7 @@ func (rec *record) findDiskShortage() (s diskShortage, ok bool) {
 			s.since = e.T - d.Within
 			ok = true
 		}
-		s.stopped = d.Stopped
+		s.stoppedRun = d.Stopped
 		s.why = e.Text
 		if e.T > 0 {
 			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.At(e.T))
@@ -55,12 +55,12 @@ func (j *judgement) excuseFullDisk() {
 	}
 	unharmed := res.Verdict == run.Pass || (res.Reason == run.Missed && len(res.ClientErrors) == 0)
 	if res.Verdict == run.Violation || earlier(res.Reason) || res.Reason == run.WasInterrupted ||
-		(unharmed && !s.stopped) {
+		(unharmed && !s.stoppedRun) {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}
 	j.makeRunInconclusive(finding{run.DiskFull, s.why})
-	if s.stopped {
+	if s.stoppedRun {
 		res.Why = s.why + "; the run was stopped, and what it recorded shows no violation"
 	}
 }
@@ -77,7 +77,7 @@ func (j *judgement) makeRunInconclusive(cause finding) {
 	for i := range res.Checks {
 		if c := &res.Checks[i]; c.Verdict == run.Fail {
 			c.Verdict = run.Inconclusive
-			c.Reason = cause.kind
+			c.Reason = cause.reason
 			c.Why = run.WithCaveat(c.Why, cause.why)
 			if c.Brief != "" && c.Output == nil {
 				c.Brief = run.WithCaveat(c.Brief, cause.why)
@@ -86,6 +86,6 @@ func (j *judgement) makeRunInconclusive(cause finding) {
 	}
 	res.Verdict = run.Inconclusive
 	res.ExitCode = run.Inconclusive.ExitCode()
-	res.Reason = cause.kind
+	res.Reason = cause.reason
 	res.Why = cause.why + ", which may explain this: " + res.Why
 }

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFullHostDiskExcusesLaterStoreFailure(t *testing.T) {
+func TestStoreFailureAfterHostDiskFillsUpIsInconclusive(t *testing.T) {
 	crash := func(at int64) func(*fakeRun) {
 		return func(st *fakeRun) {
 			st.addEvent(run.Event{T: at, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{})})
@@ -33,7 +33,7 @@ func TestFullHostDiskExcusesLaterStoreFailure(t *testing.T) {
 		{"an earlier crash", true, crash(8 * s), run.NodeEnded},
 		{"a violation", true, phantom, run.NotLinearizable},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.addEvent(run.Event{T: 9 * s, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{
 			Within: 200 * ms, Stopped: tt.stopped,
 		})})

@@ -20,59 +20,59 @@ import (
 // disks. Starvation does not excuse a store that is slow while CPU time is available, or that uses up the CPU time
 // itself.
 const (
-	// minIdleCPU is the idle fraction below which CPUs count as saturated. It is above 0 because threads that wait for
+	// minIdleCPUShare is the idle fraction below which CPUs count as saturated. It is above 0 because threads that wait for
 	// each other leave some time idle.
-	minIdleCPU = 0.20
-	// maxTestbedCPU is the maximum fraction of the CPU time that the testbed and CPU steal may take together.
-	maxTestbedCPU = 0.30
-	// maxStarvedOps is the maximum fraction of a period's operations that may time out because of starvation.
-	maxStarvedOps = 0.10
-	// minIdleForMoreClients is the smallest idle fraction at which the CPUs could serve more clients.
-	minIdleForMoreClients = 0.35
+	minIdleCPUShare = 0.20
+	// maxTestbedCPUShare is the maximum fraction of the CPU time that the testbed and CPU steal may take together.
+	maxTestbedCPUShare = 0.30
+	// maxStarvedOpsShare is the maximum fraction of a period's operations that may time out because of starvation.
+	maxStarvedOpsShare = 0.10
+	// minIdleShareForMoreClients is the smallest idle fraction at which the CPUs could serve more clients.
+	minIdleShareForMoreClients = 0.35
 
-	// maxConfinedLoss is the largest fraction of a closed loop's time that is attributed to starvation if the testbed
+	// maxLostShareIfConfined is the largest fraction of a closed loop's time that is attributed to starvation if the testbed
 	// is confined to some of the host's CPUs. Such a testbed can use all of its CPU time, and without this limit a
 	// period could have no time left in which to measure anything.
-	maxConfinedLoss = 0.90
+	maxLostShareIfConfined = 0.90
 )
 
 // A cpuUsage is the breakdown of the CPU time in a period.
 type cpuUsage struct {
 	span
-	run.CPUUse            // fractions of the CPU time that is available to the testbed
-	confined   bool       // the testbed can use only a part of the host's CPU time
-	host       run.CPUUse // fractions of the time of all CPUs of the run
-	foreign    float64    // fraction of all CPU time that other programs used
+	run.CPUUse               // fractions of the CPU time that is available to the testbed
+	confined      bool       // the testbed can use only a part of the host's CPU time
+	host          run.CPUUse // fractions of the time of all CPUs of the run
+	otherPrograms float64    // fraction of all CPU time that other programs used
 }
 
-func (u cpuUsage) testbedAndSteal() float64 { return u.Testbed + u.Stolen }
+func (u cpuUsage) testbedAndStealShare() float64 { return u.Testbed + u.Stolen }
 
 // lostShare returns the fraction of a closed loop's time that starvation may have cost.
 func (u cpuUsage) lostShare() float64 {
 	if u.confined {
-		return min(u.testbedAndSteal(), maxConfinedLoss)
+		return min(u.testbedAndStealShare(), maxLostShareIfConfined)
 	}
-	return u.testbedAndSteal()
+	return u.testbedAndStealShare()
 }
 
-// starved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused is
+// isStarved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused is
 // handled by the rules for a busy host instead.
-func (u cpuUsage) starved() bool {
-	return u.Idle < minIdleCPU && u.testbedAndSteal() > maxTestbedCPU && u.testbedAndSteal() >= u.foreign
+func (u cpuUsage) isStarved() bool {
+	return u.Idle < minIdleCPUShare && u.testbedAndStealShare() > maxTestbedCPUShare && u.testbedAndStealShare() >= u.otherPrograms
 }
 
 // cpuUsages returns the CPU usage in each of the short intervals into which a phase is divided, or nil if the run did
 // not measure it.
-func (rec *record) cpuUsages(h hostNoise) (out []cpuUsage) {
+func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
 	for _, p := range h.Parts {
 		if p.Use == nil {
 			continue
 		}
 		u := cpuUsage{
 			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.Confined, p.Use), confined: p.Confined != nil,
-			host: *p.Use, foreign: p.ForeignCPU,
+			host: *p.Use, otherPrograms: p.ForeignCPU,
 		}
-		if u.Stolen > 0 && rec.faultActive("", p.Still, cpuHeavyFaults) {
+		if u.Stolen > 0 && rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies) {
 			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
@@ -91,7 +91,7 @@ func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 		m.Idle += d * u.Idle
 		m.host.Testbed += d * u.host.Testbed
 		m.host.Idle += d * u.host.Idle
-		m.foreign += d * u.foreign
+		m.otherPrograms += d * u.otherPrograms
 		m.confined = m.confined || u.confined
 	}
 	if sum == 0 {
@@ -103,7 +103,7 @@ func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 	m.Idle = m.Idle / sum
 	m.host.Testbed = m.host.Testbed / sum
 	m.host.Idle = m.host.Idle / sum
-	m.foreign = m.foreign / sum
+	m.otherPrograms = m.otherPrograms / sum
 	return m
 }
 
@@ -111,7 +111,7 @@ func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 // CPU. In that case no thread can have been short of CPU time. It returns false for a run that did not measure this.
 func (rec *record) fitsOnOneCPU(spans []span) bool {
 	var parts []cpuUsage
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, u := range rec.cpuUsages(h) {
 			if overlapWith(spans, u.start, u.end) > 0 {
 				parts = append(parts, u)
@@ -119,13 +119,13 @@ func (rec *record) fitsOnOneCPU(spans []span) bool {
 		}
 	}
 	cpus := float64(rec.manifest.Host.CPUs)
-	return cpus > 0 && (1-meanCPUUsage(parts).host.Idle)*cpus < 1-minIdleCPU
+	return cpus > 0 && (1-meanCPUUsage(parts).host.Idle)*cpus < 1-minIdleCPUShare
 }
 
-// starvedPartsIn returns the intervals in which the testbed was starved of CPU time and that substantially overlap
+// starvedIntervalsIn returns the intervals in which the testbed was starved of CPU time and that substantially overlap
 // spans, sorted by start.
-func (rec *record) starvedPartsIn(spans []span) (out []cpuUsage) {
-	for _, u := range rec.index().starvedParts() {
+func (rec *record) starvedIntervalsIn(spans []span) (out []cpuUsage) {
+	for _, u := range rec.index().starvedIntervals() {
 		if 2*overlapWith(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
 			out = append(out, u)
 		}
@@ -133,16 +133,16 @@ func (rec *record) starvedPartsIn(spans []span) (out []cpuUsage) {
 	return out
 }
 
-// findStarvedParts returns all intervals in which the testbed was starved of CPU time. If a phase was starved on
+// findStarvedIntervals returns all intervals in which the testbed was starved of CPU time. If a phase was starved on
 // average, all of its intervals count.
-func (rec *record) findStarvedParts() (out []cpuUsage) {
-	for _, h := range rec.testbed.hosts {
+func (rec *record) findStarvedIntervals() (out []cpuUsage) {
+	for _, h := range rec.testbed.hostPhases {
 		parts := rec.cpuUsages(h)
 		phase := meanCPUUsage(parts)
 		for _, u := range parts {
-			if !u.starved() && phase.starved() {
+			if !u.isStarved() && phase.isStarved() {
 				u.CPUUse = phase.CPUUse
-			} else if !u.starved() {
+			} else if !u.isStarved() {
 				continue
 			}
 			out = append(out, u)
@@ -197,7 +197,7 @@ func (rec *record) starvationFailureShare(s span, starved []span, selected func(
 
 // starvedWriteTime returns how long during s the testbed starved the nodes so that most writes timed out.
 func (rec *record) starvedWriteTime(s span) (sum int64) {
-	starved := spansOf(rec.starvedPartsIn([]span{s}))
+	starved := spansOf(rec.starvedIntervalsIn([]span{s}))
 	for _, part := range starved {
 		part = span{max(part.start, s.start), min(part.end, s.end)}
 		if rec.starvationFailureShare(part, starved, func(o *history.Op) bool { return !o.Kind.IsRead() }) > 0.5 {
@@ -207,70 +207,70 @@ func (rec *record) starvedWriteTime(s span) (sum int64) {
 	return sum
 }
 
-// starvedBaseline reports whether the load already overloaded the host's CPUs in the baseline, before any fault. If so,
+// findStarvationInBaseline reports whether the load already overloaded the host's CPUs in the baseline, before any fault. If so,
 // it also returns the measurement.
-func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
+func (rec *record) findStarvationInBaseline(phases []run.Phase) (noiseMeasurement, bool) {
 	b, ok := findPhase(phases, "baseline")
 	if !ok {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
-	return rec.starvedIn(span{b.Start, b.End}, "the baseline's operations")
+	return rec.findStarvationIn(span{b.Start, b.End}, "the baseline's operations")
 }
 
-// starvedProbe reports whether the nodes were starved of CPU time around a fault that could not be verified. If so, it
+// findStarvationAtUnverifiedFault reports whether the nodes were starved of CPU time around a fault that could not be verified. If so, it
 // also returns the measurement.
-func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
+func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMeasurement, bool) {
 	for _, f := range faults {
 		if f.Bit == run.BitYes || f.End <= f.Start {
 			continue
 		}
 		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
-		if n, ok := rec.starvedIn(span{f.Start - maxBurst, f.End + maxBurst}, "the operations around "+f.ID); ok {
+		if n, ok := rec.findStarvationIn(span{f.Start - maxCPUBurstNanos, f.End + maxCPUBurstNanos}, "the operations around "+f.ID); ok {
 			return n, true
 		}
 	}
-	return noise{}, false
+	return noiseMeasurement{}, false
 }
 
-// starvedIn reports whether more than maxStarvedOps of the operations in s timed out because of starvation. opsText
+// findStarvationIn reports whether more than maxStarvedOpsShare of the operations in s timed out because of starvation. opsText
 // describes those operations in the message.
-func (rec *record) starvedIn(s span, opsText string) (noise, bool) {
-	parts := rec.starvedPartsIn([]span{s})
+func (rec *record) findStarvationIn(s span, opsText string) (noiseMeasurement, bool) {
+	parts := rec.starvedIntervalsIn([]span{s})
 	if parts == nil {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
 	share := rec.starvationFailureShare(s, spansOf(parts), func(*history.Op) bool { return true })
-	n := starvationNoise(parts)
+	n := newStarvationNoise(parts)
 	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, opsText)
-	return n, share > maxStarvedOps
+	return n, share > maxStarvedOpsShare
 }
 
 // starvationExcuse reports whether the testbed's lack of CPU time may explain a missed expectation. On saturated CPUs,
 // the queue of an open loop grows without bound, so all of the starved time is subtracted from the latencies. A closed
 // loop only slows down in proportion to the CPU time that it lost.
-func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noise, bool) {
+func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasurement, bool) {
 	if p.err != nil || v != run.Fail {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
 	own, base := expect.Periods(p.Sentence, j.metricSource())
 	closed := j.rec.plan.Load.Closed
 	periods := own
 	if closed { // A closed loop saturates the CPUs in every period, so the reference period counts too.
 		periods = slices.Concat(own, base)
-	} else if !favorsFastPeriod(p.Sentence) {
+	} else if !isHarderIfSlow(p.Sentence) {
 		periods = base
 	}
 	spans := mergeSpans(periods)
 	if spans == nil {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
-	parts := j.rec.starvedPartsIn(spans)
+	parts := j.rec.starvedIntervalsIn(spans)
 	if parts == nil {
-		return noise{}, false
+		return noiseMeasurement{}, false
 	}
 	starved := spansOf(parts)
 	if !closed {
-		starved = withBacklog(starved)
+		starved = extendByBacklogDrainTime(starved)
 	}
 	c := &correction{closedLoop: closed, stalls: starved, afterOtherDisturbances: starved}
 	c.excusesFailure = func(o *history.Op) bool { return j.rec.failedByStarvation(o, starved) }
@@ -281,15 +281,15 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noise, bool)
 		}
 	}
 	if j.verdictWithCorrection(p, c) != v {
-		return starvationNoise(parts), true
+		return newStarvationNoise(parts), true
 	}
 	// Without starvation, an open loop's throughput would equal the rate of its due operations.
-	return starvationNoise(parts), !closed && p.Metric.Name == "throughput" &&
-		j.verdictWithChange(p, func(rec *record) { rec.assumeServed = starved }) != v
+	return newStarvationNoise(parts), !closed && p.Metric.Name == "throughput" &&
+		j.verdictWithChange(p, func(rec *record) { rec.assumeServedIn = starved }) != v
 }
 
-// withBacklog extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
-func withBacklog(spans []span) []span {
+// extendByBacklogDrainTime extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
+func extendByBacklogDrainTime(spans []span) []span {
 	var all []metric.Span
 	for _, s := range spans {
 		all = append(all, metric.Span{Start: s.start, End: (&disturbance{span: s}).backlogEnd()})
@@ -305,8 +305,8 @@ func (rec *record) opsAsIfServed(from, to int64) iter.Seq[*history.Op] {
 		for _, t := range []*history.Table{rec.measuredOps, rec.dropped} {
 			for recorded := range t.During(from, to) {
 				o = *recorded
-				starved := overlapWith(rec.assumeServed, o.Due, o.Due+1) > 0
-				if starved && (o.Outcome == history.OK || rec.failedByStarvation(&o, rec.assumeServed)) {
+				starved := overlapWith(rec.assumeServedIn, o.Due, o.Due+1) > 0
+				if starved && (o.Outcome == history.OK || rec.failedByStarvation(&o, rec.assumeServedIn)) {
 					o.Outcome = history.OK
 					o.Call = o.Due
 					o.Return = o.Due
@@ -327,13 +327,13 @@ func (u cpuUsage) cpuLabel() string {
 	return "the CPUs"
 }
 
-func starvationNoise(parts []cpuUsage) noise {
+func newStarvationNoise(parts []cpuUsage) noiseMeasurement {
 	m := meanCPUUsage(parts)
-	n := newNoise(testbedCPU, spanText(m.span), m.span, m.testbedAndSteal(), maxTestbedCPU)
+	n := newNoiseMeasurement(testbedCPUMetric, spanText(m.span), m.span, m.testbedAndStealShare(), maxTestbedCPUShare)
 	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+
 		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpuLabel(),
 		quantity.Time(overlapWith(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100,
-		maxTestbedCPU*100)
+		maxTestbedCPUShare*100)
 	return n
 }
 
@@ -349,7 +349,7 @@ func (rec *record) clientWaitAdvice(spans []span) string {
 // moreClientsWouldHelp reports whether operations waited for a full pool while the host had CPU time to spare.
 func (rec *record) moreClientsWouldHelp() bool {
 	waiting := rec.index().queuedSpans()
-	if (len(waiting) == 0 || rec.poolNeverFull(waiting)) && !rec.history.anyUnsent && rec.dropped.Len() == 0 {
+	if (len(waiting) == 0 || rec.poolWasNeverFull(waiting)) && !rec.history.anyUnsent && rec.dropped.Len() == 0 {
 		return false
 	}
 	_, spare := rec.cpuHeadroom(waiting)
@@ -360,7 +360,7 @@ func (rec *record) moreClientsWouldHelp() bool {
 // reports whether enough CPU time was idle to serve more clients.
 func (rec *record) cpuHeadroom(spans []span) (_ cpuUsage, spare bool) {
 	var parts []cpuUsage
-	for _, h := range rec.testbed.hosts {
+	for _, h := range rec.testbed.hostPhases {
 		for _, u := range rec.cpuUsages(h) {
 			if overlapWith(spans, u.start, u.end) > 0 {
 				parts = append(parts, u)
@@ -371,5 +371,5 @@ func (rec *record) cpuHeadroom(spans []span) (_ cpuUsage, spare bool) {
 	if m.host.Idle < m.Idle {
 		m = cpuUsage{CPUUse: m.host}
 	}
-	return m, parts == nil || m.Idle >= minIdleForMoreClients
+	return m, parts == nil || m.Idle >= minIdleShareForMoreClients
 }

@@ -85,7 +85,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
@@ -95,7 +95,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 			if res.Reason != tt.want {
 				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}
-			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPU &&
+			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPUMetric &&
 				res.Load.Verdict == loadStarved
 			if tt.expect != "linearizable" && blamed != (tt.want == run.TestbedLate) {
 				t.Errorf("host %+v, load %+v", res.Host, res.Load)
@@ -111,7 +111,7 @@ func (st *fakeRun) removeFault() {
 	}
 }
 
-func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
+func TestBusyHostReportNamesPeriodAndCPUThreshold(t *testing.T) {
 	const met, missed = "p99(put) during disk.delay < 20x baseline", "p99(put) during disk.delay < 5x baseline"
 	for _, tt := range []struct {
 		expect string
@@ -128,7 +128,7 @@ func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
 		},
 		{met, 0.302, "fault", 0.30, "30.2 % of the host's CPU time in fault (limit 30 %)"},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 		part := run.HostPart{Still: run.Still{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
@@ -146,7 +146,7 @@ func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
 
 func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 	for idle, want := range map[float64]bool{0.6: true, 0.15: false} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: "throughput during disk.delay > 80% of baseline"}}
 		st.limitClients(4, 200*ms, 5*s, 8*s)
@@ -160,7 +160,7 @@ func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 	}
 }
 
-func TestStarvationExcusesOnlyTimeoutsAndOverloadErrors(t *testing.T) {
+func TestOnlyTimeoutsAndOverloadErrorsAreAttributedToCPUStarvation(t *testing.T) {
 	rec := &record{plan: plan.Plan{Load: plan.Load{Timeout: time.Second}}}
 	starved := []span{{0, 2 * s}}
 	for _, tt := range []struct {

@@ -21,7 +21,7 @@ var allTime = span{math.MinInt64, math.MaxInt64}
 
 // A historySummary holds facts about the whole history, collected while it is read.
 type historySummary struct {
-	n              int        // number of operations in all phases
+	numOps         int        // number of operations in all phases
 	anyReadOK      bool       // at least one read succeeded, in any phase
 	unsorted       bool       // the measured operations are not sorted by call time
 	lastCall       int64      // call time of the most recently read measured operation
@@ -29,7 +29,7 @@ type historySummary struct {
 	errors         errorTally // errors of the measured operations
 	unknownKindErr error      // error for the first operation whose kind the workload does not have
 
-	crashes          clientCrashes
+	clientCrashes    clientCrashes
 	firstFinalReadAt int64 // when the first final read succeeded; 0 if none did
 }
 
@@ -41,15 +41,15 @@ func (rec *record) readHistory() error {
 
 func (rec *record) addOp(o *history.Op) {
 	h := &rec.history
-	h.n++
-	h.crashes.add(o)
+	h.numOps++
+	h.clientCrashes.add(o)
 	if o.Phase == history.Final && o.Outcome == history.OK {
 		h.firstFinalReadAt = min(cmp.Or(h.firstFinalReadAt, o.Return), o.Return)
 	}
 	h.anyReadOK = h.anyReadOK || (o.Outcome == history.OK && o.Kind.IsRead())
-	if h.unknownKindErr == nil && !rec.hasKind(o.Kind) {
+	if h.unknownKindErr == nil && !rec.workloadHasOpKind(o.Kind) {
 		h.unknownKindErr = &history.LineError{
-			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workloadName(), o.Kind),
+			Line: h.numOps, Err: fmt.Errorf("workload %s has no operation %q", rec.workloadName(), o.Kind),
 		}
 	}
 	rec.checker.Add(o)
@@ -66,7 +66,7 @@ func (rec *record) addOp(o *history.Op) {
 
 // isBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.
 func (rec *record) isBackgroundKind(kind string) bool {
-	return kind == roundTrips || history.Kind(kind).Row().Background
+	return kind == capturedRequestsKind || history.Kind(kind).Row().Background
 }
 
 // dueOpsOfKind yields the operations that were due in spans. It reads the table of measured operations or that of
@@ -88,7 +88,7 @@ func (rec *record) dueOpsOfKind(ops metric.Ops, spans []metric.Span) iter.Seq[*h
 
 // opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
 func (rec *record) opsDuring(from, to int64) iter.Seq[*history.Op] {
-	if rec.assumeServed != nil {
+	if rec.assumeServedIn != nil {
 		return rec.opsAsIfServed(from, to)
 	}
 	return rec.measuredOps.During(from, to)
@@ -132,8 +132,8 @@ func groupNearbySpans(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 	}
 }
 
-// sortableParts divides a period into parts whose operations are few enough to sort in memory.
-func (rec *record) sortableParts(s span) iter.Seq[span] {
+// splitForSorting divides a period into parts whose operations are few enough to sort in memory.
+func (rec *record) splitForSorting(s span) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for _, cut := range rec.measuredOps.Cuts(s.start, s.end) {
 			if !yield(span{s.start, cut}) {
@@ -152,7 +152,7 @@ func (rec *record) opsByCallTime() iter.Seq[*history.Op] {
 	}
 	return func(yield func(*history.Op) bool) {
 		var ops []history.Op
-		for part := range rec.sortableParts(allTime) {
+		for part := range rec.splitForSorting(allTime) {
 			ops = ops[:0]
 			for o := range rec.opsDuring(part.start, part.end) {
 				if part.contains(o.Call) {

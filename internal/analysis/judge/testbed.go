@@ -7,8 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A testbed holds the decoded data of the run's events about brownout itself, the host and the nodes.
-type testbed struct {
+// A testbedEvents holds the decoded data of the run's events about brownout itself, the host and the nodes.
+type testbedEvents struct {
 	loadStart    *run.LoadStartData
 	cache        *run.CacheData // nil if the target has no cache
 	violation    *run.ViolatedData
@@ -16,16 +16,16 @@ type testbed struct {
 	load         *run.LoadData // nil if the load generator did not report
 	overhead     *run.Overhead
 	linkEmulator *run.WireData // nil if there was no link emulator or it did not report
-	hosts        []hostNoise
+	hostPhases   []hostPhaseData
 	nodeStalls   []nodeStall
 	finalReads   *run.FinalReadsData
 	leaders      []leaderEvent // sorted by time
-	shards       int           // number of shards, derived from the leader events
+	numShards    int           // number of shards, derived from the leader events
 	firstFailure *run.Event    // the first testbed failure or unexpected node exit
 
 	tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	toolExits []toolExit
-	checks    []checkRun
+	checks    []checkCommandRun
 
 	storeFailure *run.FailureData // set if the store did not start or recover
 }
@@ -45,8 +45,8 @@ type replicaState struct {
 	run.ReplicaData
 }
 
-// A hostNoise holds the measurements of the host in one phase.
-type hostNoise struct {
+// A hostPhaseData holds the measurements of the host in one phase.
+type hostPhaseData struct {
 	phase string
 	run.HostData
 }
@@ -60,65 +60,65 @@ type nodeStall struct {
 
 // parseTestbedEvents collects the data of the testbed's events. An error names the event whose data could not be
 // decoded.
-func parseTestbedEvents(events []run.Event) (t testbed, err error) {
+func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 	for _, e := range events {
 		switch e.Type {
 		case run.LoadStarted:
-			t.loadStart, err = unpack[run.LoadStartData](e)
+			t.loadStart, err = unpackEventData[run.LoadStartData](e)
 		case run.CacheReport:
-			t.cache, err = unpack[run.CacheData](e)
+			t.cache, err = unpackEventData[run.CacheData](e)
 		case run.Violated:
-			t.violation, err = unpack[run.ViolatedData](e)
+			t.violation, err = unpackEventData[run.ViolatedData](e)
 		case run.ReplicaState:
 			var d *run.ReplicaData
-			if d, err = unpack[run.ReplicaData](e); err == nil {
+			if d, err = unpackEventData[run.ReplicaData](e); err == nil {
 				t.replicas = append(t.replicas, replicaState{e.Node, e.Text, *d})
 			}
 		case run.LoadEnded:
-			t.load, err = unpack[run.LoadData](e)
+			t.load, err = unpackEventData[run.LoadData](e)
 		case run.ToolReport:
-			t.tool, err = unpack[run.Tool](e)
+			t.tool, err = unpackEventData[run.Tool](e)
 		case run.ToolExited:
 			var d *run.ToolExitData
-			if d, err = unpack[run.ToolExitData](e); err == nil && d.Code != 0 {
+			if d, err = unpackEventData[run.ToolExitData](e); err == nil && d.Code != 0 {
 				t.toolExits = append(t.toolExits, toolExit{e.T, *d})
 			}
 		case run.CheckRan:
 			var d *run.CheckData
-			if d, err = unpack[run.CheckData](e); err == nil {
-				t.checks = append(t.checks, checkRun{e.Node, *d})
+			if d, err = unpackEventData[run.CheckData](e); err == nil {
+				t.checks = append(t.checks, checkCommandRun{e.Node, *d})
 			}
 		case run.OverheadReport:
-			t.overhead, err = unpack[run.Overhead](e)
+			t.overhead, err = unpackEventData[run.Overhead](e)
 		case run.WireReport:
-			t.linkEmulator, err = unpack[run.WireData](e)
+			t.linkEmulator, err = unpackEventData[run.WireData](e)
 		case run.FinalReads:
-			t.finalReads, err = unpack[run.FinalReadsData](e)
+			t.finalReads, err = unpackEventData[run.FinalReadsData](e)
 		case run.LeaderChanged:
 			var d *run.LeaderData
-			if d, err = unpack[run.LeaderData](e); err == nil {
+			if d, err = unpackEventData[run.LeaderData](e); err == nil {
 				t.leaders = append(t.leaders, leaderEvent{e.T, e.Node, valueOrZero(d.Shard), d.Term, e.Nodes})
-				t.shards = max(t.shards, valueOrZero(d.Shard)+1)
+				t.numShards = max(t.numShards, valueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:
 			if e.Kind != run.Unsettled {
 				t.firstFailure = cmp.Or(t.firstFailure, &e)
 			}
 		case run.StoreFailed:
-			t.storeFailure, err = unpack[run.FailureData](e)
+			t.storeFailure, err = unpackEventData[run.FailureData](e)
 		case run.NodeExited:
 			var d *run.ExitData
-			if d, err = unpack[run.ExitData](e); err == nil && !d.Expected {
+			if d, err = unpackEventData[run.ExitData](e); err == nil && !d.Expected {
 				t.firstFailure = cmp.Or(t.firstFailure, &e)
 			}
 		case run.HostNoise:
 			var d *run.HostData
-			if d, err = unpack[run.HostData](e); err == nil {
-				t.hosts = append(t.hosts, hostNoise{e.Phase, *d})
+			if d, err = unpackEventData[run.HostData](e); err == nil {
+				t.hostPhases = append(t.hostPhases, hostPhaseData{e.Phase, *d})
 			}
 		case run.NodeStood:
 			var d *run.StoodData
-			if d, err = unpack[run.StoodData](e); err == nil {
+			if d, err = unpackEventData[run.StoodData](e); err == nil {
 				t.nodeStalls = append(t.nodeStalls, nodeStall{e.Node, *d})
 			}
 		}
@@ -130,14 +130,14 @@ func parseTestbedEvents(events []run.Event) (t testbed, err error) {
 	return t, nil
 }
 
-func unpack[T any](e run.Event) (*T, error) {
+func unpackEventData[T any](e run.Event) (*T, error) {
 	d, err := run.Unpack[T](e)
 	return &d, err
 }
 
 // hasStallTimes reports whether the run recorded when its testbed stalled. Older runs recorded only the overall
 // lateness, so their timings are trusted either entirely or not at all.
-func (t *testbed) hasStallTimes() bool { return t.load != nil && t.load.StillLeast > 0 }
+func (t *testbedEvents) hasStallTimes() bool { return t.load != nil && t.load.StillLeast > 0 }
 
 // valueOrZero returns *v, or 0 if v is nil because the value was not measured.
 func valueOrZero[T int | int64 | float64](v *T) T {

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// brokenToolExits is how often a load tool must exit with an error, before any fault, to count as broken.
-	brokenToolExits = 3
-	// resumeTimeout is the minimum time after the last fault that a load tool is given to complete a request again.
-	resumeTimeout = 2 * time.Second
+	// minExitsForBrokenTool is how often a load tool must exit with an error, before any fault, to count as broken.
+	minExitsForBrokenTool = 3
+	// loadResumeTimeout is the minimum time after the last fault that a load tool is given to complete a request again.
+	loadResumeTimeout = 2 * time.Second
 	// maxCaptureDropShare is the fraction of packets that the packet capture may drop.
 	maxCaptureDropShare = 0.001
 )
@@ -31,8 +31,8 @@ type toolExit struct {
 	run.ToolExitData
 }
 
-// A checkRun is one execution of a check command.
-type checkRun struct {
+// A checkCommandRun is one execution of a check command.
+type checkCommandRun struct {
 	node string // the node on which the command ran; "" for the clients' namespace
 	run.CheckData
 }
@@ -65,7 +65,7 @@ func (rec *record) commandChecks() (out []run.Check) {
 	return out
 }
 
-func (r checkRun) judge(name string) run.Check {
+func (r checkCommandRun) judge(name string) run.Check {
 	if r.node != "" {
 		name += " on " + r.node
 	}
@@ -90,14 +90,14 @@ func (r checkRun) judge(name string) run.Check {
 	return c
 }
 
-// firstCommandWith returns the finding of the first check command with the verdict v. It returns the zero finding if
+// firstCommandWithVerdict returns the finding of the first check command with the verdict v. It returns the zero finding if
 // runProblem is set.
-func (j *judgement) firstCommandWith(v run.Verdict, runProblem finding) finding {
-	i := slices.IndexFunc(j.commands, func(c run.Check) bool { return c.Verdict == v })
+func (j *judgement) firstCommandWithVerdict(v run.Verdict, runProblem finding) finding {
+	i := slices.IndexFunc(j.commandChecks, func(c run.Check) bool { return c.Verdict == v })
 	if i < 0 || runProblem.why != "" {
 		return finding{}
 	}
-	return finding{j.commands[i].Reason, j.commands[i].Why}
+	return finding{j.commandChecks[i].Reason, j.commandChecks[i].Why}
 }
 
 // hasIntervalSummaries reports whether the history was derived from a load tool's interval summaries.
@@ -106,10 +106,10 @@ func (rec *record) hasIntervalSummaries() bool {
 	return o != nil && o.Kind == history.IntervalMean
 }
 
-// useWholeIntervals makes source compute means and rates only from those of a load tool's interval summaries that lie
+// useOnlyWholeSummaries makes source compute means and rates only from those of a load tool's interval summaries that lie
 // wholly within the period. A summary that crosses a boundary of the period mixes two periods. Errors are always
 // counted.
-func (rec *record) useWholeIntervals(n *metric.Source) {
+func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 	intervals := rec.index().summaryIntervals()
 	trimToIntervals := func(spans []metric.Span) (out []metric.Span) {
 		for _, s := range spans {
@@ -128,43 +128,43 @@ func (rec *record) useWholeIntervals(n *metric.Source) {
 		}
 		return out
 	}
-	n.Means = func(ops metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+	source.Means = func(ops metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
 		return rec.latencies(ops, service, trimToIntervals(s))
 	}
-	n.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
-	n.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
+	source.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
+	source.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
-// roundTrips is a pseudo kind of operation. It selects the requests that were timed by a packet capture on the clients'
+// capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on the clients'
 // link. A history holds these requests in addition to a load tool's interval summaries.
-const roundTrips = "round trips"
+const capturedRequestsKind = "round trips"
 
-// useRoundTrips makes source use the latencies from the packet capture on the clients' link, because a load tool's
+// useCapturedLatencies makes source use the latencies from the packet capture on the clients' link, because a load tool's
 // summaries have no latencies of single requests.
-func (rec *record) useRoundTrips(n *metric.Source) {
+func (rec *record) useCapturedLatencies(source *metric.Source) {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
 		return
 	}
-	latencies := n.Latencies
-	n.Latencies = func(_ metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
-		return latencies(metric.Ops{Kind: roundTrips}, service, s)
+	latencies := source.Latencies
+	source.Latencies = func(_ metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+		return latencies(metric.Ops{Kind: capturedRequestsKind}, service, s)
 	}
 	if t.LinkMean {
-		n.Means = n.Latencies
+		source.Means = source.Latencies
 	}
 }
 
-// withRoundTrips returns all with its latencies replaced by those that the packet capture on the clients' link measured
-// in period, if the run has them. See also [record.useRoundTrips].
-func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
+// withCapturedLatencies returns all with its latencies replaced by those that the packet capture on the clients' link measured
+// in period, if the run has them. See also [record.useCapturedLatencies].
+func (rec *record) withCapturedLatencies(all run.Ops, period []metric.Span) run.Ops {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
 		return all
 	}
 	var trips opTally
 	var sum int64
-	for o := range rec.dueOpsOfKind(metric.Ops{Kind: roundTrips}, period) {
+	for o := range rec.dueOpsOfKind(metric.Ops{Kind: capturedRequestsKind}, period) {
 		trips.add(o, Deadline{})
 		sum += o.Return - o.Due
 	}
@@ -229,7 +229,7 @@ func (j *judgement) assessTool() {
 	first := rec.firstFaultTime()
 	early := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool { return e.at >= first })
 	switch n := len(early); {
-	case n >= brokenToolExits:
+	case n >= minExitsForBrokenTool:
 		res.Load.Output = run.Lines(early[n-1].Output)
 		j.toolProblem = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
@@ -263,7 +263,7 @@ func (j *judgement) assessTool() {
 // failed. The tool's output has no record of the requests that it could not send then.
 func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 	t := j.res.Load.Tool
-	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !favorsFastPeriod(p.Sentence) ||
+	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Sentence) ||
 		!(p.countsErrors() || p.Metric.IsLatency()) {
 		return ""
 	}
@@ -298,7 +298,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	last := int64(0)
 	normalGap := rec.testbed.tool.Interval
 	var acks []int64
-	for part := range rec.sortableParts(allTime) {
+	for part := range rec.splitForSorting(allTime) {
 		acks = acks[:0]
 		for o := range rec.opsDuring(part.start, part.end) {
 			if o.Outcome == history.OK && part.contains(o.Return) {
@@ -326,7 +326,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 		return run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	}
 	since := max(last, faultFree[len(faultFree)-1].start)
-	silent := end-since >= max(int64(resumeTimeout), 3*normalGap)
+	silent := end-since >= max(int64(loadResumeTimeout), 3*normalGap)
 	// Also look at the tool's exits, because a tool that keeps failing still completes some requests each time it
 	// connects.
 	failing := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool {
@@ -334,7 +334,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	})
 	p := run.Progress{Verdict: progressStalled, Start: last, End: end}
 	switch n := len(failing); {
-	case n >= 2 && end-failing[n-1].at < int64(resumeTimeout)*3/5 &&
+	case n >= 2 && end-failing[n-1].at < int64(loadResumeTimeout)*3/5 &&
 		failing[n-1].at-failing[0].at >= int64(time.Second):
 		p.Start = failing[0].at
 		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
@@ -348,9 +348,9 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	return p
 }
 
-// loadNotResumed returns a finding if the requests of an HTTP load or a load tool were not succeeding at the end.
+// stalledLoadFinding returns a finding if the requests of an HTTP load or a load tool were not succeeding at the end.
 // Either the load or the store may be the cause.
-func (j *judgement) loadNotResumed() finding {
+func (j *judgement) stalledLoadFinding() finding {
 	switch source := j.rec.plan.Load.Source(); {
 	case source.Keyed || j.res.Progress.Verdict != progressStalled:
 		return finding{}
@@ -360,9 +360,9 @@ func (j *judgement) loadNotResumed() finding {
 	return finding{run.ToolBroken, j.res.Progress.Why}
 }
 
-// toolActiveJustBefore reports whether a load tool completed a request just before a fault. If so, its requests in
+// wasToolActiveJustBefore reports whether a load tool completed a request just before a fault. If so, its requests in
 // flight overlapped the fault, even though its output does not show them.
-func (rec *record) toolActiveJustBefore(f *run.Fault) bool {
+func (rec *record) wasToolActiveJustBefore(f *run.Fault) bool {
 	t := rec.testbed.tool
 	if t == nil {
 		return false

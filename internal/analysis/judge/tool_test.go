@@ -12,9 +12,9 @@ import (
 	"brownout/internal/run"
 )
 
-// toolRun returns a healthy run whose requests come from a load tool.
-func toolRun(report run.Tool, expect ...string) *fakeRun {
-	st := healthyRun()
+// newLoadToolRun returns a healthy run whose requests come from a load tool.
+func newLoadToolRun(report run.Tool, expect ...string) *fakeRun {
+	st := newHealthyRun()
 	st.plan.Load = plan.Load{Kind: plan.ToolKind, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}
 	st.plan.Expect = nil
 	for _, text := range expect {
@@ -48,19 +48,19 @@ func (st *fakeRun) addToolExits(times ...int64) *fakeRun {
 	return st
 }
 
-func TestLoadToolVerdicts(t *testing.T) {
+func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 	link, summaries := run.Tool{Source: run.FromLink, Packets: 1000}, run.Tool{Source: run.FromIntervals, Interval: s}
 	coarse, lossy := summaries, link
 	coarse.Interval, lossy.Dropped = 5*s, 50
-	never := toolRun(link, "throughput > 1/s").removeRequests(0, 12*s)
+	never := newLoadToolRun(link, "throughput > 1/s").removeRequests(0, 12*s)
 	never.addEvent(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
-	mixed := toolRun(summaries, "mean in recovery < 2x baseline")
+	mixed := newLoadToolRun(summaries, "mean in recovery < 2x baseline")
 	for i := range mixed.ops {
 		if o := &mixed.ops[i]; o.Client == 8 { // the interval in which the fault ends
 			o.Due, o.Call = o.Return-100*ms, o.Return-100*ms
 		}
 	}
-	late := toolRun(link).removeRequests(6*s, 12*s)
+	late := newLoadToolRun(link).removeRequests(6*s, 12*s)
 	late.event(run.FaultHealed).T = 13 * s
 	for _, tt := range []struct {
 		name   string
@@ -68,28 +68,28 @@ func TestLoadToolVerdicts(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"percentiles from the link", toolRun(link, "p50 > 10ms"), run.Held, ""},
-		{"the mean from summaries", toolRun(summaries, "mean > 10ms"), run.Held, ""},
-		{"no percentiles from summaries", toolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
+		{"percentiles from the link", newLoadToolRun(link, "p50 > 10ms"), run.Held, ""},
+		{"the mean from summaries", newLoadToolRun(summaries, "mean > 10ms"), run.Held, ""},
+		{"no percentiles from summaries", newLoadToolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
 		{"a summary of two phases", mixed, run.Held, ""},
-		{"long intervals", toolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
-		{"a stall", toolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.Missed, "0/s"},
-		{"dropped packets", toolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
-		{"restarts during a fault", toolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
+		{"long intervals", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"a stall", newLoadToolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.Missed, "0/s"},
+		{"dropped packets", newLoadToolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
+		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{
 			"an outage that the summaries omit",
-			toolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles,
+			newLoadToolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles,
 			"exited with code 2",
 		},
 		{
 			"an outage in another period",
-			toolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.Held, "",
+			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.Held, "",
 		},
 		{"never works", never, run.ToolBroken, "bad option"},
-		{"fails without a fault", toolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
-		{"keeps failing", toolRun(link).addToolExits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
+		{"fails without a fault", newLoadToolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
+		{"keeps failing", newLoadToolRun(link).addToolExits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
 		{"the nodes return too late", late, run.ToolBroken, "before the nodes were back"},
-		{"does not resume", toolRun(link).removeRequests(6*s, 12*s), run.ToolBroken, "completed no request"},
+		{"does not resume", newLoadToolRun(link).removeRequests(6*s, 12*s), run.ToolBroken, "completed no request"},
 	} {
 		res := mustJudge(t, tt.input.files(t))
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
@@ -105,10 +105,10 @@ func TestLoadToolVerdicts(t *testing.T) {
 	}
 }
 
-func TestLoadToolWithSummariesTakesPercentilesFromLinkCapture(t *testing.T) {
+func TestPercentilesComeFromPacketCaptureIfLoadToolPrintsOnlyMeans(t *testing.T) {
 	for linkMean, mean := range map[bool]string{false: "mean > 10ms", true: "mean < 1ms"} {
 		report := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true, LinkMean: linkMean}
-		st := toolRun(report, "p90 < 1ms", mean)
+		st := newLoadToolRun(report, "p90 < 1ms", mean)
 		for _, o := range slices.Clone(st.ops) {
 			o.ID += history.BackgroundIDs
 			o.Kind = history.ToolRequest
@@ -137,7 +137,7 @@ func TestCheckCommandsAreJudgedFromEventsWithoutRerunning(t *testing.T) {
 		{&run.CheckData{Code: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
 		{nil, run.Inconclusive, "did not run"},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"touch", markerFile}}}
 		if tt.recorded != nil {
 			st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(*tt.recorded)})

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTheFaultPhaseStartsAtTheTrigger(t *testing.T) {
-	st := healthyRun()
+func TestFaultPhaseStartsWhenFaultTriggerFires(t *testing.T) {
+	st := newHealthyRun()
 	fired := st.event(run.FaultFired)
 	fired.T += s
 	at := fired.T - ms
@@ -24,8 +24,8 @@ func TestTheFaultPhaseStartsAtTheTrigger(t *testing.T) {
 	}
 }
 
-func TestATriggerThatNeverFiresIsInconclusive(t *testing.T) {
-	st := healthyRun()
+func TestRunIsInconclusiveIfFaultTriggerNeverFires(t *testing.T) {
+	st := newHealthyRun()
 	id := st.event(run.FaultFired).Fault
 	st.events = append(slices.DeleteFunc(st.events, func(e run.Event) bool { return e.Fault == id }), run.Event{
 		T: 8 * s, Type: run.TriggerExpired, Fault: id, Text: "its trigger never fired",

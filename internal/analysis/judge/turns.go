@@ -25,7 +25,7 @@ func (rec *record) offeredTime(t int64) int64 {
 // opMetrics is like [Numbers] for this run, with rates relative to the time in which its load was offered.
 func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	kinds, shards = opMetricsForTarget(rec.measuredOps, rec.index().deadline, &rec.plan.Target, start, end)
-	kinds[allKinds] = rec.withRoundTrips(kinds[allKinds], []metric.Span{{Start: start, End: end}})
+	kinds[allKinds] = rec.withCapturedLatencies(kinds[allKinds], []metric.Span{{Start: start, End: end}})
 	offered := rec.offeredTime(end) - rec.offeredTime(start)
 	if offered == end-start || offered == 0 {
 		return kinds, shards
@@ -84,13 +84,13 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
 // result is cached, unless the record has been modified to correct for disturbances.
 func (rec *record) baselineBand(base span) stats.Band {
-	measured := rec.correction == nil && rec.assumeServed == nil
-	band, known := rec.index().bands[base]
+	measured := rec.correction == nil && rec.assumeServedIn == nil
+	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
 		band = stats.NewBand(rec.samples, rec.offeredTime(base.start), rec.offeredTime(base.end))
 	}
 	if measured {
-		rec.index().bands[base] = band
+		rec.index().baselineBands[base] = band
 	}
 	return band
 }
@@ -100,25 +100,25 @@ func (rec *record) baselineBand(base span) stats.Band {
 // run with many repeated faults.
 const maxHealsSearched = 32
 
-// A recoveryTime holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.
-type recoveryTime struct {
+// A recoveryTimeTarget holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.
+type recoveryTimeTarget struct {
 	end    int64
 	result *int64
 }
 
 // setRecoveryTimes stores, for each element of all, the time from its end until the clients were back at the baseline,
 // or -1 if no recovery was observed.
-func (rec *record) setRecoveryTimes(all []recoveryTime, phases []run.Phase) {
+func (rec *record) setRecoveryTimes(all []recoveryTimeTarget, phases []run.Phase) {
 	base, ok := findPhase(phases, "baseline")
 	if !ok || all == nil {
 		return
 	}
 	band := rec.baselineBand(span{base.Start, base.End})
-	slices.SortStableFunc(all, func(a, b recoveryTime) int { return cmp.Compare(b.end, a.end) })
+	slices.SortStableFunc(all, func(a, b recoveryTimeTarget) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
 		from := rec.offeredTime(r.end)
 		until := rec.offeredTime(rec.loadEnd())
-		var later recoveryTime
+		var later recoveryTimeTarget
 		if i >= maxHealsSearched {
 			later = all[i-maxHealsSearched]
 			until = min(until, rec.offeredTime(later.end)+stats.RecoveryShown)

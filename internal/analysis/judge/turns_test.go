@@ -12,7 +12,7 @@ import (
 
 // If a load is constant within its own time slices, the gaps between the slices must count neither as variation nor as
 // lost throughput.
-func TestTimeSlicedLoadHasSteadyBaselineAndFullRate(t *testing.T) {
+func TestGapsBetweenLoadTimeSlicesDoNotAffectBaselineOrThroughput(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond}
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: turns}, Phases: []plan.Phase{{Name: "baseline", End: 8 * time.Second}}}}
 	rec.measuredOps = &history.Table{}
@@ -32,7 +32,7 @@ func TestTimeSlicedLoadHasSteadyBaselineAndFullRate(t *testing.T) {
 		t.Errorf("%v of two seconds count, want one", time.Duration(got))
 	}
 	got := int64(-1)
-	if rec.setRecoveryTimes([]recoveryTime{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
+	if rec.setRecoveryTimes([]recoveryTimeTarget{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
 		t.Errorf("recovered %v after a fault that did nothing", time.Duration(got))
 	}
 }

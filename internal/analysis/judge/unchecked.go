@@ -8,7 +8,7 @@ func (rec *record) markUnchecked(res *run.Result) {
 		r.Verdict = run.NotChecked
 		r.Why = "there is only one replica"
 	}
-	if rec.history.n > 0 {
+	if rec.history.numOps > 0 {
 		return
 	}
 	const why = "no operation was recorded"
@@ -19,7 +19,7 @@ func (rec *record) markUnchecked(res *run.Result) {
 		res.Replicas.Verdict = run.NotChecked
 		res.Replicas.Why = why
 	}
-	if len(rec.testbed.hosts) == 0 {
+	if len(rec.testbed.hostPhases) == 0 {
 		res.Host.Noise = verdictUnknown
 		res.Host.Why = "the run ended before the host was measured"
 	}

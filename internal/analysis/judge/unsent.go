@@ -21,11 +21,11 @@ type unsentMode int
 
 const (
 	// unsentAsRecorded counts unsent operations as the history records them.
-	asRecorded unsentMode = iota
-	asSlowest             // unsentAsSlowest counts every unsent operation as failed, with infinite latency.
+	unsentAsRecorded unsentMode = iota
+	unsentAsSlowest             // unsentAsSlowest counts every unsent operation as failed, with infinite latency.
 	// unsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
 	// [Deadline.outcomeIfSentOnTime].
-	asSentOnTime
+	unsentAsSentOnTime
 )
 
 // isUnsent reports whether an operation was never sent.
@@ -34,7 +34,7 @@ func isUnsent(o *history.Op) bool {
 }
 
 // opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
-// rec.unsentMode is asSlowest.
+// rec.unsentMode is unsentAsSlowest.
 func (rec *record) opsWithDropped(s span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		for o := range rec.opsDuring(s.start, s.end) {
@@ -42,7 +42,7 @@ func (rec *record) opsWithDropped(s span) iter.Seq[*history.Op] {
 				return
 			}
 		}
-		if rec.unsentMode == asSlowest && rec.dropped != nil {
+		if rec.unsentMode == unsentAsSlowest && rec.dropped != nil {
 			rec.dropped.During(s.start, s.end)(yield)
 		}
 	}
@@ -61,9 +61,9 @@ func (rec *record) opsDueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	}
 }
 
-// findDropped estimates the due times of the operations that the load generator dropped, and adds those operations to
+// estimateDroppedOps estimates the due times of the operations that the load generator dropped, and adds those operations to
 // rec.dropped. Dropped operations are visible as gaps in the sequence of operation ids, or as ids missing at its end.
-func (rec *record) findDropped() {
+func (rec *record) estimateDroppedOps() {
 	if !rec.testbed.hasStallTimes() || rec.testbed.load.Dropped == 0 {
 		return
 	}
@@ -79,7 +79,7 @@ func (rec *record) findDropped() {
 	type mark struct{ id, due int64 }
 	var last mark
 	var marks []mark
-	for part := range rec.sortableParts(allTime) { // ids increase with due times
+	for part := range rec.splitForSorting(allTime) { // ids increase with due times
 		marks = marks[:0]
 		for o := range rec.opsDuring(part.start, part.end) {
 			if o.ID < history.Again && part.contains(o.Due) {
@@ -103,7 +103,7 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	}
 	countsErrors := p.countsErrors()
 	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 &&
-		(!countsErrors || j.decisiveDisturbance(p, v).source == sourceLoadGenerator) {
+		(!countsErrors || j.findDecisiveDisturbance(p, v).source == sourceLoadGenerator) {
 		return ""
 	}
 	what := "never sent"
@@ -113,15 +113,15 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	own, base := expect.Periods(p.Sentence, j.metricSource())
 	spans := slices.Concat(own, base)
 	n := 0
-	for o := range j.rec.withUnsentMode(asSlowest).opsDueIn(spans) {
-		if isUnsent(o) || (countsErrors && j.rec.index().deadline.sentLateOrNever(o)) {
+	for o := range j.rec.withUnsentMode(unsentAsSlowest).opsDueIn(spans) {
+		if isUnsent(o) || (countsErrors && j.rec.index().deadline.wasSentLateOrNever(o)) {
 			n++
 		}
 	}
 	if n == 0 {
 		return ""
 	}
-	for _, mode := range []unsentMode{asSlowest, asSentOnTime} {
+	for _, mode := range []unsentMode{unsentAsSlowest, unsentAsSentOnTime} {
 		if j.verdictWithChange(p, func(rec *record) { rec.unsentMode = mode }) != v {
 			return fmt.Sprintf("%d operations scheduled in that period were %s "+
 				"because all clients were busy: %s", n, what, j.rec.clientWaitAdvice(mergeSpans(spans)))

@@ -23,27 +23,27 @@ import (
 //     expectations are about the history.
 //  4. pass.
 type judgement struct {
-	rec         *record
-	res         *run.Result
-	checks      []run.Check // the workload's checks
-	commands    []run.Check // the plan's check commands
-	toolProblem finding     // set if the load tool was broken, so that its requests prove nothing
-	needsTiming bool        // at least one expectation is about timings or counts
+	rec           *record
+	res           *run.Result
+	checks        []run.Check // the workload's checks
+	commandChecks []run.Check // the plan's check commands
+	toolProblem   finding     // set if the load tool was broken, so that its requests prove nothing
+	needsTiming   bool        // at least one expectation is about timings or counts
 }
 
 // A finding is a reason for a verdict: a reason code and a message. The zero value means that nothing was found.
 type finding struct {
-	kind run.Reason
-	why  string
+	reason run.Reason
+	why    string
 }
 
-func (j *judgement) decide() {
+func (j *judgement) decideVerdict() {
 	res := j.res
-	runProblem := j.runProblem()
-	timingProblem := j.rec.timingProblem(res)
-	failed, excused := j.storeFailure(runProblem)
+	runProblem := j.findRunProblem()
+	timingProblem := j.rec.findTimingProblem(res)
+	failed, excused := j.judgeStoreFailure(runProblem)
 	runProblem = cmp.Or(excused, runProblem, j.toolProblem)
-	crash, _ := j.rec.clientCrash()
+	crash, _ := j.rec.findClientCrash()
 	j.evaluateExpectations(cmp.Or(runProblem, crash, timingProblem))
 	if !j.needsTiming {
 		timingProblem = finding{}
@@ -58,25 +58,25 @@ func (j *judgement) decide() {
 		}
 	}
 	consider(run.Violation, j.firstViolation())
-	oom, outsideOOM := j.oomKills()
+	oom, outsideOOM := j.findOOMKills()
 	consider(run.Fail, oom)
 	if res.Progress.Verdict == progressHang && outsideOOM.why == "" {
 		consider(run.Fail, finding{run.Hang, res.Progress.Why})
 	}
-	consider(run.Fail, j.nodeCrash())
+	consider(run.Fail, j.findNodeCrash())
 	consider(run.Fail, failed)
 	if runProblem.why == "" {
 		consider(j.longStallVerdict())
 	}
-	consider(run.Fail, j.firstCommandWith(run.Fail, j.runProblem()))
-	consider(run.Fail, j.firstExpectationWith(run.Fail))
+	consider(run.Fail, j.firstCommandWithVerdict(run.Fail, j.findRunProblem()))
+	consider(run.Fail, j.firstExpectationWithVerdict(run.Fail))
 	consider(run.Inconclusive, uncertainty)
-	consider(run.Inconclusive, j.loadNotResumed())
-	consider(run.Inconclusive, j.firstCommandWith(run.Inconclusive, finding{}))
-	consider(run.Inconclusive, j.excusedWriteGap())
-	consider(run.Inconclusive, j.inconclusiveCheck())
+	consider(run.Inconclusive, j.stalledLoadFinding())
+	consider(run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive, finding{}))
+	consider(run.Inconclusive, j.writeGapExcuse())
+	consider(run.Inconclusive, j.findInconclusiveCheck())
 	consider(run.Inconclusive, finding{run.NothingSeen, j.noReadsReason()})
-	consider(run.Inconclusive, j.rec.unverifiedResource())
+	consider(run.Inconclusive, j.rec.findUnverifiedResource())
 	for i := range res.Faults {
 		f := res.Faults[i]
 		// A restart that the host delayed changes latencies, but the crash that the checks need still happened.
@@ -85,23 +85,23 @@ func (j *judgement) decide() {
 			res.Warnings = append(res.Warnings, oneLine(warning))
 			f.Bit = run.BitYes
 		}
-		consider(run.Inconclusive, unverifiedFault(&f))
+		consider(run.Inconclusive, unverifiedFaultFinding(&f))
 	}
-	consider(run.Inconclusive, unverifiedLoad(j.rec.entries))
-	consider(run.Inconclusive, unverifiedAction(res.Actions))
+	consider(run.Inconclusive, findUnverifiedLoadEntry(j.rec.loadEntries))
+	consider(run.Inconclusive, findUnverifiedAction(res.Actions))
 	for i := range res.Fixes {
-		consider(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
+		consider(run.Inconclusive, unverifiedFixFinding(&res.Fixes[i]))
 	}
-	consider(run.Inconclusive, j.firstExpectationWith(run.Inconclusive))
+	consider(run.Inconclusive, j.firstExpectationWithVerdict(run.Inconclusive))
 	if found.why == "" {
 		found = finding{run.Held, j.passMessage()}
 	}
 	// If a more severe reason outranks a crash or a failure to recover, report that as a warning.
-	if hidden := cmp.Or(j.nodeCrash(), failed); hidden.why != "" && hidden != found {
+	if hidden := cmp.Or(j.findNodeCrash(), failed); hidden.why != "" && hidden != found {
 		res.Warnings = append(res.Warnings, oneLine(hidden.why))
-		res.HiddenReason = hidden.kind
+		res.HiddenReason = hidden.reason
 	}
-	if crash.why != "" && found.kind != crash.kind {
+	if crash.why != "" && found.reason != crash.reason {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))
 	}
 	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {
@@ -117,34 +117,34 @@ func (j *judgement) decide() {
 	}
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
-		res.Guarantee = j.guaranteeBreach()
+		res.Guarantee = j.assessGuarantees()
 		if warning := j.rec.clientProgramWarning(); warning != "" {
 			res.Warnings = append(res.Warnings, oneLine(warning))
 		}
 	} else if verdict == run.Pass {
 		res.Warnings = append(res.Warnings, j.rec.unexercisedReplicaWarnings(res.Faults)...)
 	}
-	found = withPowerModel(verdict, found, faultsBeforeViolation(res))
-	found = j.rec.withIgnoredKeys(found)
-	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
-	if e, _ := j.rec.lastEvent(run.StepFailed); found.kind == run.SetupFailed {
+	found = withPowerLossModelNote(verdict, found, faultsBeforeViolation(res))
+	found = j.rec.withIgnoredComposeKeys(found)
+	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.reason, oneLine(found.why)
+	if e, _ := j.rec.lastEvent(run.StepFailed); found.reason == run.SetupFailed {
 		res.FailedStep = e.Kind
 	}
-	res.Load.MoreClients = found.kind == run.LoadNotSent && j.rec.moreClientsWouldHelp()
+	res.Load.MoreClients = found.reason == run.LoadNotSent && j.rec.moreClientsWouldHelp()
 	j.excuseFullDisk()
 	j.excuseFileLimit()
 	j.excuseHostPolicy()
 }
 
-// excusedWriteGap returns the reason why a gap in acknowledged writes may not be a hang of the store, although it was
+// writeGapExcuse returns the reason why a gap in acknowledged writes may not be a hang of the store, although it was
 // long enough. It returns the zero finding if there was no such gap.
-func (j *judgement) excusedWriteGap() finding {
+func (j *judgement) writeGapExcuse() finding {
 	p := j.res.Progress
 	switch {
 	case p.Verdict != verdictUnknown || p.End <= p.Start: // an empty period means that no write was attempted
 		return finding{}
-	case j.rec.history.crashes.n > 0 && j.rec.clientFailedMostWrites(p):
-		crash, _ := j.rec.clientCrash()
+	case j.rec.history.clientCrashes.count > 0 && j.rec.clientFailedMostWrites(p):
+		crash, _ := j.rec.findClientCrash()
 		return crash
 	}
 	return finding{cmp.Or(p.Reason, run.TestbedLate), p.Why}
@@ -153,9 +153,9 @@ func (j *judgement) excusedWriteGap() finding {
 // oneLine collapses all white space in s, including line breaks, to single spaces.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// runProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or the
+// findRunProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or the
 // testbed failed. The outcome of such a run is unknown.
-func (j *judgement) runProblem() finding {
+func (j *judgement) findRunProblem() finding {
 	if e, ok := j.rec.lastEvent(run.Interrupted); ok {
 		if e.Text == "" {
 			return finding{run.WasInterrupted, "interrupted"}
@@ -182,10 +182,10 @@ func (j *judgement) runProblem() finding {
 	} else if ok {
 		return finding{run.SetupFailed, e.Text + outputTail(e.Tail)}
 	}
-	if _, outside := j.oomKills(); outside.why != "" {
+	if _, outside := j.findOOMKills(); outside.why != "" {
 		return outside
 	}
-	if crash, invalidatesRun := j.rec.clientCrash(); invalidatesRun &&
+	if crash, invalidatesRun := j.rec.findClientCrash(); invalidatesRun &&
 		(j.rec.testbed.firstFailure == nil || j.rec.testbed.firstFailure.Type != run.NodeExited) {
 		return crash
 	}
@@ -209,10 +209,10 @@ func (j *judgement) runProblem() finding {
 	return finding{}
 }
 
-// nodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is not
+// findNodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is not
 // blamed if another program killed the process, or interfered with a fault on that node.
-func (j *judgement) nodeCrash() finding {
-	if declared, outside := j.oomKills(); declared.why != "" || outside.why != "" {
+func (j *judgement) findNodeCrash() finding {
+	if declared, outside := j.findOOMKills(); declared.why != "" || outside.why != "" {
 		return declared
 	}
 	e := j.rec.testbed.firstFailure
@@ -247,8 +247,8 @@ func (j *judgement) firstViolation() finding {
 	return finding{}
 }
 
-// firstExpectationWith returns the finding of the first expectation with the verdict v.
-func (j *judgement) firstExpectationWith(v run.Verdict) finding {
+// firstExpectationWithVerdict returns the finding of the first expectation with the verdict v.
+func (j *judgement) firstExpectationWithVerdict(v run.Verdict) finding {
 	for _, e := range j.res.Expectations {
 		if e.Verdict == v {
 			return finding{cmp.Or(e.Reason, run.Missed), fmt.Sprintf("%s: %s", e.Text, e.Why)}
@@ -257,9 +257,9 @@ func (j *judgement) firstExpectationWith(v run.Verdict) finding {
 	return finding{}
 }
 
-// inconclusiveCheck returns the finding of the first inconclusive check. It prefers a check that could not decide to a
+// findInconclusiveCheck returns the finding of the first inconclusive check. It prefers a check that could not decide to a
 // check that had no operations to examine.
-func (j *judgement) inconclusiveCheck() (other finding) {
+func (j *judgement) findInconclusiveCheck() (other finding) {
 	for _, c := range j.checks {
 		if c.Verdict != run.Inconclusive {
 			continue
@@ -293,26 +293,26 @@ func (j *judgement) noReadsReason() string {
 // withUnverifiedFault appends the first unverified fault to a reason for an inconclusive verdict, since the fault may
 // be its cause or its consequence.
 func (j *judgement) withUnverifiedFault(cause finding) finding {
-	if cause.kind == run.SetupFailed || cause.kind == run.ToolBroken || cause.kind == run.LoginRefused {
+	if cause.reason == run.SetupFailed || cause.reason == run.ToolBroken || cause.reason == run.LoginRefused {
 		return cause // Append nothing, because the message ends with a command's output or a remedy.
 	}
-	if cause.kind == run.FaultNotHealed {
+	if cause.reason == run.FaultNotHealed {
 		return cause // the message already names the fault
 	}
 	if _, interrupted := j.rec.lastEvent(run.Interrupted); cause.why == "" || interrupted {
 		return cause // an interrupt already explains unfinished faults
 	}
 	for i := range j.res.Faults {
-		if f := unverifiedFault(&j.res.Faults[i]); f.why != "" {
-			return finding{cause.kind, cause.why + "; " + f.why}
+		if f := unverifiedFaultFinding(&j.res.Faults[i]); f.why != "" {
+			return finding{cause.reason, cause.why + "; " + f.why}
 		}
 	}
 	return cause
 }
 
-// unverifiedFault returns a finding if a fault was not injected, not verified, overlapped no operation or was not
+// unverifiedFaultFinding returns a finding if a fault was not injected, not verified, overlapped no operation or was not
 // healed.
-func unverifiedFault(f *run.Fault) finding {
+func unverifiedFaultFinding(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
 	because := explanationSuffix(*f)
 	switch {
@@ -353,7 +353,7 @@ func (j *judgement) passMessage() string {
 			why += ", " + c.Why
 		}
 	}
-	if n := len(j.commands); n > 0 {
+	if n := len(j.commandChecks); n > 0 {
 		why += fmt.Sprintf(", %d of %[1]d checks passed", n)
 	}
 	if j.res.Load.HTTP {
@@ -368,7 +368,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 	unsteady := j.unsteadyBaselineReason()
 	excuse := runProblem
 	// The reason TooLittle means that a backlog explains the gap. The store caused that backlog, so it is no excuse.
-	if gap := j.excusedWriteGap(); gap.kind != run.TooLittle {
+	if gap := j.writeGapExcuse(); gap.reason != run.TooLittle {
 		excuse = cmp.Or(excuse, gap)
 	}
 	if !j.rec.testbed.hasStallTimes() {
@@ -377,17 +377,17 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 	j.res.Expectations = []run.Expectation{}
 	for _, p := range j.rec.expectations {
 		e, about := j.evaluate(p)
-		j.needsTiming = j.needsTiming || about != aboutHistory
+		j.needsTiming = j.needsTiming || about != subjectHistory
 		why := cmp.Or(excuse, j.rec.diskStallExcuse(p))
 		switch {
-		case about == aboutHistory || e.Verdict == run.Inconclusive:
+		case about == subjectHistory || e.Verdict == run.Inconclusive:
 		case e.Verdict == run.Fail && why.why != "":
 			markInconclusive(&e, why)
 		case j.excuseIfDisturbed(p, &e):
-		case about == aboutBaseline && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
+		case about == subjectRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
 			e.Why = joinReasons(e.Why,
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
-		case about == aboutBaseline && unsteady != "":
+		case about == subjectRelativeMetric && unsteady != "":
 			e.Verdict = run.Inconclusive
 			e.Reason = run.Unsteady
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
@@ -399,7 +399,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 // markInconclusive makes an expectation inconclusive because f may explain its result.
 func markInconclusive(e *run.Expectation, f finding) {
 	e.Verdict = run.Inconclusive
-	e.Reason = f.kind
+	e.Reason = f.reason
 	e.AddCaveat(f.why)
 }
 

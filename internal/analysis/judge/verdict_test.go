@@ -14,31 +14,31 @@ import (
 	"brownout/internal/run"
 )
 
-// An edit modifies a fakeRun.
-type edit = func(*fakeRun)
+// An runEdit modifies a fakeRun.
+type runEdit = func(*fakeRun)
 
-func withExpectation(text string) edit {
+func withExpectation(text string) runEdit {
 	return func(st *fakeRun) { st.plan.Expect = []plan.Expectation{{Text: text}} }
 }
 
-func withEvent(e run.Event) edit { return func(st *fakeRun) { st.addEvent(e) } }
+func withEvent(e run.Event) runEdit { return func(st *fakeRun) { st.addEvent(e) } }
 
-func checkExits(code int) edit {
+func withCheckExitCode(code int) runEdit {
 	return func(st *fakeRun) {
 		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"true"}}}
 		st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(run.CheckData{Code: code})})
 	}
 }
 
-func hostDiskFull(at int64) edit {
+func withHostDiskFull(at int64) runEdit {
 	return withEvent(run.Event{T: at, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{Stopped: true})})
 }
 
-func unknownOutcomesFrom(at int64, why string) edit {
+func withUnknownOutcomesFrom(at int64, why string) runEdit {
 	return func(st *fakeRun) { st.setOutcomes(at, 12*s, history.Unknown, 200*ms, why) }
 }
 
-func nodeNotReady(node, state string) edit {
+func withNodeNotReady(node, state string) runEdit {
 	d := run.FailureData{
 		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{Node: node, State: state}},
@@ -46,8 +46,8 @@ func nodeNotReady(node, state string) edit {
 	return withEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
 }
 
-// fixAt returns a function that adds a verified fix to a run at the given time.
-func fixAt(at int64, kind string, params plan.Params) edit {
+// withFixAt returns a function that adds a verified fix to a run at the given time.
+func withFixAt(at int64, kind string, params plan.Params) runEdit {
 	return func(st *fakeRun) {
 		st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: kind, At: time.Duration(at), Params: params}}
 		st.addEvent(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
@@ -57,11 +57,11 @@ func fixAt(at int64, kind string, params plan.Params) edit {
 	}
 }
 
-// halveLoad returns a function that adds a fix to a run, which requests half the load from 9 s on. active is how many
+// withHalvedLoad returns a function that adds a fix to a run, which requests half the load from 9 s on. active is how many
 // of the eight clients keep sending.
-func halveLoad(active int) edit {
+func withHalvedLoad(active int) runEdit {
 	return func(st *fakeRun) {
-		fixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
+		withFixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
 		st.plan.Load.Clients = 8
 		st.plan.Load.Thin = []plan.Thin{{At: 9 * time.Second, To: 0.5}}
 		st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool {
@@ -72,7 +72,7 @@ func halveLoad(active int) edit {
 	}
 }
 
-func withLoadEntry(start, end time.Duration) edit {
+func withLoadEntry(start, end time.Duration) runEdit {
 	return func(st *fakeRun) {
 		st.plan.Load.Rate = 50
 		st.plan.Load.Entries = []plan.LoadEntry{{ID: "l1", Start: start, End: end, LoadChange: plan.LoadChange{Rate: 50}}}
@@ -80,13 +80,13 @@ func withLoadEntry(start, end time.Duration) edit {
 }
 
 // The cases come in groups. Within a group, the runs differ in one detail that decides the verdict.
-func TestReasonForRunsThatDifferInOneDetail(t *testing.T) {
+func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 	var (
-		earlyFault = singleQueueStore(ms/10, 4*s)
+		earlyFault = withStalledSingleQueueStore(ms/10, 4*s)
 		noFault    = (*fakeRun).removeFault
 		closed     = func(st *fakeRun) { st.plan.Load.Closed = true }
 		damage     = func(st *fakeRun) { st.plan.Faults[0].Kind = plan.DiskDamage }
-		tool       = func(st *fakeRun) { *st = *toolRun(run.Tool{Source: run.FromLink, Packets: 1000}) }
+		tool       = func(st *fakeRun) { *st = *newLoadToolRun(run.Tool{Source: run.FromLink, Packets: 1000}) }
 		noRequests = func(st *fakeRun) { st.removeRequests(0, 12*s) }
 		oneExit    = func(st *fakeRun) { st.addToolExits(s) }
 		slow       = withExpectation("p99(put) during f1 < 10ms")
@@ -100,51 +100,51 @@ func TestReasonForRunsThatDifferInOneDetail(t *testing.T) {
 		withExpectation("errors during f1 < 1%")(st)
 		st.setOutcomes(stall.Start, 7*s, history.Fail, ms, "no leader")
 	}
-	failed := func(text string) edit { return withEvent(run.Event{T: 12 * s, Type: run.TestbedFailed, Text: text}) }
+	failed := func(text string) runEdit { return withEvent(run.Event{T: 12 * s, Type: run.TestbedFailed, Text: text}) }
 	for _, tt := range []struct {
 		name  string
-		edits []edit
+		edits []runEdit
 		want  run.Reason
 	}{
-		{"a named check passes", []edit{checkExits(0), withExpectation("check sum")}, run.Held},
-		{"a named check fails", []edit{checkExits(1), withExpectation("check sum")}, run.CheckFailed},
-		{"it fails on a broken testbed", []edit{checkExits(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
-		{"it fails on a full host disk", []edit{checkExits(1), hostDiskFull(9 * s)}, run.DiskFull},
+		{"a named check passes", []runEdit{withCheckExitCode(0), withExpectation("check sum")}, run.Held},
+		{"a named check fails", []runEdit{withCheckExitCode(1), withExpectation("check sum")}, run.CheckFailed},
+		{"it fails on a broken testbed", []runEdit{withCheckExitCode(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
+		{"it fails on a full host disk", []runEdit{withCheckExitCode(1), withHostDiskFull(9 * s)}, run.DiskFull},
 
-		{"an outage outlasts an unplanned stop", []edit{stopped, outage}, run.Missed},
-		{"the stop caused an election", []edit{stopped, outage, elected}, run.NodesStood},
+		{"an outage outlasts an unplanned stop", []runEdit{stopped, outage}, run.Missed},
+		{"the stop caused an election", []runEdit{stopped, outage, elected}, run.NodesStood},
 
-		{"slow", []edit{slow}, run.Missed},
-		{"slow on a full host disk", []edit{slow, hostDiskFull(6 * s)}, run.DiskFull},
+		{"slow", []runEdit{slow}, run.Missed},
+		{"slow on a full host disk", []runEdit{slow, withHostDiskFull(6 * s)}, run.DiskFull},
 
-		{"silence", []edit{earlyFault, unknownOutcomesFrom(5*s, "timeout")}, run.Hang},
-		{"silence on a full host disk", []edit{earlyFault, unknownOutcomesFrom(5*s, "timeout"), hostDiskFull(5 * s)}, run.DiskFull},
-		{"silence of a crashing client", []edit{earlyFault, unknownOutcomesFrom(5*s, clientGone)}, run.ClientBroken},
-		{"silence of unreadable replies", []edit{earlyFault, unknownOutcomesFrom(5*s, unreadable)}, run.ReplyUnreadable},
+		{"silence", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout")}, run.Hang},
+		{"silence on a full host disk", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout"), withHostDiskFull(5 * s)}, run.DiskFull},
+		{"silence of a crashing client", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, clientGone)}, run.ClientBroken},
+		{"silence of unreadable replies", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, unreadable)}, run.ReplyUnreadable},
 
-		{"the load failed", []edit{failed("load: killed")}, run.TestbedBroken},
-		{"its client program failed", []edit{failed("load: " + clientGone)}, run.ClientBroken},
+		{"the load failed", []runEdit{failed("load: killed")}, run.TestbedBroken},
+		{"its client program failed", []runEdit{failed("load: " + clientGone)}, run.ClientBroken},
 
-		{"not ready without a fault", []edit{noFault, nodeNotReady("n1", "is not ready")}, run.NotRecovered},
-		{"not ready for a crashed client", []edit{nodeNotReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
-		{"a damaged node refuses to run", []edit{damage, nodeNotReady("n2", "is not ready")}, run.FaultNotHealed},
-		{"an undamaged one does", []edit{damage, nodeNotReady("n1", "is not ready")}, run.NotRecovered},
+		{"not ready without a fault", []runEdit{noFault, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
+		{"not ready for a crashed client", []runEdit{withNodeNotReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
+		{"a damaged node refuses to run", []runEdit{damage, withNodeNotReady("n2", "is not ready")}, run.FaultNotHealed},
+		{"an undamaged one does", []runEdit{damage, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
 
-		{"an open loop is halved", []edit{halveLoad(4)}, run.Held},
-		{"an open loop with entries is halved", []edit{withLoadEntry(5*time.Second, 8*time.Second), halveLoad(4)}, run.Held},
-		{"an open loop is not", []edit{halveLoad(8)}, run.FixNotSeen},
-		{"an open loop stops", []edit{halveLoad(0)}, run.FixNotSeen},
-		{"a closed loop is halved", []edit{closed, halveLoad(4)}, run.Held},
-		{"a closed loop is not", []edit{closed, halveLoad(6)}, run.FixNotSeen},
+		{"an open loop is halved", []runEdit{withHalvedLoad(4)}, run.Held},
+		{"an open loop with entries is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.Held},
+		{"an open loop is not", []runEdit{withHalvedLoad(8)}, run.FixNotSeen},
+		{"an open loop stops", []runEdit{withHalvedLoad(0)}, run.FixNotSeen},
+		{"a closed loop is halved", []runEdit{closed, withHalvedLoad(4)}, run.Held},
+		{"a closed loop is not", []runEdit{closed, withHalvedLoad(6)}, run.FixNotSeen},
 
-		{"a load entry ends", []edit{withLoadEntry(5*time.Second, 12*time.Second)}, run.Held},
-		{"the run ends first", []edit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
+		{"a load entry ends", []runEdit{withLoadEntry(5*time.Second, 12*time.Second)}, run.Held},
+		{"the run ends first", []runEdit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
 
-		{"a tool exits once", []edit{tool, noFault, oneExit}, run.Held},
-		{"a tool completes no request", []edit{tool, noFault, noRequests}, run.ToolBroken},
+		{"a tool exits once", []runEdit{tool, noFault, oneExit}, run.Held},
+		{"a tool completes no request", []runEdit{tool, noFault, noRequests}, run.ToolBroken},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthyRun()
+			st := newHealthyRun()
 			st.enableStallRecording()
 			withExpectation("linearizable")(st)
 			for _, apply := range tt.edits {
@@ -178,9 +178,9 @@ func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 	}
 }
 
-func TestStarvationExcusesThroughputOnlyUpToOfferedRate(t *testing.T) {
+func TestCPUStarvationDoesNotExplainMissingThroughputAboveOfferedRate(t *testing.T) {
 	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.Missed} {
-		st := healthyRun()
+		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Load.Timeout = 200 * time.Millisecond
 		withExpectation("throughput in recovery > " + limit)(st)
@@ -237,10 +237,10 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 		{"time_to_catch_up(n2) < 1s", positions(12 * s), run.Inconclusive, "position of n2"},
 		{"time_to_catch_up(n1) < 1s", positions(7 * s), run.Inconclusive, "after"},
 		{"max(wal_seconds) < 1", positions(12 * s), run.Inconclusive, "no scrape"},
-		{"last(wal_seconds) < 1s", storeTelemetry(t), run.Inconclusive, "histogram"},
-		{`increase(rpc_total{code="Aborted"}) > 0`, storeTelemetry(t), run.Inconclusive, "labels"},
+		{"last(wal_seconds) < 1s", fakeStoreTelemetry(t), run.Inconclusive, "histogram"},
+		{`increase(rpc_total{code="Aborted"}) > 0`, fakeStoreTelemetry(t), run.Inconclusive, "labels"},
 	} {
-		st := healthyRun()
+		st := newHealthyRun()
 		withExpectation(tt.expect)(st)
 		files := st.files(t)
 		files[run.TelemetryFile] = tt.telemetry
@@ -250,7 +250,7 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 	}
 }
 
-func TestCPUWaitShareIgnoresEarlierSamples(t *testing.T) {
+func TestCPUWaitShareIgnoresSamplesBeforeStartTime(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.SchedWait: float64(max(at-8*s, 0) / 2)}
 	})}
@@ -263,7 +263,7 @@ func TestStoreQueueLengthIsUnknownAfterNodeStopsReporting(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.RuntimeSource, 10*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.KVQueued: float64(at / s)}
 	})}
-	queue := storeQueueLength(files, run.Phase{Start: 8 * s, End: 12 * s})
+	queue := newStoreQueueLengthFunc(files, run.Phase{Start: 8 * s, End: 12 * s})
 	if length, known := queue(8*s, 10*s); !known || length != 8.5 {
 		t.Errorf("while n1 reports: %v, known %v; want 8.5", length, known)
 	}
@@ -272,7 +272,7 @@ func TestStoreQueueLengthIsUnknownAfterNodeStopsReporting(t *testing.T) {
 	}
 }
 
-func TestGuaranteeVerdictForEachKindOfViolation(t *testing.T) {
+func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 	yes := run.Claim{Promised: run.PromisedYes}
 	no := run.Claim{Promised: run.PromisedNo}
 	undeclared := run.Claim{Promised: run.Undeclared}
@@ -296,13 +296,13 @@ func TestGuaranteeVerdictForEachKindOfViolation(t *testing.T) {
 	} {
 		j := judgement{rec: &record{}, res: &tt.res}
 		j.rec.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
-		if got := j.guaranteeBreach(); got == nil || got.Verdict != tt.want {
+		if got := j.assessGuarantees(); got == nil || got.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestFaultMustBeVerifiedUnderLoadAndHealed(t *testing.T) {
+func TestFaultCountsAsVerifiedOnlyIfItTookEffectUnderLoadAndWasHealed(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Fault)
@@ -317,8 +317,8 @@ func TestFaultMustBeVerifiedUnderLoadAndHealed(t *testing.T) {
 	} {
 		f := run.Fault{Provider: "fuse", Start: s, End: 2 * s, Bit: run.BitYes, Overlap: 1, Healed: run.HealedYes}
 		tt.change(&f)
-		if got := unverifiedFault(&f); got.kind != tt.want {
-			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.kind, got.why, tt.want)
+		if got := unverifiedFaultFinding(&f); got.reason != tt.want {
+			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.reason, got.why, tt.want)
 		}
 	}
 }
