@@ -55,8 +55,8 @@ func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 		events []run.Event
 		want   [][2]int64
 	}{
-		{"exit, then proof", []run.Event{leaving, exit(2), member(3, run.MemberRemoved)}, [][2]int64{{1, 3}, {2, 3}}},
-		{"proof, then exit", []run.Event{leaving, member(2, run.MemberRemoved), exit(3)}, [][2]int64{{1, 2}}},
+		{"node exits before its removal is confirmed", []run.Event{leaving, exit(2), member(3, run.MemberRemoved)}, [][2]int64{{1, 3}, {2, 3}}},
+		{"node exits after its removal is confirmed", []run.Event{leaving, member(2, run.MemberRemoved), exit(3)}, [][2]int64{{1, 2}}},
 		{"unknown outcome", []run.Event{leaving}, [][2]int64{{1, 100}}},
 	} {
 		var got [][2]int64

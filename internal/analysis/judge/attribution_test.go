@@ -137,15 +137,15 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		why          string
 	}{
 		{"outage", errors, withLatencyDuringFault(9 * s), run.Missed, "answered after the timeout"},
-		{"timeouts that the pool hides", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
+		{"too few clients hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
-		{"a short queue", errors, withLatencyDuringFault(90 * ms), run.Held, ""},
+		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.Held, ""},
 		{"refused writes", "errors(put) in recovery < 10%", refuseLatePuts, run.Missed, ""},
-		{"reads behind them", "errors(get) in recovery < 10%", refuseLatePuts, run.LoadNotSent, ""},
+		{"reads queue behind refused writes", "errors(get) in recovery < 10%", refuseLatePuts, run.LoadNotSent, ""},
 
 		{"a backlog has drained", safe, withStalledSingleQueueStore(17200_000, 4*s), run.Held, ""},
 		{"a backlog still drains", safe, withStalledSingleQueueStore(19*ms, 4*s), run.TooLittle, "lengthen timeline.recovery"},
-		{"wedged for as long", safe, withStalledSingleQueueStore(ms/10, 10*s), run.Hang, ""},
+		{"store is stuck without a backlog", safe, withStalledSingleQueueStore(ms/10, 10*s), run.Hang, ""},
 
 		{"OOM at the limit", safe, withOOMKill("disk.delay", 2*s, 48<<20), run.MemoryExceeded, "48 MiB (target.resources"},
 		{"OOM at a fault's limit", safe, withOOMKill("memory.limit", 6*s, 48<<20), run.MemoryExceeded, "f1 memory.limit"},
@@ -154,9 +154,9 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 
 		{"client crash", safe, withClientCrashAtOp(100), run.ClientBroken, "KeyError; the request was put k0"},
 		{"client crash in a fault", safe, withClientCrashAtOp(301), run.Held, "KeyError"},
-		{"errors of the client", "errors = 0", withClientCrashAtOp(301), run.ClientBroken, "KeyError"},
+		{"client crash causes the only error", "errors = 0", withClientCrashAtOp(301), run.ClientBroken, "KeyError"},
 
-		{"tight quota", latency, withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
+		{"CPU quota throttles half of the time", latency, withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
 		{"short throttling", latency, withCPUThrottlingFrom(5*s, 0.02), run.HostBusy, "the quota"},
 		{"throttling at another time", latency, withCPUThrottlingFrom(9*s, 0.5), run.Missed, "the quota"},
 	} {

@@ -63,21 +63,21 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		why    string
 	}{
 		{
-			"a node gave up", nil, nil, 1, run.NotRecovered,
+			"a node stays unready after the fault", nil, nil, 1, run.NotRecovered,
 			"within 19s after f1 disk.delay was healed: n1 is not ready; " +
 				"first error in nodes/n1/stderr.log: ERROR disk",
 		},
 		{"a restarted node is never ready", restarted, nil, 1, run.NotRecovered, "f1 process.kill"},
 		{"the node was never started again", killed, nil, 4, run.FaultNotHealed, "but fault f1"},
 		{
-			"the fault is still there", func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
+			"the fault was not healed", func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
 			run.FaultNotHealed, "",
 		},
-		{"a later fault found no leader", func(st *fakeRun) {
+		{"a later fault was never injected", func(st *fakeRun) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
 		}, nil, 1, run.NotRecovered, "after f1"},
 		{
-			"a violation outranks it", func(st *fakeRun) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
+			"a violation takes precedence", func(st *fakeRun) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
 			run.NotLinearizable, "",
 		},
 		{"a node crashed", exit(run.ExitData{Code: 2}), nil, 1, run.NodeEnded, "boom"},
@@ -88,17 +88,17 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		},
 		{"interrupted", event(run.Event{T: 28 * s, Type: run.Interrupted}), nil, 4, run.WasInterrupted, ""},
 		{
-			"others starved the nodes", nil, func(d *data) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 }, 4,
+			"other programs starved the nodes of CPU", nil, func(d *data) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 }, 4,
 			run.HostBusy, "n1 is not ready",
 		},
 		{"the nodes starved each other", nil, func(d *data) { d.CPUWait = new(0.9) }, 4, run.TestbedLate, ""},
 		{
-			"others were busy, and the nodes did not wait", nil, func(d *data) { d.ForeignCPU = 0.95 }, 1,
+			"other programs were busy but the nodes did not wait for a CPU", nil, func(d *data) { d.ForeignCPU = 0.95 }, 1,
 			run.NotRecovered, "",
 		},
-		{"steal", nil, func(d *data) { d.StolenCPU = 0.6 }, 4, run.HostBusy, "hypervisor"},
+		{"the hypervisor stole the CPUs", nil, func(d *data) { d.StolenCPU = 0.6 }, 4, run.HostBusy, "hypervisor"},
 		{"a stalled disk", nil, func(d *data) { d.DiskStalled = 0.8 }, 4, run.HostBusy, "disk stalled"},
-		{"a debugger", nil, func(d *data) { d.Stopped = 1 }, 4, run.NodesStood, ""},
+		{"another program stopped a node", nil, func(d *data) { d.Stopped = 1 }, 4, run.NodesStood, ""},
 		{"a replica stays behind", nil, func(d *data) { d.Stage = run.AtCatchUp }, 1, run.NotRecovered, ""},
 		{
 			"a replica is slow", nil, func(d *data) { d.Stage, d.Advancing = run.AtCatchUp, true }, 4, run.TooLittle,
@@ -114,7 +114,7 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 			func(d *data) { d.Stage = run.AtWrites }, 1, run.NotRecovered, "",
 		},
 		{
-			"it recovered, then ran out of space", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
+			"the store recovered and then ran out of space", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
 			func(d *data) { d.Stage = run.AtWrites }, 0, run.Held, "",
 		},
 		{"never ready", nil, func(d *data) { d.Stage = run.AtStart }, 1, run.NeverReady, "did not start: n1"},
@@ -215,13 +215,13 @@ func TestPassingRunWarnsAboutRefusedWrites(t *testing.T) {
 		{"none", 0, 0, ""},
 		{"a short outage", 5 * s, 8 * s, ""},
 		{"an outage shortly before the end", 8 * s, 11 * s, ""},
-		{"the last few", 11900 * ms, 12 * s, ""},
+		{"only the last few writes are refused", 11900 * ms, 12 * s, ""},
 		{
-			"from some time on", 9 * s, 12 * s,
+			"writes are refused from 9s to the end", 9 * s, 12 * s,
 			"the store refused 100 of the 100 writes (100 %) from 9.02s to the end of the load: space exceeded",
 		},
 		{
-			"most of the run", 1500 * ms, 9 * s,
+			"writes are refused for most of the run", 1500 * ms, 9 * s,
 			"the store refused 250 of the 400 writes (62 %) of the run: space exceeded",
 		},
 	} {
@@ -270,7 +270,7 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 		{"a stale read", stale, yes, yes, broken},
 		{"a stale read that is documented", stale, no, yes, notPromised},
 		{"a loss where only reads may be stale", lost, no, yes, broken},
-		{"a stale read beside a loss", func(st *fakeRun) { stale(st); lost(st) }, no, yes, broken},
+		{"a stale read and a lost write", func(st *fakeRun) { stale(st); lost(st) }, no, yes, broken},
 		{
 			"a loss that may be a stale final read", func(st *fakeRun) { lost(st); addUnreadyFollower(st, nil) }, no,
 			yes,
@@ -278,18 +278,18 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 		},
 		{"a loss that is documented", lost, no, no, notPromised},
 		{"a loss after a power cut", after(lost, fault(6*s, "power.loss", "")), no, except("power.loss"), notPromised},
-		{"a loss without one", lost, no, except("power.loss"), broken},
+		{"a lost write without a power cut", lost, no, except("power.loss"), broken},
 		{"a stale read that a loss explains", after(stale, exit), yes, except(run.AnyExit), notPromised},
 		{
 			"a stale read after a clock fault", after(stale, fault(6*s, "clock.skew", "")), except("clock"), yes,
 			notPromised,
 		},
-		{"a stale read before it", after(stale, fault(11*s, "clock.skew", "")), except("clock"), yes, broken},
+		{"a stale read before a clock fault", after(stale, fault(11*s, "clock.skew", "")), except("clock"), yes, broken},
 		{"a loss after data were removed", after(lost, fault(6*s, "process.restart", "lost")), yes, yes, notPromised},
-		{"a loss in a cluster that was set up anew", emptied("n1", "n2", "n3"), yes, yes, broken},
-		{"a loss after one node began anew", emptied("n1"), yes, yes, notPromised},
+		{"a lost write after all nodes were wiped before the load", emptied("n1", "n2", "n3"), yes, yes, broken},
+		{"a lost write after one node was wiped before the load", emptied("n1"), yes, yes, notPromised},
 		{"a value that no client wrote", phantom, no, no, broken},
-		{"a program that declares nothing", stale, open, open, run.GuaranteeUndeclared},
+		{"a program that declares no guarantees", stale, open, open, run.GuaranteeUndeclared},
 	} {
 		st := newHealthyRun()
 		st.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
@@ -307,9 +307,9 @@ func TestStoreThatRunsOutOfSpaceIsNotReportedAsHung(t *testing.T) {
 		from            int64
 		want            run.Reason
 	}{
-		{"the load filled it", "OOM command not allowed", 4 * s, run.Held},
-		{"it stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
-		{"it refuses for another reason", "no leader", 4 * s, run.Hang},
+		{"the load filled the store", "OOM command not allowed", 4 * s, run.Held},
+		{"the store stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
+		{"the store refuses writes for another reason", "no leader", 4 * s, run.Hang},
 	} {
 		st := newHealthyRun()
 		st.event(run.FaultFired).T, st.event(run.FaultHealed).T = 2*s, 3*s

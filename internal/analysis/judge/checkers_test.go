@@ -62,15 +62,15 @@ func TestWrongLeaseExpiryIsToleratedOnlyDuringRelevantFaultOrElection(t *testing
 		events        []run.Event
 		wantViolation bool
 	}{
-		{"late, undisturbed", late, nil, true},
-		{"late, in a partition", late, fault("net.partition", 0, 3*s), false},
-		{"late, long after a partition", late, fault("net.partition", -61*s, -60*s), true},
-		{"late, in a partition that never heals", late, fault("net.partition", -61*s, 0)[:1], false},
-		{"late, among elections", late, elections, false},
-		{"early, in a partition", early, fault("net.partition", 0, 3*s), true},
-		{"early, with a wrong monotonic clock", early, fault("clock.offset", 0, 3*s), false},
-		{"early, with a wrong time of day", early, fault("clock.skew", 0, 3*s), true},
-		{"late, with a wrong time of day", late, fault("clock.skew", 0, 3*s), true},
+		{"late expiry without a fault", late, nil, true},
+		{"late expiry during a partition", late, fault("net.partition", 0, 3*s), false},
+		{"late expiry long after a partition", late, fault("net.partition", -61*s, -60*s), true},
+		{"late expiry during a partition that never heals", late, fault("net.partition", -61*s, 0)[:1], false},
+		{"late expiry during repeated elections", late, elections, false},
+		{"early expiry during a partition", early, fault("net.partition", 0, 3*s), true},
+		{"early expiry with a wrong monotonic clock", early, fault("clock.offset", 0, 3*s), false},
+		{"early expiry with a wrong wall clock", early, fault("clock.skew", 0, 3*s), true},
+		{"late expiry with a wrong wall clock", late, fault("clock.skew", 0, 3*s), true},
 	} {
 		got := violatedChecks(t, "lease", Run{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
 		if (got != nil) != tt.wantViolation {

@@ -24,14 +24,14 @@ func TestMissedExpectationIsInconclusiveIfTestbedCPUsAreSaturated(t *testing.T) 
 		want         run.Reason
 	}{
 		{"the testbed's CPUs are saturated", errors, timeouts, largeHost, saturated, run.TestbedLate},
-		{"a run that did not measure them", errors, timeouts, largeHost, nil, run.Missed},
+		{"the testbed's CPUs were not measured", errors, timeouts, largeHost, nil, run.Missed},
 		{
 			"the nodes' CPUs are saturated", errors, timeouts,
 			run.CPUUse{Testbed: 0.1, Idle: 0.15},
 			&run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.Missed,
 		},
 		{
-			"the nodes' are, and the testbed has half of the host", errors, timeouts,
+			"the nodes' CPUs are saturated and the testbed has half of the host", errors, timeouts,
 			run.CPUUse{Testbed: 0.35, Idle: 0.15},
 			&run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.Missed,
 		},

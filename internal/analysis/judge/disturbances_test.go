@@ -97,23 +97,23 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 		want   run.Verdict
 		why    string
 	}{
-		{"a stall gives a mild fault no credit", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
-		{"nor does it make it guilty", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
+		{"a generator stall may cause a pass", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
+		{"a generator stall may cause a miss", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
 		{
-			"a run of before it was known when says what it said", "p99(put) during disk.delay > 5x baseline",
+			"an older run without stall times keeps its verdict", "p99(put) during disk.delay > 5x baseline",
 			func(st *fakeRun) {
 				st.removeFaultEffect()
 				st.stallLoadGenerator(6*s, 6300*ms)
 				delete(st.event(run.LoadEnded).Data, "still_least_ns")
 			}, run.Pass, "",
 		},
-		{"a stall in the recovery", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Pass, ""},
-		{"a stall in the recovery, which is asked about", "p99(put) in recovery < 10ms", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
+		{"a stall outside the expectation's period", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Pass, ""},
+		{"a stall inside the expectation's period", "p99(put) in recovery < 10ms", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
 		{"a stall in the baseline hides a fault", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(3*s, 3300*ms) }, run.Inconclusive, "300ms at 3s"},
-		{"a stall that the median does not feel", "p50(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(6*s, 6300*ms) }, run.Pass, ""},
+		{"a stall that does not change the median", "p50(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(6*s, 6300*ms) }, run.Pass, ""},
 		{"a stall that is too short to matter", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.stallLoadGenerator(6*s, 6015*ms) }, run.Pass, ""},
-		{"a late recovery", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.stallLoadGenerator(8500*ms, 8900*ms) }, run.Inconclusive, "400ms at 8.5s"},
-		{"the wire stood still", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+		{"a stall delays the recovery", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.stallLoadGenerator(8500*ms, 8900*ms) }, run.Inconclusive, "400ms at 8.5s"},
+		{"the link emulator stalled", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
 			st.event(run.WireReport).Data = run.Pack(run.WireData{StillLeast: 5 * ms, Still: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
@@ -122,17 +122,17 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.removeFaultEffect()
 			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n3", "n1", "n2")
 		}, run.Inconclusive, "but n1, n2 and n3 were stopped for 300ms at 6s, not by a planned fault"},
-		{"a node without an address", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+		{"a node was unreachable", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.stallNodes(run.NodeUnreachable, 6*s, 6300*ms, "n2")
 		}, run.Inconclusive, "but n2 was unreachable for 300ms"},
-		{"a node that its fault stopped", "p99(put) during process.pause > 5x baseline", func(st *fakeRun) {
+		{"a planned fault stopped the node", "p99(put) during process.pause > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.plan.Faults[0].Kind = "process.pause"
 			st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n2")
 		}, run.Pass, ""},
 		{
-			"another node than the one that the fault stopped", "p99(put) during process.pause > 5x baseline",
+			"a node without a fault was stopped", "p99(put) during process.pause > 5x baseline",
 			func(st *fakeRun) {
 				st.removeFaultEffect()
 				st.plan.Faults[0].Kind = "process.pause"
@@ -143,7 +143,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n2")
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "but n2 was stopped"},
-		{"others used the CPUs for a moment", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+		{"other programs briefly used the CPUs", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
 			st.addHostData("fault", run.HostData{Parts: []run.HostPart{
@@ -152,12 +152,12 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 				{Still: run.Still{Start: 6500 * ms, End: 8 * s}},
 			}})
 		}, run.Inconclusive, "but other programs used 80 % of the host's CPU time for 500ms at 6s"},
-		{"a fault that passes in spite of a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
-		{"a fault that may pass because of a busy host", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
+		{"an expectation is met despite a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
+		{"an expectation may be met because of a busy host", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
 		{"a miss on a host that is a little busy", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Inconclusive, "other programs used 20 % of the host's CPU time from 5.002s to 8.003s (more than 15 %)"},
 		{"a miss that a busy host made less likely", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Fail, ""},
 		{"a miss with a busy baseline", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
-		{"a leader that its fault killed on a busy host", "leader_changes during process.kill = 1", func(st *fakeRun) {
+		{"a fault killed the leader on a busy host", "leader_changes during process.kill = 1", func(st *fakeRun) {
 			st.plan.Faults[0].Kind = "process.kill"
 			st.addForeignCPU(5*s, 8*s, 0.4)
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
@@ -167,7 +167,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "other programs used 40 %"},
 		{
-			"others used the CPUs when nothing is asked about", "p99(put) during disk.delay < 20x baseline",
+			"other programs used the CPUs outside the expectation's period", "p99(put) during disk.delay < 20x baseline",
 			func(st *fakeRun) {
 				share := 0.4
 				st.addHostData("recovery",
@@ -186,11 +186,11 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 				st.addHostData("fault", run.HostData{DiskStill: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
 			}, run.Pass, "",
 		},
-		{"nobody could watch the nodes", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+		{"brownout stalled and could not monitor the nodes", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.stallNodes(run.NodesUnwatched, 6*s, 6300*ms, "")
 		}, run.Inconclusive, "but brownout itself stalled for 300ms at 6s"},
-		{"a closed loop that stood still", "throughput during disk.delay > 95% of baseline", func(st *fakeRun) {
+		{"the generator of a closed loop stalled", "throughput during disk.delay > 95% of baseline", func(st *fakeRun) {
 			st.plan.Load.Closed = true
 			st.removeFaultEffect()
 			st.ops = withoutOpsDueIn(st.ops, 6*s, 6300*ms)
@@ -202,12 +202,12 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			"but all 4 clients were busy for",
 		},
 		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"response times hold the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *fakeRun) {
+		{"response times include the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
+		{"service times exclude the wait for a client", "service p99(put) during disk.delay < 300ms", func(st *fakeRun) {
 			st.limitClients(4, 200*ms,
 				5*s, 8*s)
 		}, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
-		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *fakeRun) { st.limitClients(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
+		{"more clients would not have received replies either", "throughput during disk.delay < 20% of baseline", func(st *fakeRun) { st.limitClients(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()
@@ -283,13 +283,13 @@ func TestExpectationIsInconclusiveIfUnsentOperationsCouldChangeVerdict(t *testin
 		modify func(*fakeRun)
 		want   run.Verdict
 	}{
-		{"may have been the slowest", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Inconclusive},
-		{"may have been the slowest, which the median does not feel", "p50(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Pass},
-		{"cannot make a slow target quick", "p50(put) during disk.delay < 2x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Fail},
-		{"is of another phase", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 9*s, 12*s) }, run.Pass},
-		{"at the end of the load", "errors in recovery = 0", func(st *fakeRun) { st.dropEveryNth(1, 11900*ms, 12*s) }, run.Inconclusive},
-		{"is no error of the target", "errors in recovery = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Inconclusive},
-		{"is of another phase than errors are asked of", "errors during disk.delay = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Pass},
+		{"unsent operations may change the p90", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Inconclusive},
+		{"unsent operations cannot change the median", "p50(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Pass},
+		{"unsent operations cannot turn a miss into a pass", "p50(put) during disk.delay < 2x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Fail},
+		{"operations were dropped in another phase", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 9*s, 12*s) }, run.Pass},
+		{"operations were dropped at the end of the load", "errors in recovery = 0", func(st *fakeRun) { st.dropEveryNth(1, 11900*ms, 12*s) }, run.Inconclusive},
+		{"unsent operations are not errors of the target", "errors in recovery = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Inconclusive},
+		{"operations were unsent outside the period of an error limit", "errors during disk.delay = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Pass},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()

@@ -19,12 +19,12 @@ func TestRegainedFractionMeasuresHowMuchSlowdownAFixUndid(t *testing.T) {
 		lost                string
 		share               float64 // NaN if no fraction is expected
 	}{
-		{"nearly all", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(3*ms, 5*ms, 500), "p50", 0.95},
-		{"worse", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(42*ms, 95*ms, 500), "p50", -1},
+		{"the fix regains nearly all latency", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(3*ms, 5*ms, 500), "p50", 0.95},
+		{"the fix makes latency worse", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(42*ms, 95*ms, 500), "p50", -1},
 		{"only the tail was slow", pace(2*ms, 4*ms, 500), pace(2*ms, 44*ms, 500), pace(2*ms, 24*ms, 500), "p99", 0.5},
-		{"only throughput", pace(2*ms, 4*ms, 500), pace(2*ms, 4*ms, 100), pace(2*ms, 4*ms, 500), "throughput", 1},
+		{"only throughput degraded", pace(2*ms, 4*ms, 500), pace(2*ms, 4*ms, 100), pace(2*ms, 4*ms, 500), "throughput", 1},
 		{"nothing was lost", pace(2*ms, 4*ms, 500), pace(2*ms, 4*ms, 490), pace(2*ms, 4*ms, 500), "", math.NaN()},
-		{"no time after it", pace(2*ms, 4*ms, 500), pace(22*ms, 44*ms, 490), nil, "", math.NaN()},
+		{"no time is left after the fix", pace(2*ms, 4*ms, 500), pace(22*ms, 44*ms, 490), nil, "", math.NaN()},
 	} {
 		lost, share := regainedFraction(tt.before, tt.slow, tt.fixed)
 		if lost != tt.lost || (share == nil) != math.IsNaN(tt.share) ||
@@ -59,9 +59,9 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 		tookEffect run.Bit
 		want       run.Verdict
 	}{
-		{"it did", func(*fakeRun) {}, run.BitYes, run.Pass},
-		{"it did not", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
-		{"nobody looked", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
+		{"the fix took effect", func(*fakeRun) {}, run.BitYes, run.Pass},
+		{"the fix had no effect", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
+		{"the fix was not measured", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
 	} {
 		st := newHealthyRunWithFix()
 		tt.edit(st)

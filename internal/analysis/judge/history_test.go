@@ -35,14 +35,14 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 		want              run.Verdict
 	}{
 		{"all events", "watch", watched + poll(4, 1) + poll(5, 3), Assumptions{}, run.Pass},
-		{"a gap", "watch", watched + poll(4, 1) + poll(5, 3), Assumptions{Consecutive: true}, run.Violation},
+		{"a gap in the revisions", "watch", watched + poll(4, 1) + poll(5, 3), Assumptions{Consecutive: true}, run.Violation},
 		{"a missing event", "watch", watched + poll(5, 3), Assumptions{}, run.Violation},
 		{"no event", "watch", watched, Assumptions{}, run.Inconclusive},
 		{"a late expiry", "lease", held, Assumptions{}, run.Inconclusive},
-		{"without faults", "lease", held, Assumptions{NoFaults: true}, run.Violation},
+		{"a late expiry without faults", "lease", held, Assumptions{NoFaults: true}, run.Violation},
 		{"a read of the write", "kv", put(1, 1) + line(2, "get", "k1", `"result":"v1"`), Assumptions{}, run.Pass},
 		{"a read of another key", "kv", put(1, 1) + line(2, "get", "k2", `"result":null`), Assumptions{}, run.Inconclusive},
-		{"a revision falls", "kv", put(1, 2) + put(2, 1), Assumptions{}, run.Violation},
+		{"a revision decreases", "kv", put(1, 2) + put(2, 1), Assumptions{}, run.Violation},
 	} {
 		c, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{}, Options{Assume: tt.assume})
 		if err != nil || c.Model != tt.model || ConsistencyVerdict(c) != tt.want {

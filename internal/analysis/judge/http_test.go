@@ -43,7 +43,7 @@ func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
 		{"errors during the fault", newHTTPRun(5*s, 8*s), run.Held, "consistency not checked"},
 		{"a wrong path", newHTTPRun(0, 12*s), run.RequestFailing, "checkout never succeeded"},
 		{"no success after the fault", newHTTPRun(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
-		{"nor of the probe", down, run.NotRecovered, "serves no checkout"},
+		{"the probe after the run fails too", down, run.NotRecovered, "serves no checkout"},
 	} {
 		res := mustJudge(t, tt.input.files(t))
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || res.Consistency.Verdict != run.NotChecked {

@@ -275,7 +275,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"a violation stands even if the testbed was starved", func(st *fakeRun) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
 		{"a missed expectation of a starved testbed proves nothing", func(st *fakeRun) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
 		{
-			"dropped operations starve", func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
+			"dropped operations mean a starved testbed", func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
 			run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent",
 		},
 		{"a noisy host", func(st *fakeRun) {
@@ -283,17 +283,17 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.event(run.HostNoise).Phase = "baseline"
 			missed(st)
 		}, run.Inconclusive, "host too noisy: other programs used 41 % of the host's CPU time in baseline (limit 30 %)"},
-		{"a noisy host, where only the history is asked about", func(st *fakeRun) {
+		{"a noisy host with expectations only on the history", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
 			starved(st)
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Pass, "2 of 2 expectations met, linearizable"},
-		{"a part of the testbed died, where only the history is asked about", func(st *fakeRun) {
+		{"a testbed failure with expectations only on the history", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"})
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Inconclusive, "the testbed failed: the wire exited"},
-		{"noise before anything is judged", func(st *fakeRun) {
+		{"host noise before the measured phases", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.9
 			st.event(run.HostNoise).Phase = "before"
 		}, run.Pass, "5 of 5 expectations met"},
@@ -302,12 +302,12 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.event(run.HostNoise).Phase = "recovery"
 			missed(st)
 		}, run.Inconclusive, "p99(put) during disk.delay < 1x baseline: "},
-		{"more than the baseline's was wanted, in which the disk stalled", func(st *fakeRun) {
+		{"a disk stall in the baseline may explain a missed lower limit", func(st *fakeRun) {
 			stall(st, "baseline")
 			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
 		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe " +
 			"fsync took 118ms"},
-		{"less was wanted, which such a baseline makes easier", func(st *fakeRun) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
+		{"a disk stall in the baseline does not explain a missed upper limit", func(st *fakeRun) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{
 			"a missed expectation on a host whose CPUs are stolen",
 			func(st *fakeRun) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive,
@@ -318,25 +318,25 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			"a host whose CPUs are mostly stolen", func(st *fakeRun) { steal(st, 0.6, "recovery") }, run.Inconclusive,
 			"host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)",
 		},
-		{"CPU time withheld from a fault that burns it", func(st *fakeRun) {
+		{"CPU steal during a fault that uses the CPUs", func(st *fakeRun) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
 		}, run.Fail, "p99(put) during cpu.contend < 1x baseline: "},
 		{"a disk that stands still under a fault of disks", func(st *fakeRun) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"met expectations on a host whose disk stands still", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
+		{"met expectations on a host whose disk stalls", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *fakeRun) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
 		{
-			"a late wire", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 },
+			"the link emulator delivered packets late", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 },
 			run.Inconclusive,
 			"testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)",
 		},
 		{
-			"a wire that lost packets", func(st *fakeRun) { st.event(run.WireReport).Data["lost"] = 3.0 },
+			"the link emulator lost packets", func(st *fakeRun) { st.event(run.WireReport).Data["lost"] = 3.0 },
 			run.Inconclusive,
 			"testbed starved: the link emulator was overloaded and dropped 3 packets",
 		},
 		{"a part of the testbed died", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
-		{"a part of the testbed died, and said more than a line", func(st *fakeRun) {
+		{"a testbed failure with a multi-line message", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
 		}, run.Inconclusive, "the testbed failed: n1 is not ready: it does not answer"},
 		{"a node that nobody killed died", func(st *fakeRun) {
@@ -345,14 +345,14 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
 		{
-			"a crash on a node whose fault another program undid", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n2") },
+			"a crash on a node whose fault another program reverted", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n2") },
 			run.Inconclusive, "n2 exited unexpectedly at 7s",
 		},
 		{"a crash on another node", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
-		{"a node that something else killed died", func(st *fakeRun) {
+		{"another program killed a node", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
 		}, run.Inconclusive, "n2 exited unexpectedly at 6s: killed by SIGKILL; its log is in nodes/n2/"},
-		{"a node that a fault killed died", func(st *fakeRun) {
+		{"a planned fault killed a node", func(st *fakeRun) {
 			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Expected: true})})
 		}, run.Pass, "5 of 5"},
 		{"interrupted", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
@@ -380,7 +380,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			"fault f1 disk.delay was not verified as healed",
 		},
 		{
-			"a fault whose heal nobody looked at", func(st *fakeRun) { st.removeEvents(run.FaultVerified) },
+			"a fault whose heal was not probed", func(st *fakeRun) { st.removeEvents(run.FaultVerified) },
 			run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
@@ -404,7 +404,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"no completed read", func(st *fakeRun) {
 			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Kind == history.Get })
 		}, run.Inconclusive, "durability undecided: "},
-		{"an unsteady baseline does not matter to what each third of it says alike", func(st *fakeRun) {
+		{"an unsteady baseline whose thirds all give the same verdict", func(st *fakeRun) {
 			st.plan.Expect = st.plan.Expect[:3]
 			st.plan.Expect[2].Text = "p50(put) during disk.delay < 20x baseline"
 			for i := range st.ops {
@@ -612,21 +612,21 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 		{"no history", func(f fstest.MapFS) { delete(f, run.HistoryFile) }, "history.jsonl is missing"},
 		{"no events", func(f fstest.MapFS) { delete(f, run.EventsFile) }, "events.jsonl is missing"},
 		{"no manifest", func(f fstest.MapFS) { delete(f, run.ManifestFile) }, "manifest.json is missing"},
-		{"a torn history", func(f fstest.MapFS) {
+		{"a truncated history", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = f[run.HistoryFile].Data[:len(f[run.HistoryFile].Data)-20]
 		}, "history.jsonl:605: the file is truncated in this line"},
 		{"a bad line", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":3,`),
 				[]byte(`{"op":"3",`), 1)
 		}, "history.jsonl:3: op: "},
-		{"an operation twice", func(f fstest.MapFS) {
+		{"a duplicate operation id", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":4,`), []byte(`{"op":3,`), 1)
 		}, "history.jsonl: line 4: operation 3: duplicate id"},
 		{"an operation of another workload", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`"kind":"get"`),
 				[]byte(`"kind":"inspect","data":{"reply":{}}`), 1)
 		}, `has no operation "inspect"`},
-		{"a torn event", func(f fstest.MapFS) {
+		{"a truncated event", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = f[run.EventsFile].Data[:len(f[run.EventsFile].Data)-9]
 		}, "events.jsonl:14: the line is truncated"},
 		{"an unknown event", func(f fstest.MapFS) {
@@ -640,10 +640,10 @@ func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 				[]byte("brownout.plan/9"), 1)
 		}, `plan.json: schema "brownout.plan/9", this program reads "brownout.plan/1"`},
 		{
-			"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] },
+			"a truncated plan", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] },
 			"plan.json:11: the file is truncated",
 		},
-		{"a manifest with something after it", func(f fstest.MapFS) {
+		{"a manifest with trailing data", func(f fstest.MapFS) {
 			f[run.ManifestFile].Data = append(f[run.ManifestFile].Data, '{')
 		}, "trailing data after the document"},
 	} {
@@ -708,10 +708,10 @@ func TestHistoryFileIsJudgedAsPassViolationOrInconclusive(t *testing.T) {
 		{"a read of the write", put + get(`"a"`), run.Pass},
 		{"a stale read", put + get(`null`), run.Violation},
 		{"no read", put, run.Inconclusive},
-		{"nothing", "", run.Inconclusive},
+		{"an empty file", "", run.Inconclusive},
 		{"a read of one of two unknown writes", unknownPut(1) + unknownPut(2) + get(`"a"`), run.Pass},
-		{"unknown writes that nobody saw", unknownPut(1) + unknownPut(2) + get(`null`), run.Inconclusive},
-		{"what was there at the start", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
+		{"unknown writes that no read returned", unknownPut(1) + unknownPut(2) + get(`null`), run.Inconclusive},
+		{"only a read of the initial value", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
@@ -734,10 +734,10 @@ func TestViolationMessageShowsValuesAsWrittenInHistoryFile(t *testing.T) {
 	for _, tt := range []struct{ name, in, want string }{
 		{"a string", opPair(1, "write", `"x"`, `"x"`) + opPair(1, "write", `"y"`, `"y"`) + opPair(2, "read", "nil", `"x"`), `process 2's read (op 5, line 5 to 6) found "x" `},
 		{"a number", opPair(1, "write", "1", "1") + opPair(2, "read", "nil", "0"), "found 0 "},
-		{"nil, by key", opPair(1, "write", "[7 1]", "[7 1]") + opPair(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
+		{"nil under a key", opPair(1, "write", "[7 1]", "[7 1]") + opPair(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
 		{"a list", opPair(1, "append", "1", "1") + opPair(1, "append", "2", "2") + opPair(2, "read", "nil", "[2 1]"), "found [2 1], where 2 of "},
 		{"an element", opPair(1, "append", "1", "1") + opPair(2, "read", "nil", "[1 1]"), "found 1 twice"},
-		{"a swap of what never was", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
+		{"a swap from a value that the register never had", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
 		c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})

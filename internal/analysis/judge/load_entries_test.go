@@ -17,12 +17,12 @@ func TestPlannedLoadChangeIsVerifiedAgainstRecordedOperations(t *testing.T) {
 		want   run.Bit
 		why    string
 	}{
-		"as requested": {plan.LoadChange{Factor: 2}, nil, run.BitYes, "offered 50/s (requested 50/s)"},
-		"of max":       {plan.LoadChange{OfMax: 0.5}, nil, run.BitYes, "within 0.0 %"},
-		"too few":      {plan.LoadChange{Factor: 10}, nil, run.BitNo, "offered 50/s (requested 250/s)"},
-		"another mix":  {plan.LoadChange{Rate: 50, Mix: []plan.Share{{Kind: "put", P: 1}}}, nil, run.BitNo, "put was 6"},
-		"no hot key":   {plan.LoadChange{Rate: 50, Dist: plan.HotDist, Hot: 0.9}, nil, run.BitNo, "hot key was 20"},
-		"late":         {plan.LoadChange{Rate: 50}, []run.Still{{Start: 6500 * ms, End: 7 * s}}, run.BitNo, "from 6s"},
+		"as requested":                         {plan.LoadChange{Factor: 2}, nil, run.BitYes, "offered 50/s (requested 50/s)"},
+		"rate as a share of the maximum":       {plan.LoadChange{OfMax: 0.5}, nil, run.BitYes, "within 0.0 %"},
+		"fewer operations than requested":      {plan.LoadChange{Factor: 10}, nil, run.BitNo, "offered 50/s (requested 250/s)"},
+		"another operation mix than requested": {plan.LoadChange{Rate: 50, Mix: []plan.Share{{Kind: "put", P: 1}}}, nil, run.BitNo, "put was 6"},
+		"no hot key":                           {plan.LoadChange{Rate: 50, Dist: plan.HotDist, Hot: 0.9}, nil, run.BitNo, "hot key was 20"},
+		"late":                                 {plan.LoadChange{Rate: 50}, []run.Still{{Start: 6500 * ms, End: 7 * s}}, run.BitNo, "from 6s"},
 	} {
 		st := newHealthyRun()
 		st.plan.Load.Rate = 25

@@ -24,10 +24,10 @@ func TestStoreFailureCausedByHostOpenFileLimitIsInconclusive(t *testing.T) {
 		want   run.Reason
 	}{
 		{"a node crashes", 1024, emfile, run.FileLimit},
-		{"for another reason", 1024, crash("assertion failed"), run.NodeEnded},
-		{"under an ample limit", 1 << 20, emfile, run.NodeEnded},
-		{"in an older run", 0, emfile, run.NodeEnded},
-		{"under the scenario's limit", 1024, func(st *fakeRun) {
+		{"a node crashes for another reason", 1024, crash("assertion failed"), run.NodeEnded},
+		{"a node crashes under a high limit", 1 << 20, emfile, run.NodeEnded},
+		{"a node crashes in a run without a recorded limit", 0, emfile, run.NodeEnded},
+		{"a node crashes under the scenario's own limit", 1024, func(st *fakeRun) {
 			emfile(st)
 			st.plan.Target.Groups = []plan.Group{{Name: plan.StoreGroup, Count: 3, Serves: true, Program: &plan.Program{
 				Container: &plan.Container{Ulimits: map[string][2]int64{"nofile": {99, 99}}},

@@ -12,11 +12,11 @@ func TestRecoveryPhaseStartsLaterIfFaultOutlastsItsPlannedEnd(t *testing.T) {
 		healed, want int64
 		overran      bool
 	}{
-		{"on time", 8*s + 3*ms, 8 * s, false},
-		{"late, in a run that did not record it", 9 * s, 8 * s, false},
+		{"healed on time", 8*s + 3*ms, 8 * s, false},
+		{"healed late in a run that did not record the overrun", 9 * s, 8 * s, false},
 		{"late", 9 * s, 9 * s, true},
-		{"late, but before the last fault's end", 7 * s, 8 * s, true},
-		{"after the load", 12*s + 500*ms, 12 * s, true},
+		{"healed late but before the fault phase ends", 7 * s, 8 * s, true},
+		{"healed after the load ended", 12*s + 500*ms, 12 * s, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()

@@ -39,12 +39,12 @@ func TestVerdictStatesWhetherDataLossNeedsStrictPowerLossModel(t *testing.T) {
 			"; only names: synced reverts n1:wal/log: a POSIX compliance gap",
 		},
 		{
-			"another power loss took unsynced data", run.Violation, run.WriteLost,
+			"another power loss discarded unsynced data", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1), loss("synced", 1, 0)},
 			"; only names: synced reverts",
 		},
 		{
-			"the strict model took no more", run.Violation, run.WriteLost,
+			"the strict model lost no more than the default", run.Violation, run.WriteLost,
 			[]run.Fault{loss("synced", 0, 1)},
 			"; this does not require names: synced",
 		},
@@ -55,14 +55,14 @@ func TestVerdictStatesWhetherDataLossNeedsStrictPowerLossModel(t *testing.T) {
 				"unsynced data was lost in n1:meta",
 		},
 		{
-			"strict, not measured", run.Violation, run.WriteLost,
+			"strict model without a measurement", run.Violation, run.WriteLost,
 			[]run.Fault{unmeasured("synced")},
 			"; this may require names: synced: rerun",
 		},
-		{"default, not measured", run.Violation, run.WriteLost, []run.Fault{unmeasured("ordered")}, ""},
+		{"default model without a measurement", run.Violation, run.WriteLost, []run.Fault{unmeasured("ordered")}, ""},
 		{"nothing was lost", run.Violation, run.NotLinearizable, []run.Fault{loss("ordered", 0, 0)}, ""},
 		{"was never injected", run.Violation, run.WriteLost, []run.Fault{unfired}, ""},
-		{"a missed latency", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
+		{"a missed latency expectation", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
 		{"a pass", run.Pass, run.Held, []run.Fault{loss("synced", 1, 0)}, ""},
 	} {
 		got := withPowerLossModelNote(tt.verdict, finding{tt.reason, "why"}, tt.faults)

@@ -65,13 +65,13 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 		{"nothing wrong", func(*fakeRun) {}, verdictOK, verdictUnknown, run.Pass, ""},
 		{"equal states", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "aa")) }, verdictOK, verdictOK, run.Pass, ""},
 		{"states that differ", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "ab")) }, verdictOK, replicasDiverged, run.Violation, "replicas differ: n1 and n2"},
-		{"states of different times", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 8, "ab")) }, verdictOK, verdictUnknown, run.Pass, ""},
+		{"states at different log indexes", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 8, "ab")) }, verdictOK, verdictUnknown, run.Pass, ""},
 		{"a node without a state", func(st *fakeRun) {
 			st.addEvent(digestEvent("n1", 9, "aa"))
 			st.addEvent(run.Event{Type: run.ReplicaState, Node: "n2", Text: "no answer"})
 		}, verdictOK, verdictUnknown, run.Pass, ""},
 		{"a hang after the fault", func(st *fakeRun) { st.plan.Phases[3].End *= 2; st.extendLoad(); st.timeOutWrites(8500*ms, 15*s) }, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a standstill while a node is killed twice before it is ready", func(st *fakeRun) {
+		{"a stall while a node is killed twice before it is ready", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
@@ -80,21 +80,21 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 			}
 			st.addEvent(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
 		}, progressStalled, verdictUnknown, "", ""},
-		{"a hang after a restart that no probe saw", func(st *fakeRun) {
+		{"a hang after a restart whose heal was not verified", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.FaultFired).Requested = map[string]any{"restart_ns": 3e9}
 			st.event(run.FaultVerified).Healed = run.HealedNo
 		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a standstill as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) }, progressStalled, verdictUnknown, "", ""},
-		{"a hang of a testbed that stood still", func(st *fakeRun) {
+		{"a stall as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) }, progressStalled, verdictUnknown, "", ""},
+		{"a write gap while the load generator was late", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.LoadEnded).Data["lateness_max_ns"] = float64(4 * s)
 		}, verdictUnknown, verdictUnknown, "", ""},
-		{"a hang of one shard while the others go on", func(st *fakeRun) {
+		{"a hang of one shard while the others work", func(st *fakeRun) {
 			useThreeShards(st)
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
@@ -124,32 +124,32 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
 			st.addEvent(shardDigestEvent("n2", 1, 9, "bb"))
 		}, verdictOK, verdictOK, run.Pass, ""},
-		{"a shard at different times", func(st *fakeRun) {
+		{"replicas of one shard at different log indexes", func(st *fakeRun) {
 			useThreeShards(st)
 			st.addEvent(shardDigestEvent("n1", 0, 9, "aa"))
 			st.addEvent(shardDigestEvent("n2", 0, 9, "aa"))
 			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
 			st.addEvent(shardDigestEvent("n2", 1, 8, "aa"))
 		}, verdictOK, verdictUnknown, run.Pass, ""},
-		{"a hang beside an older standstill of the testbed", func(st *fakeRun) {
+		{"a hang after an earlier stall of the load generator", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(1*s, 4*s)
 		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a hang of a testbed that stood still for a part of it", func(st *fakeRun) {
+		{"a write gap that load generator stalls can explain", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(9*s, 10*s, 12*s, 13*s)
 		}, verdictUnknown, verdictUnknown, run.Inconclusive, "no write was acknowledged for"},
-		{"a hang of a testbed that stood still for less than can explain it", func(st *fakeRun) {
+		{"a hang with a load generator stall too short to explain it", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(9*s, 10*s)
 		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
-		{"nothing open during the fault", func(st *fakeRun) {
+		{"no operation in flight during the fault", func(st *fakeRun) {
 			st.ops = st.ops[:200]
 			st.removeEvents(run.LoadEnded)
 		}, verdictOK, verdictUnknown, "", ""},

@@ -84,7 +84,7 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 			st.event(run.FaultVerified).Healed = run.HealedNo
 			addUnreadyFollower(st, nil)
 		}, run.NotRecovered},
-		{"an ordinary run", func(st *fakeRun) {
+		{"an exit in a run that is not part of a search", func(st *fakeRun) {
 			st.addEvent(node2ExitEvent(6*s, false))
 			st.plan.Search = nil
 		}, run.NodeEnded},

@@ -27,9 +27,9 @@ func TestStoreFailureAfterHostDiskFillsUpIsInconclusive(t *testing.T) {
 		modify  func(*fakeRun)
 		want    run.Reason
 	}{
-		{"stopped", true, func(*fakeRun) {}, run.DiskFull},
-		{"low and harmless", false, func(*fakeRun) {}, run.Held},
-		{"a crash just before it was noticed", false, crash(9*s - 100*ms), run.DiskFull},
+		{"the run was stopped for lack of space", true, func(*fakeRun) {}, run.DiskFull},
+		{"space was low but nothing failed", false, func(*fakeRun) {}, run.Held},
+		{"a crash just before the shortage was noticed", false, crash(9*s - 100*ms), run.DiskFull},
 		{"an earlier crash", true, crash(8 * s), run.NodeEnded},
 		{"a violation", true, phantom, run.NotLinearizable},
 	} {

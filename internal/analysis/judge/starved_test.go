@@ -54,21 +54,21 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 		want         run.Reason
 	}{
 		{"timeouts on starved CPUs", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, starved, run.TestbedLate},
-		{"a few of them", errors, timeouts(2*s, 2200*ms), 2 * s, 2500 * ms, starved, run.TestbedLate},
+		{"a few timeouts on starved CPUs", errors, timeouts(2*s, 2200*ms), 2 * s, 2500 * ms, starved, run.TestbedLate},
 		{
 			"testbed and steal count together", errors, timeouts(1*s, 5*s), 1 * s, 5 * s,
 			run.CPUUse{Testbed: 0.2, Stolen: 0.14},
 			run.TestbedLate,
 		},
-		{"CPUs to spare", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.6, Idle: 0.3}, run.Missed},
-		{"the store uses them up", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.15}, run.Missed},
+		{"timeouts with idle CPU time", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.6, Idle: 0.3}, run.Missed},
+		{"the store itself saturates the CPUs", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.15}, run.Missed},
 		{"starved at another time", errors, timeouts(1*s, 5*s), 8 * s, 12 * s, starved, run.Missed},
-		{"refusals are the store's", errors, refusals, 1 * s, 5 * s, starved, run.Missed},
+		{"starvation does not explain refusals", errors, refusals, 1 * s, 5 * s, starved, run.Missed},
 		{"a pass against a starved baseline", latency, timeouts(1*s, 5*s), 1 * s, 5 * s, starved, run.TestbedLate},
 		{"latency on starved CPUs", latency, func(*fakeRun) {}, 5 * s, 8 * s, starved, run.TestbedLate},
 		{"a slow fault after a starved baseline", latency, func(*fakeRun) {}, 1 * s, 5 * s, starved, run.Missed},
-		{"a closed loop is slowed by its share only", latency, closed, 1 * s, 12 * s, starved, run.Missed},
-		{"and passes", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.Held},
+		{"a closed loop is corrected only by the lost CPU share", latency, closed, 1 * s, 12 * s, starved, run.Missed},
+		{"a closed loop meets a lower limit on starved CPUs", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.Held},
 		{
 			"a fault that is not verified on starved CPUs", errors,
 			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.BitNo; timeouts(5*s, 8*s)(st) },
@@ -80,7 +80,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 			func(st *fakeRun) { st.removeFault(); timeouts(5*s, 12*s)(st) }, 5 * s, 12 * s, starved, run.TestbedLate,
 		},
 		{
-			"a hang by refusals", "linearizable",
+			"refused writes on starved CPUs are a hang", "linearizable",
 			func(st *fakeRun) { st.removeFault(); refusals(st) }, 1 * s, 12 * s, starved, run.Hang,
 		},
 	} {

@@ -68,11 +68,11 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"percentiles from the link", newLoadToolRun(link, "p50 > 10ms"), run.Held, ""},
+		{"percentiles from the packet capture", newLoadToolRun(link, "p50 > 10ms"), run.Held, ""},
 		{"the mean from summaries", newLoadToolRun(summaries, "mean > 10ms"), run.Held, ""},
 		{"no percentiles from summaries", newLoadToolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
-		{"a summary of two phases", mixed, run.Held, ""},
-		{"long intervals", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"a summary that spans two phases", mixed, run.Held, ""},
+		{"summary intervals longer than the period", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
 		{"a stall", newLoadToolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.Missed, "0/s"},
 		{"dropped packets", newLoadToolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
 		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
@@ -85,11 +85,11 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 			"an outage in another period",
 			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.Held, "",
 		},
-		{"never works", never, run.ToolBroken, "bad option"},
-		{"fails without a fault", newLoadToolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
-		{"keeps failing", newLoadToolRun(link).addToolExits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
+		{"the tool never works", never, run.ToolBroken, "bad option"},
+		{"the tool fails without a fault", newLoadToolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
+		{"the tool keeps failing after the fault", newLoadToolRun(link).addToolExits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
 		{"the nodes return too late", late, run.ToolBroken, "before the nodes were back"},
-		{"does not resume", newLoadToolRun(link).removeRequests(6*s, 12*s), run.ToolBroken, "completed no request"},
+		{"the tool does not resume after the fault", newLoadToolRun(link).removeRequests(6*s, 12*s), run.ToolBroken, "completed no request"},
 	} {
 		res := mustJudge(t, tt.input.files(t))
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {

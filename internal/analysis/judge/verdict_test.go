@@ -108,37 +108,37 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 	}{
 		{"a named check passes", []runEdit{withCheckExitCode(0), withExpectation("check sum")}, run.Held},
 		{"a named check fails", []runEdit{withCheckExitCode(1), withExpectation("check sum")}, run.CheckFailed},
-		{"it fails on a broken testbed", []runEdit{withCheckExitCode(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
-		{"it fails on a full host disk", []runEdit{withCheckExitCode(1), withHostDiskFull(9 * s)}, run.DiskFull},
+		{"a named check fails on a broken testbed", []runEdit{withCheckExitCode(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
+		{"a check fails on a full host disk", []runEdit{withCheckExitCode(1), withHostDiskFull(9 * s)}, run.DiskFull},
 
 		{"an outage outlasts an unplanned stop", []runEdit{stopped, outage}, run.Missed},
 		{"the stop caused an election", []runEdit{stopped, outage, elected}, run.NodesStood},
 
-		{"slow", []runEdit{slow}, run.Missed},
-		{"slow on a full host disk", []runEdit{slow, withHostDiskFull(6 * s)}, run.DiskFull},
+		{"a latency limit is missed", []runEdit{slow}, run.Missed},
+		{"a latency limit is missed on a full host disk", []runEdit{slow, withHostDiskFull(6 * s)}, run.DiskFull},
 
-		{"silence", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout")}, run.Hang},
-		{"silence on a full host disk", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout"), withHostDiskFull(5 * s)}, run.DiskFull},
-		{"silence of a crashing client", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, clientGone)}, run.ClientBroken},
-		{"silence of unreadable replies", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, unreadable)}, run.ReplyUnreadable},
+		{"all requests time out", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout")}, run.Hang},
+		{"all requests time out on a full host disk", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout"), withHostDiskFull(5 * s)}, run.DiskFull},
+		{"the client crashes on all requests", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, clientGone)}, run.ClientBroken},
+		{"all replies are unreadable", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, unreadable)}, run.ReplyUnreadable},
 
 		{"the load failed", []runEdit{failed("load: killed")}, run.TestbedBroken},
-		{"its client program failed", []runEdit{failed("load: " + clientGone)}, run.ClientBroken},
+		{"the load's client program failed", []runEdit{failed("load: " + clientGone)}, run.ClientBroken},
 
 		{"not ready without a fault", []runEdit{noFault, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
-		{"not ready for a crashed client", []runEdit{withNodeNotReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
+		{"not ready because the client crashed", []runEdit{withNodeNotReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
 		{"a damaged node refuses to run", []runEdit{damage, withNodeNotReady("n2", "is not ready")}, run.FaultNotHealed},
-		{"an undamaged one does", []runEdit{damage, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
+		{"an undamaged node refuses to run", []runEdit{damage, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
 
 		{"an open loop is halved", []runEdit{withHalvedLoad(4)}, run.Held},
-		{"an open loop with entries is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.Held},
-		{"an open loop is not", []runEdit{withHalvedLoad(8)}, run.FixNotSeen},
+		{"an open loop with a planned load change is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.Held},
+		{"an open loop is not halved", []runEdit{withHalvedLoad(8)}, run.FixNotSeen},
 		{"an open loop stops", []runEdit{withHalvedLoad(0)}, run.FixNotSeen},
 		{"a closed loop is halved", []runEdit{closed, withHalvedLoad(4)}, run.Held},
-		{"a closed loop is not", []runEdit{closed, withHalvedLoad(6)}, run.FixNotSeen},
+		{"a closed loop is not halved", []runEdit{closed, withHalvedLoad(6)}, run.FixNotSeen},
 
 		{"a load entry ends", []runEdit{withLoadEntry(5*time.Second, 12*time.Second)}, run.Held},
-		{"the run ends first", []runEdit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
+		{"the run ends before a load entry does", []runEdit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
 
 		{"a tool exits once", []runEdit{tool, noFault, oneExit}, run.Held},
 		{"a tool completes no request", []runEdit{tool, noFault, noRequests}, run.ToolBroken},
@@ -286,13 +286,13 @@ func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 		reads, writes run.Claim
 		want          string
 	}{
-		{"revisions of a durable store", revisions, no, yes, run.GuaranteeBroken},
-		{"revisions of another", revisions, yes, no, run.GuaranteeNotPromised},
+		{"a revision violation in a durable store", revisions, no, yes, run.GuaranteeBroken},
+		{"a revision violation in a store without durability", revisions, yes, no, run.GuaranteeNotPromised},
 		{"replicas", run.Result{Replicas: run.Replicas{Verdict: replicasDiverged}}, no, yes, run.GuaranteeBroken},
 		{"a stale read may be a loss", labelled("stale read"), yes, undeclared, run.GuaranteeUndeclared},
 		{"a loss may be a stale read", labelled("lost acknowledged write"), no, yes, run.GuaranteeNotPromised},
-		{"a phantom", labelled("phantom value"), no, no, run.GuaranteeBroken},
-		{"a phantom without claims", labelled("phantom value"), undeclared, undeclared, run.GuaranteeUndeclared},
+		{"a read of an unwritten value", labelled("phantom value"), no, no, run.GuaranteeBroken},
+		{"a read of an unwritten value without declared guarantees", labelled("phantom value"), undeclared, undeclared, run.GuaranteeUndeclared},
 	} {
 		j := judgement{rec: &record{}, res: &tt.res}
 		j.rec.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
