@@ -16,16 +16,18 @@ import (
 
 // A Signal is a way to observe that a node is alive.
 type Signal struct {
-	Absent string // phrase for a node without the signal, such as "was stopped" in "n1 was stopped"
-	Gap    string // noun for a period without the signal, such as "outage"
+	// the phrase that messages use for a node without the signal, such as "was stopped" in "n1 was stopped"
+	Absent string
+	Gap    string // the noun that messages use for a period without the signal, such as "outage"
 
-	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor) // samples until the context ends
+	// samples the node's signal into the Monitor until the context ends
+	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor)
 }
 
-// A Monitor records the gaps in one node's signal.
+// A Monitor records the gaps in one node's liveness signal.
 type Monitor struct {
 	interval time.Duration
-	minGap   time.Duration // shorter gaps only go into the usualGaps histogram
+	minGap   time.Duration // gaps shorter than this are only counted in the histogram normalGaps
 
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -37,7 +39,7 @@ type Monitor struct {
 	gaps      []gap
 }
 
-// A gap is a time without the signal.
+// A gap is a period in which a node's liveness signal was absent.
 type gap struct {
 	From, To time.Time
 }
@@ -56,7 +58,8 @@ func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1)
 // maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
 const maxGaps = 1 << 14
 
-// poll samples alive until ctx ends. A sample that comes late, as on a busy host, is not a gap.
+// poll calls isAlive repeatedly until ctx ends, and records the results. A sample that comes late, as on a busy host,
+// does not count as a gap.
 func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
@@ -74,9 +77,9 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	}
 }
 
-// record notes that the signal was seen at now. missed is true if it may have been absent since the previous call.
-// lag is how much earlier the node may have sent the signal. A gap after this signal counts from that earlier time,
-// so that reading a signal late, as on a busy host, does not shorten the gap.
+// record notes that the signal was seen at now. missed is true if the signal may have been absent since the previous
+// call. lag is how much earlier the node may have sent the signal. A gap after this signal counts from that earlier
+// time, so that reading a signal late, as on a busy host, does not shorten the gap.
 func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +93,7 @@ func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
 		}
 		p.gaps = append(p.gaps, gap{p.lastSeen.Add(-p.lastLag), now})
-		lag = 0 // it is part of this gap
+		lag = 0 // the lag is already part of this gap
 	}
 	p.lastSeen = now
 	p.lastLag = lag
@@ -109,7 +112,7 @@ func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last 
 	return gaps, time.Duration(p.usualGaps.Quantile(0.5)), p.lastSeen
 }
 
-// Settled waits up to about 25 ms for the first signal after a pause that finished at end.
+// Settled waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
 func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 	for range 25 {
 		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
@@ -118,17 +121,18 @@ func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 	}
 }
 
-// Monitors watch one signal of each node of a site.
+// Monitors watches the same kind of liveness signal on several nodes.
 type Monitors struct {
 	Signal Signal
 	Nodes  []*cluster.Node
 	Of     []*Monitor // one monitor for each of Nodes, in the same order
 }
 
-// baselineLength is how long the usual time between two signals is measured.
+// baselineDuration is how long the typical time between two signals is measured before a fault.
 const baselineLength = 350 * time.Millisecond
 
-// Start samples the nodes at an interval and keeps gaps of at least minGap. It returns after the baseline.
+// Start begins to sample the named nodes at the given interval, and to record gaps of at least minGap. It returns once
+// it has measured the baseline.
 func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, interval, minGap time.Duration) error {
 	var err error
 	if g.Nodes, err = b.Nodes(names); err != nil {
@@ -149,7 +153,8 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 	var errs []error
 	for i, p := range g.Of {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
-			p.record(time.Now(), 0, false) // a gap is measured from this moment
+			// the node may be down while a trigger waits, so measure any gap from this moment
+			p.record(time.Now(), 0, false)
 		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
 		}
@@ -176,7 +181,8 @@ func (g *Monitors) Stop() {
 	g.Of = nil
 }
 
-// Silent returns the start of the first gap that ended after since and lasted at least minGap.
+// Silent returns the start of the first gap in any node's signal that ended after since and lasted at least minGap. ok
+// is false if there is no such gap.
 func (g *Monitors) Silent(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.Of {
 		gaps, _, _ := p.State(since)
@@ -190,8 +196,8 @@ func (g *Monitors) Silent(since time.Time, minGap time.Duration) (at time.Time, 
 	return at, ok
 }
 
-// Again checks that a recurring pause has stopped. It waits for one period, and returns a description of any gap of
-// about this length, or "".
+// Again checks that a healed periodic pause, of the given length and interval, does not recur. It waits for one period.
+// It returns a description of any gap of about that length, or "" if there is none.
 func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) string {
 	if interval <= 0 {
 		return ""
@@ -214,7 +220,7 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 	return ""
 }
 
-// Alive checks that all nodes have the signal, without a gap longer than limit.
+// Alive checks that the liveness signal of every node is present, without a gap longer than limit.
 func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
 	fault.Observe(ctx, HealedPause, func() bool { return g.allSeenSince(since) })
@@ -247,13 +253,14 @@ func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Readin
 		fault.Short(now.Sub(since)))
 }
 
-// Tolerances of pause lengths. They are wider upwards: on a busy host, the thread that ends a pause has to be scheduled
-// first, and the paused node has to catch up.
+// These constants include the tolerances of a pause's length. A pause may be too short or too long by a fraction of the
+// requested length or by a minimum duration, whichever is larger. The tolerance for a long pause is wider: on a busy
+// host, the thread that ends a pause has to be scheduled first, and the paused node has to catch up.
 const (
 	PauseEarlyShare = 0.05
 	PauseEarlyLeast = 10 * time.Millisecond
 	PauseLateShare  = 0.15
 	PauseLateLeast  = 20 * time.Millisecond
-	HealedPause     = 200 * time.Millisecond // observation time after a heal
-	Interval        = 2 * time.Millisecond   // default time between two samples
+	HealedPause     = 200 * time.Millisecond // how long the nodes are watched after a heal
+	Interval        = 2 * time.Millisecond   // the default time between two samples
 )

@@ -16,11 +16,12 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// Pings sends a [cluster.Pinger] its liveness request on one connection from the clients' namespace. It detects stalls
-// inside a process, such as GC pauses, which the kernel cannot distinguish from idle time.
+// Pings is the signal that a node replies to liveness requests; see [cluster.Pinger]. The requests are sent on one
+// connection from the clients' network namespace. This signal detects stalls inside a process, such as GC pauses, which
+// the kernel cannot distinguish from idle time.
 var Pings = Signal{Absent: "answered no ping", Gap: "ping gap", watch: ping}
 
-// Answers reports whether [Pings] works for a node.
+// Answers reports whether a node's target supports the liveness requests of [Pings].
 func Answers(n *cluster.Node) bool {
 	_, ok := n.Target().(cluster.Pinger)
 	return ok
@@ -30,7 +31,7 @@ func Answers(n *cluster.Node) bool {
 // only after a second.
 const DialWithin = 200 * time.Millisecond
 
-// ping pings a node until ctx ends, and reconnects whenever the connection breaks.
+// watchPings pings a node until ctx ends, and reconnects whenever the connection breaks.
 func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
@@ -53,7 +54,7 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 	}
 }
 
-// pingOn pings on one connection until it breaks.
+// pingUntilClosed pings on one connection until the connection breaks or ctx ends.
 func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in := bufio.NewReader(c)
@@ -77,7 +78,7 @@ func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 	}
 }
 
-// readAnswer reads one reply to a ping. If prefixes is nil, the reply is an HTTP response. Otherwise it is the next
+// readPingReply reads one reply to a ping. If prefixes is nil, the reply is an HTTP response. Otherwise it is the next
 // line that starts with one of the prefixes; a greeting or the rest of the previous reply is skipped. The last line of
 // a connection needs no newline.
 func readAnswer(in *bufio.Reader, prefixes []string) error {

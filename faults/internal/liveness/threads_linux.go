@@ -14,11 +14,11 @@ import (
 )
 
 // Threads is the signal that some thread of a node can run user code. It reads each thread's scheduler state and each
-// process's CPU time, not the freezer's state. So it distinguishes an idle program from a frozen one, and a fully
-// frozen program from one that has a single running process left.
+// process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program from a frozen
+// one, and a fully frozen program from one that has a single running process left.
 var Threads = Signal{Absent: "was stopped", Gap: "full stop", watch: watchThreads}
 
-// ThreadsOf is [Threads] for the processes that find returns for a name.
+// ThreadsOf returns a signal like [Threads] that watches only the processes that find returns for the given name.
 func ThreadsOf(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 		m.poll(ctx, (&threadWatch{list: func() ([]int, error) { return find(n, name) }}).canRun)
@@ -41,15 +41,15 @@ type threadState int
 
 const (
 	exited  threadState = iota
-	blocked             // stopped, frozen or in uninterruptible sleep
+	blocked             // the thread is stopped, frozen or in uninterruptible sleep
 	runnable
-	asleep  // in an ordinary, interruptible sleep
-	unknown // sleeping but still on a run queue, so the kernel reports no wait channel
+	asleep  // the thread is in an ordinary, interruptible sleep
+	unknown // the thread is sleeping but still on a run queue, so the kernel reports no wait channel
 	numThreadStates
 )
 
-// stateOf classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that state,
-// and no freezer can freeze a thread that is already in it.
+// readThreadState classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that
+// state, and no freezer can freeze a thread that is already in it.
 func stateOf(pid, tid int) threadState {
 	switch t, err := proc.ReadTask(pid, tid); {
 	case err != nil || t.State == 'Z' || t.State == 'X':
@@ -64,8 +64,8 @@ func stateOf(pid, tid int) threadState {
 	return asleep
 }
 
-// SeesFreezer reports whether the kernel names the function in which a thread sleeps, which [Threads] needs to
-// recognize the cgroup v2 freezer.
+// SeesFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel). [Threads]
+// needs that name to recognize the cgroup v2 freezer.
 var SeesFreezer = sync.OnceValue(func() bool {
 	for range 100 { // retry, because all threads of this process may be runnable at one instant
 		tasks, _ := proc.Tasks(os.Getpid())
@@ -76,7 +76,8 @@ var SeesFreezer = sync.OnceValue(func() bool {
 	return false
 })
 
-// Suspended returns a process of a node that is stopped by a signal or by the cgroup v2 freezer.
+// Suspended returns a process of a node that is stopped by a signal or by the cgroup v2 freezer. ok is false if there
+// is none.
 func Suspended(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
@@ -91,16 +92,18 @@ func Suspended(n *cluster.Node) (pid int, ok bool) {
 // signals.
 const maxCPUWhileStopped = 2 * time.Millisecond
 
-// A threadWatch samples [Threads]. It reads every thread only when the state changes: one thread that is not stopped
-// proves that the node runs, and a stopped node stays so until it uses CPU time.
+// A threadWatcher takes the samples of the signal [Threads]. It reads the state of every thread only when the node's
+// state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still stopped
+// as long as it uses no CPU time.
 type threadWatch struct {
 	list func() ([]int, error) // returns the processes in the node's cgroup
-	pids []int                 // every process that list has returned and that still exists, even if it left the cgroup
+	// every process that listPIDs has returned and that still exists, even if it left the cgroup
+	pids []int
 
 	pid, tid   int           // a thread whose state represents the result of the latest scan
-	stopped    bool          // result of the latest sample
-	conclusive bool          // the latest scan found no thread that was runnable or in an unknown state
-	cpuAtStop  time.Duration // CPU time of pids when all their threads were found stopped
+	stopped    bool          // whether the latest sample found the node stopped
+	conclusive bool          // whether the latest scan found no thread that was runnable or in an unknown state
+	cpuAtStop  time.Duration // the total CPU time of pids when all their threads were found stopped
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
@@ -118,7 +121,8 @@ func (w *threadWatch) canRun() bool {
 	seen := w.scan()
 	w.conclusive = seen[unknown]+seen[runnable] == 0
 	switch {
-	case seen[asleep] > 0, seen[blocked] == 0 && (w.conclusive || seen[runnable] > 1): // a thaw wakes all threads
+	case seen[asleep] > 0, seen[blocked] == 0 && (w.conclusive || seen[runnable] > 1):
+		// thawing a frozen cgroup makes all of its threads runnable at once
 		w.stopped = false
 	case seen[blocked] > 0 && seen[runnable] == 0:
 		w.stopped, w.cpuAtStop = true, w.cpuTime()
@@ -128,7 +132,7 @@ func (w *threadWatch) canRun() bool {
 	return !w.stopped
 }
 
-// scan counts the threads in each state. It ends at the first thread in an ordinary sleep.
+// scanThreads counts the threads in each state. It stops at the first thread that is in an ordinary sleep.
 func (w *threadWatch) scan() (seen [numThreadStates]int) {
 	now, _ := w.list()
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
@@ -152,7 +156,7 @@ func (w *threadWatch) scan() (seen [numThreadStates]int) {
 
 func (w *threadWatch) cpuTime() (sum time.Duration) {
 	for _, pid := range w.pids {
-		used, _ := proc.CPUTime(pid) // an exit changes the sum, which causes a scan
+		used, _ := proc.CPUTime(pid) // if the process has exited, the sum changes, which causes a new scan
 		sum += used
 	}
 	return sum
@@ -166,7 +170,7 @@ func watchAllocations(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, 
 		pids, _ := n.Pids()
 		return !slices.ContainsFunc(pids, func(pid int) bool {
 			tasks, _ := proc.Tasks(pid)
-			// ignore the meter's own probe, which always waits
+			// ignore brownout's own probe process in the node's cgroup, which always waits for memory
 			return slices.ContainsFunc(tasks, waits) && tenant.InBox(n, pid)
 		})
 	})
