@@ -15,8 +15,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A contendFault provides cpu.contend and cpu.steal. It starts burners, which are busy loops that compete for a node's
-// CPUs.
+// A contendProvider injects cpu.contend and cpu.steal. It starts burners, which are busy loops that compete for a
+// node's CPUs.
 type contendFault struct {
 	b       *Bench
 	kind    string
@@ -32,15 +32,16 @@ func newSteal(version int) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.steal", version, stealSpecOf} }
 }
 
-// A burnSpec describes the CPU load that the burners on one list of CPUs generate.
+// A burnerSettings value describes the CPU load that the burners (busy loops) on one list of CPUs generate.
 type burnSpec struct {
-	threads int // number of busy threads; 0 means one for each CPU
+	threads int // the number of busy threads; 0 means one for each CPU
+	// shares is the CPU weight of the burners' cgroup.
 	shares  int
-	percent float64       // quota in percent of each CPU; 0 means no limit
-	burst   time.Duration // CPU time that the burners use in one stretch, on each CPU
+	percent float64       // the burners' quota, in percent of each CPU; 0 means no limit
+	burst   time.Duration // the CPU time that the burners use without interruption, on each CPU
 }
 
-// contendSpecOf returns the burner settings for a cpu.contend dose.
+// contendSettingsOf returns the settings of the busy loops for a cpu.contend fault with the parameters d.
 func contendSpecOf(d fault.Dose) (burnSpec, error) {
 	return burnSpec{
 		threads: max(int(d.Float("burners")), 1),
@@ -48,7 +49,8 @@ func contendSpecOf(d fault.Dose) (burnSpec, error) {
 	}, nil
 }
 
-// stealSpecOf returns the burner settings for a cpu.steal dose: the maximum weight, limited by a quota.
+// stealSettingsOf returns the settings of the busy loops for a cpu.steal fault with the parameters d. The loops get the
+// maximum CPU weight, and are limited by a quota.
 func stealSpecOf(d fault.Dose) (burnSpec, error) {
 	w := burnSpec{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
 	if w.burst == 0 {
@@ -65,7 +67,7 @@ func stealSpecOf(d fault.Dose) (burnSpec, error) {
 	return w, nil
 }
 
-// quota returns the cgroup quota and period for burners on the given number of CPUs.
+// quota returns the cgroup quota and period for busy loops that run on the given number of CPUs.
 func (w burnSpec) quota(cpus int) (percent float64, period time.Duration) {
 	return w.percent * float64(cpus), time.Duration(float64(w.burst) * 100 / w.percent)
 }
@@ -81,7 +83,7 @@ func (f *contendFault) Bound(d fault.Dose) error {
 	return err
 }
 
-// Inject pins the nodes to CPUs and starts burners on the same CPUs, one process for each list of CPUs.
+// Inject pins the nodes to CPUs and starts busy loops on the same CPUs, with one process for each list of CPUs.
 func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	w, err := f.specOf(d)
 	if err != nil {
@@ -137,7 +139,7 @@ type burnerProcess struct {
 	spec     burnSpec
 }
 
-// startBurners starts a burner process on a list of CPUs, and waits until it uses CPU time.
+// startBurners starts a process with busy loops on a list of CPUs, and waits until it uses CPU time.
 func (b *Bench) startBurners(list string, w burnSpec) (_ *burnerProcess, err error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
@@ -180,11 +182,11 @@ func (b *Bench) startBurners(list string, w burnSpec) (_ *burnerProcess, err err
 }
 
 const (
-	minBurnerCPUTime   = 500 * time.Microsecond // CPU time after which the burners count as running
+	minBurnerCPUTime   = 500 * time.Microsecond // the CPU time after which the busy loops count as running
 	burnerStartTimeout = 3 * time.Second
 )
 
-// waitUntilRunning waits until the burners use CPU time. On a busy host, a process may be slow to start.
+// waitUntilRunning waits until the busy loops use CPU time. On a busy host, a process may be slow to start.
 func (f *burnerProcess) waitUntilRunning() error {
 	from, err := f.group.CPUUsage()
 	for begun := time.Now(); err == nil; {
@@ -200,7 +202,7 @@ func (f *burnerProcess) waitUntilRunning() error {
 	return err
 }
 
-// set changes the weight and the quota of the burners' cgroup.
+// applySettings changes the CPU weight and the quota of the process's cgroup.
 func (f *burnerProcess) set(w burnSpec) error {
 	f.spec = w
 	if err := f.group.SetCPUShares(w.shares); err != nil {
@@ -213,7 +215,7 @@ func (f *burnerProcess) set(w burnSpec) error {
 	return f.group.SetCPUQuota(percent, period)
 }
 
-// end kills the burners and deletes their cgroup. It clears the quota first, because a throttled process cannot exit
+// stop kills the process and deletes its cgroup. It clears the quota first, because a throttled process cannot exit
 // until its next period.
 func (f *burnerProcess) end(ctx context.Context) error {
 	var err error
@@ -226,19 +228,19 @@ func (f *burnerProcess) end(ctx context.Context) error {
 	return errors.Join(err, tenant.LoadGroupsAt(f.b.Bench).Delete(ctx, f.group))
 }
 
-// A contendInjection is an active cpu.contend or cpu.steal fault: the burners, and the pins that keep nodes on their
-// CPUs.
+// A contendInjection is an active cpu.contend or cpu.steal fault. It holds the processes that run the busy loops
+// (burners), and the pins that keep the nodes on the same CPUs.
 type contendInjection struct {
 	f         *contendFault
 	runWeight fault.Injection // raises the CPU weight of the run's cgroup
 	pins      []fault.Injection
 
 	mu       sync.Mutex
-	burners  map[string]*burnerProcess // keyed by the list of CPUs
-	settings membership.Settings       // used by Undone to detect changes to the burners' cgroups
+	burners  map[string]*burnerProcess // the process for each list of CPUs
+	settings membership.Settings       // used by Undone to detect changes to the cgroups of those processes
 }
 
-// Set changes the burners' weight and quota. Their number and their CPUs cannot change.
+// Set changes the CPU weight and the quota of the busy loops. Their number and their CPUs cannot change.
 func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
 	w, err := f.f.specOf(d)
 	if err != nil {
@@ -278,14 +280,14 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// runWeightWithBurners is the CPU weight of the run's cgroup while burners run, in shares. Other host processes and
-// kernel threads have 1024. The burners should take CPU time from the nodes without losing much of it to the rest of
-// the host. But at the kernel's maximum weight, 256 times the default, file system journal threads waited for seconds,
-// and so did every fsync on the host.
+// runWeightWithBurners is the CPU weight, in shares, of the run's cgroup while a fault runs busy loops (burners). Other
+// host processes and kernel threads have 1024. The burners should take CPU time from the nodes without losing much of
+// it to the rest of the host. But at the kernel's maximum weight, 256 times the default, file system journal threads
+// wait for seconds, and so does every fsync on the host.
 const runWeightWithBurners = 8 << 10
 
-// setWeight gives the run's cgroup runWeightWithBurners while any burners are active, and restores its original weight
-// afterwards.
+// applyRunWeight gives the run's cgroup the CPU weight runWeightWithBurners while any fault runs busy loops, and
+// restores its original weight afterwards.
 func (b *Bench) setWeight(_ context.Context, _ string, requested []bool) error {
 	g := b.Cluster.Group()
 	if len(requested) > 0 {
@@ -308,7 +310,8 @@ func (b *Bench) setWeight(_ context.Context, _ string, requested []bool) error {
 	return nil
 }
 
-// Undone returns a reason if a burner process is not running, or if its weight or quota was changed by another program.
+// Undone returns a reason if a process with busy loops is not running, or if another program has changed its CPU weight
+// or quota.
 func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Tolerances of the CPU time that burners take from a node. The larger of the first two applies: percentage points of
-// one CPU, or a fraction of the requested percentage.
+// These are the tolerances of the CPU time that a fault's busy loops take from a node. The larger of the first two
+// applies: percentage points of one CPU, or a fraction of the requested percentage.
 const (
 	contendTolerancePoints   = 3.0
 	contendToleranceFraction = 0.1
@@ -26,34 +26,38 @@ const (
 	stealErrorFraction = 0.2
 )
 
-// A contendMeter runs a busy loop in each node's cgroup and measures the CPU time that it loses. None of the loss may
-// come from throttling.
+// A contendMeter verifies cpu.contend and cpu.steal, whose busy loops (burners) compete with a node. The meter runs its
+// own busy loop in each node's cgroup and measures the CPU time that this loop loses. None of the loss may come from
+// throttling.
 //
 // With cpu.contend the other nodes compete by weight, too, so the meter compares the node's usage with that of the
 // run's cgroup without its nodes.
 type contendMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
-	// true for cpu.contend: compare the node's usage with the burners'
+	// byWeight is true for cpu.contend, for which the node's CPU usage is compared with that of the burners.
 	byWeight bool
-	// returns the percentage of each CPU that the burners should take, given the node's CPU count
+	// expectedLoss returns the percentage of each CPU that the burners should take, given the node's number of CPUs.
 	expectedLoss func(fault.Dose, *cluster.Node, int) (float64, error)
 
-	cpus            map[string][]int // by node: the CPUs that the node runs on during the fault
+	cpus            map[string][]int // maps each node to the CPUs that it runs on during the fault
 	spins           []spinSample
 	lostPercent     []float64 // for each node: the CPU time that it lost, in percent
 	burnerPercent   []float64 // for each node: the burners' usage of each of its CPUs, in percent
-	baselinePercent float64   // percent of a CPU that a busy loop got at baseline, plus hypervisor steal
+	baselinePercent float64   // the percentage of a CPU that a busy loop got at baseline, plus hypervisor steal
 	startCounters   []cpuCounters
 	waits           []SchedWait
 
-	earlierLoadGroups int            // number of load cgroups that other faults had created at baseline
-	baselineNonNode   []float64      // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
-	windowStart       []nonNodeUsage // the usage at the start of Undone's current window
-	undoneReason      string         // Undone's result for the previous window
-	lastCall          time.Time      // when Undone was last called
-	confinement       membership.Confinement
-	otherPins         map[string]int // by node: number of other faults that had pinned it at baseline
+	// the number of cgroups for load processes that other faults had created at baseline
+	earlierLoadGroups int
+	baselineNonNode   []float64 // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
+	// for each node: the usage at the start of the interval that Undone is currently measuring
+	windowStart  []nonNodeUsage
+	undoneReason string    // the result of Undone for the previous interval
+	lastCall     time.Time // when Undone was last called
+	confinement  membership.Confinement
+	// maps each node to the number of other faults that had pinned it to CPUs at baseline
+	otherPins map[string]int
 }
 
 // A SchedWait is the cumulative run-queue wait of a node's threads at one time.
@@ -70,7 +74,7 @@ func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		func(d fault.Dose, _ *cluster.Node, _ int) (float64, error) { return d.Float("percent"), nil })
 }
 
-// stealPeriod returns the quota period of a cpu.steal dose, or 0 if the dose is invalid.
+// stealPeriod returns the quota period of a cpu.steal fault with the parameters d, or 0 if they are invalid.
 func stealPeriod(d fault.Dose) time.Duration {
 	w, err := stealSpecOf(d)
 	if err != nil {
@@ -80,8 +84,8 @@ func stealPeriod(d fault.Dose) time.Duration {
 	return period
 }
 
-// roundToPeriods rounds d down to whole periods, but at least one, because the CPU share in a partial period is not
-// representative. It returns d if period is not positive.
+// roundToPeriods rounds d down to a whole number of quota periods, but to at least one, because the CPU share in a
+// partial period is not representative. It returns d if period is not positive.
 func roundToPeriods(d, period time.Duration) time.Duration {
 	if period <= 0 {
 		return d
@@ -123,7 +127,7 @@ func newContendMeter(
 }
 
 const (
-	baselineSpinLength = 150 * time.Millisecond // length of the busy loop at baseline and after the heal
+	baselineSpinLength = 150 * time.Millisecond // how long the probe's busy loop runs at baseline and after the heal
 	contendSpinLength  = 1500 * time.Millisecond
 
 	// weightSettleTime lets the kernel's load averages settle, which have a half-life of 32 ms. Until they have, a new
@@ -159,7 +163,7 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func percentOf(used, of time.Duration) float64 { return 100 * float64(used) / float64(max(of, 1)) }
 
-// WaitOf returns the cumulative run-queue wait of a node's processes.
+// WaitOf returns the total time that a node's processes have waited on a run queue so far.
 func WaitOf(n *cluster.Node) (SchedWait, error) {
 	pids, err := n.Pids()
 	w := SchedWait{When: time.Now()}
@@ -197,8 +201,8 @@ func (m *contendMeter) sampleNonNodeUsage() ([]nonNodeUsage, error) {
 	return out, nil
 }
 
-// nonNodeCPUTime returns the CPU time of the run's cgroup outside its nodes. It excludes load that earlier faults
-// started, load that is not CPU load, and load on CPUs that n does not use.
+// nonNodeCPUTime returns the CPU time that the run's cgroup has used outside its nodes. It excludes load that earlier
+// faults started, load that is not CPU load, and load on CPUs that n does not use.
 func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
 	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlierLoadGroups)
@@ -288,7 +292,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			requested = max(requested, 100-own/float64(cpus))
 		}
 		measured := taken
-		if !m.byWeight { // for cpu.steal, report the burners' usage, because the node's loss includes host noise
+		// for cpu.steal, report the CPU usage of the fault's busy loops, because the node's loss includes host noise
+		if !m.byWeight {
 			measured = m.burnerPercent[i]
 			missing += taken / float64(len(m.nodes))
 		}
@@ -296,7 +301,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		tol := max(contendTolerancePoints, contendToleranceFraction*requested) +
 			stealErrorFraction*m.spins[i].stealPercent
 		off := taken - requested
-		// a larger loss is accepted: other nodes and clients use that CPU too, and host noise is judged separately
+		// For cpu.steal, a larger loss is accepted, because other nodes and clients use that CPU too. Host noise is
+		// checked separately.
 		if !m.byWeight {
 			off = min(off, 0)
 		}
@@ -361,19 +367,21 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 
 func (m *contendMeter) Close() error { return nil }
 
-// A usageWindow is the window over which [quotaMeter.exceedsFreezerQuota] measures a node's CPU usage.
+// A usageWindow is the time interval over which [quotaMeter.checkFreezerQuota] measures a node's CPU usage.
 type usageWindow struct {
 	from, lastCall time.Time
 	usageAtStart   time.Duration
-	why            string // the result for the previous window; "" if the node kept to its quota
+	why            string // describes how the node exceeded its quota in the previous interval; "" if it did not
 }
 
 const (
-	burnerUsageWindow = 250 * time.Millisecond // Undone averages the burners' usage over this time, several of their periods
+	// burnerUsageWindow is the time over which Undone averages the CPU usage of the fault's busy loops. It spans
+	// several of their quota periods.
+	burnerUsageWindow = 250 * time.Millisecond
 )
 
-// Undone returns a reason if the nodes have left the burners' CPUs, if their weights have changed, or if the run's CPU
-// usage outside its nodes has fallen below a quarter of the requested percentage.
+// Undone returns a reason if the nodes have left the CPUs of the fault's busy loops, if their weights have changed, or
+// if the run's CPU usage outside its nodes has fallen below a quarter of the requested percentage.
 func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.confinement.Lost(m.nodes, "cpu", "cpuset"); why != "" {
 		return why

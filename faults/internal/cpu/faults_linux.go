@@ -16,14 +16,16 @@ import (
 // A Bench holds the state of CPU faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	quotas         fault.Ledger[string, quota]
-	pins           fault.Ledger[string, pin]
-	weights        fault.Ledger[string, bool] // requests to raise the CPU weight of the run's cgroup, all under the key ""
-	originalWeight int                        // the run's original weight while it is raised; otherwise 0
+	quotas fault.Ledger[string, quota]
+	pins   fault.Ledger[string, pin]
+	// the requests to raise the CPU weight of the run's cgroup, all under the key ""
+	weights fault.Ledger[string, bool]
+	// the original CPU weight of the run's cgroup while it is raised; otherwise 0
+	originalWeight int
 	usageHistory   usageHistory
 }
 
-// At returns the state of CPU faults for a bench, and creates it on first use.
+// At returns the state of the CPU faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -85,7 +87,7 @@ func contendDose(burners, weight int64) fault.Dose {
 	return fault.Dose{"burners": burners, "weight": weight}
 }
 
-// singleCPUDoses returns one cpu.pin dose for each usable CPU, at most five.
+// singleCPUDoses returns cpu.pin parameters that each select one usable CPU, for at most five CPUs.
 func singleCPUDoses() (out []fault.Dose) {
 	for _, c := range tenant.UsableCPUs() {
 		if len(out) < 5 {
@@ -104,7 +106,7 @@ func printPin(r *fault.Row, d, v fault.Dose) {
 	r.MeasuredP50 = "on " + v.String("cpus")
 }
 
-// keepBusy has clients ping a node as fast as they can until stop is called.
+// startPingLoad starts clients that ping a node as fast as they can until stop is called.
 func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {

@@ -41,7 +41,7 @@ func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, erro
 		return out, err
 	}
 	have := tenant.UsableCPUs()
-	for i, n := range nodes { // start at the last CPU, because the host's own work runs on the first
+	for i, n := range nodes { // start at the last CPU, because the host's own work runs on the first CPU
 		out[n] = strconv.Itoa(have[len(have)-1-i%len(have)])
 		if node, err := b.Node(n); err == nil && node.OwnCPUs() > 0 {
 			out[n] = strconv.Itoa(slices.Max(node.CPUs()))
@@ -53,7 +53,7 @@ func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, erro
 // excludesSomeCPU reports whether a list omits at least one usable CPU.
 func excludesSomeCPU(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
-// A pinFault provides cpu.pin, which restricts nodes to some CPUs.
+// A pinProvider injects cpu.pin, which restricts nodes to some CPUs.
 type pinFault struct {
 	b         *Bench
 	mechanism string
@@ -90,7 +90,8 @@ func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 	return f.b.pins.Inject(ctx, site.Nodes, d, f.pinOf)
 }
 
-// pinOf returns the pin that a dose requests, or an error if its list of CPUs is invalid or excludes no CPU.
+// pinOf returns the pin that the fault parameters d request, or an error if the list of CPUs is invalid or excludes no
+// CPU.
 func (f *pinFault) pinOf(d fault.Dose) (pin, error) {
 	cpus, err := parseUsableCPUs(d.String("cpus"))
 	if err == nil && !excludesSomeCPU(tenant.FormatCPUs(cpus)) {
@@ -101,11 +102,11 @@ func (f *pinFault) pinOf(d fault.Dose) (pin, error) {
 
 func (f *pinFault) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
 
-// A pin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
+// A cpuPin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
 type pin struct{ cpus, mechanism string }
 
-// setPin binds a node to the CPUs of the latest pin, or unpins it if there is none. A pin survives a restart of the
-// node if it uses the node's cgroup.
+// applyPin binds a node to the CPUs of the latest requested pin, or unpins it if there is none. A pin survives a
+// restart of the node if it uses the node's cgroup.
 func (b *Bench) setPin(_ context.Context, n *cluster.Node, requested []pin) error {
 	if len(requested) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {

@@ -35,8 +35,8 @@ func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // A pinSample records on which CPUs the probe's threads and the node's threads were seen running.
 type pinSample struct {
-	spinner, node map[int]int // by CPU: number of times that a running thread was seen there
-	percent       float64     // CPU usage of the whole cgroup, in percent of one CPU
+	spinner, node map[int]int // map each CPU to the number of times that a running thread was seen on it
+	percent       float64     // the CPU usage of the whole cgroup, in percent of one CPU
 }
 
 const (
@@ -44,7 +44,8 @@ const (
 	pinSampleInterval = 2 * time.Millisecond
 )
 
-// sampleCPUs starts one busy thread per usable CPU in the node's cgroup, and samples where threads run for length.
+// sampleCPUs starts one busy thread per usable CPU in the node's cgroup. For the duration length, it then samples on
+// which CPUs threads run.
 func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
 	l := pinSample{spinner: map[int]int{}, node: map[int]int{}}
 	g := n.Group()
@@ -223,8 +224,8 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 	return ""
 }
 
-// unpinnedReason returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other pin
-// explains that.
+// unpinnedReason returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other
+// fault that pins the node explains that.
 func (m *pinMeter) unpinnedReason(n *cluster.Node, want []int) string {
 	if list := tenant.StrayCPUs(n, want); list != "" && m.b.pins.Alone(n.Name()) {
 		return fmt.Sprintf("%s may run on CPUs %s", n.Name(), list)

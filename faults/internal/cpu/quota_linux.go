@@ -21,18 +21,20 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A quota is a share of CPU time; the zero value is no limit.
+// A quota is a limit on the CPU time of a node. The zero value means no limit.
 type quota struct {
-	percent         float64 // the limit, in percent of one CPU
-	period          time.Duration
-	burst           time.Duration
-	percentOfDemand float64            // alternative to percent: the limit in percent of the node's baseline usage
-	baselineUsage   map[string]float64 // by node: baseline CPU usage, in percent of one CPU
-	lifted          bool               // no limit at all, whatever else is requested; see [Bench.Lift]
+	percent float64 // the limit, in percent of one CPU
+	period  time.Duration
+	burst   time.Duration
+	// an alternative to percent: the limit in percent of the node's baseline CPU usage
+	percentOfDemand float64
+	baselineUsage   map[string]float64 // maps each node to its baseline CPU usage, in percent of one CPU
+	// if true, the node has no limit at all, whatever else is requested; see [Bench.Lift]
+	lifted bool
 }
 
-// forNode returns the quota of one node, with of_demand converted to percent. It returns an error if the kernel would
-// refuse that quota.
+// forNode returns the quota of one node, with percentOfDemand converted to a percentage of one CPU. It returns an error
+// if the kernel would refuse that quota.
 func (q quota) forNode(node string) (quota, error) {
 	if q.percentOfDemand > 0 {
 		used, ok := q.baselineUsage[node]
@@ -51,7 +53,8 @@ func (q quota) forNode(node string) (quota, error) {
 	return q, err
 }
 
-// quotaOf returns the quota that a dose requests. used is the nodes' baseline CPU usage, which only of_demand needs.
+// quotaOf returns the quota that the fault parameters d request. used is the nodes' baseline CPU usage, which is needed
+// only for the parameter of_demand.
 func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 	q := quota{
 		percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"),
@@ -92,7 +95,8 @@ func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) 
 	return b.quotas.Inject(ctx, site.Nodes, d, func(d fault.Dose) (quota, error) { return quotaOf(d, used) })
 }
 
-// setQuota limits a node; the cgroup package reads back what it wrote.
+// applyQuota sets a node's CPU quota to the lowest requested one. The cgroup package reads each value back after it
+// writes it.
 func (b *Bench) setQuota(_ context.Context, n *cluster.Node, requested []quota) error {
 	g := n.Group()
 	if err := g.SetCPUBurst(0); err != nil { // clear the burst first, because it must never exceed the quota
@@ -132,7 +136,7 @@ func lowestQuota(node string, requested []quota) (low quota, err error) {
 type usageHistory struct {
 	mu         sync.Mutex
 	samples    []usageSample
-	lastDemand map[string]float64 // by node: the CPU usage that the latest of_demand quota was based on
+	lastDemand map[string]float64 // maps each node to the CPU usage on which its latest of_demand quota was based
 }
 
 // A usageSample is the cumulative CPU time of each node at one time.
@@ -143,12 +147,13 @@ type usageSample struct {
 
 const (
 	usageSampleInterval = 200 * time.Millisecond
-	recentUsageWindow   = 5 * time.Second // how much recent usage counts if the run has no baseline phase
+	recentUsageWindow   = 5 * time.Second // how much recent CPU usage is averaged if the run has no baseline phase
 	minUsageWindow      = 400 * time.Millisecond
-	maxUsageSamples     = 4096 // covers about 13 minutes; the usage of an older baseline is lost
+	maxUsageSamples     = 4096 // this many samples cover about 13 minutes; the usage of an older baseline is lost
 )
 
-// WatchDemand samples the nodes' CPU usage until ctx ends, for quotas with of_demand.
+// WatchDemand samples the nodes' CPU usage until ctx ends. The samples are needed for quotas that are a percentage of
+// that usage (the parameter of_demand).
 func (b *Bench) WatchDemand(ctx context.Context) {
 	tick := beat.New(usageSampleInterval, 0)
 	defer tick.Stop()
@@ -174,8 +179,8 @@ func (b *Bench) WatchDemand(ctx context.Context) {
 	}
 }
 
-// demandOf returns each node's CPU usage in percent of one CPU: during the run's baseline, or recently if the run has
-// none. It returns nil if the dose has no of_demand.
+// baselineUsageOf returns each node's CPU usage in percent of one CPU: during the run's baseline, or recently if the
+// run has no baseline. It returns nil if d does not have the parameter of_demand.
 func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[string]float64, error) {
 	if !d.Has("of_demand") {
 		return nil, nil
@@ -212,15 +217,15 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 	return used, nil
 }
 
-// lastDemand returns the CPU usage by node that the latest of_demand was based on.
+// lastBaselineUsage returns each node's CPU usage on which the latest quota with the parameter of_demand was based.
 func (b *Bench) lastDemand() map[string]float64 {
 	b.usageHistory.mu.Lock()
 	defer b.usageHistory.mu.Unlock()
 	return maps.Clone(b.usageHistory.lastDemand)
 }
 
-// A freezerQuota provides cpu.quota without the bandwidth controller. It polls a node's CPU usage, and once the node
-// has used its quota, freezes it for the rest of the period.
+// A freezerQuotaProvider injects cpu.quota without the kernel's bandwidth controller. It polls a node's CPU usage, and
+// once the node has used its quota, freezes it for the rest of the period.
 type freezerQuota struct {
 	b       *Bench
 	freezer string
@@ -266,7 +271,7 @@ func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	return r, nil
 }
 
-// A quotaEnforcer is an active freezerQuota fault. It enforces the quota by freezing nodes.
+// A quotaEnforcer is an active cpu.quota fault of a freezerQuotaProvider. It enforces the quota by freezing nodes.
 type quotaEnforcer struct {
 	f             *freezerQuota
 	nodes         []*cluster.Node
@@ -322,7 +327,7 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 	// The loop must wake up on time on a busy host, so it gets its own thread with a raised priority. The thread exits
 	// with the goroutine.
 	runtime.LockOSThread()
-	// on failure the loop is sometimes late, and the debt compensates for that
+	// If this fails, the loop is sometimes late. The resulting overrun is subtracted from the next period's budget.
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, -15)
 	var debt time.Duration
 	begin := time.Now()
@@ -383,7 +388,7 @@ func nanosleep(d time.Duration) {
 	}
 }
 
-// fail records an error for Heal to return.
+// recordError records an error for Heal to return.
 func (r *quotaEnforcer) fail(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,16 +12,17 @@ import (
 	"brownout/internal/run"
 )
 
-// Tolerances of a quota. The kernel lets a group overrun by up to a tick in
-// each period.
+// These constants include the tolerances of a CPU quota. The kernel lets a cgroup overrun its quota by up to a timer
+// tick in each period.
 const (
-	quotaTolerancePoints   = 3.0 // absolute tolerance in percentage points; quotaTolerance combines it with the relative one
+	// the absolute tolerance in percentage points; quotaTolerance combines it with the relative tolerance
+	quotaTolerancePoints   = 3.0
 	quotaToleranceFraction = 0.1
 	spinLength             = 500 * time.Millisecond
 
 	// A node that is throttled in nearly all periods acts as a busy loop itself, so its usage can extend the
-	// measurement. That helps because half a second of probing covers only a few periods, each of which may overrun and
-	// be repaid in the next.
+	// measurement. That helps because half a second of probing covers only a few periods. Each period may overrun the
+	// quota, which the kernel then subtracts from the next period.
 	minBusyThrottledFraction = 0.9
 	minBusyPeriods           = 10
 )
@@ -30,7 +31,7 @@ const (
 // node never reached had no effect.
 //
 // The busy loop runs in the node's cgroup and shares its quota, for [quotaMeter.probeLength] after the injection. The
-// node's throttling is nr_throttled outside that time.
+// throttling of the node itself is read from the cgroup's counter nr_throttled outside that time.
 type quotaMeter struct {
 	b         *Bench
 	nodes     []*cluster.Node
@@ -42,13 +43,14 @@ type quotaMeter struct {
 	startCounters []cpuCounters // for each node: its counters right after the probe
 	endCounters   []cpuCounters
 
-	kernelQuota     bool // Measure found the quota in the bandwidth controller
-	isBaselineLimit bool // the quota is part of the baseline, so the node need not reach it
+	kernelQuota bool // whether Measure found the quota in the kernel's bandwidth controller
+	// whether the quota is a permanent resource limit instead of a fault; the node then need not reach it
+	isBaselineLimit bool
 
 	// The remaining fields are the state of Undone.
-	byController bool // the quota was read back from the bandwidth controller
+	byController bool // whether Undone has found the quota in the kernel's bandwidth controller
 	confinement  membership.Confinement
-	usageWindows map[string]usageWindow // by node: the current window of exceedsFreezerQuota
+	usageWindows map[string]usageWindow // maps each node to the interval that checkFreezerQuota is currently measuring
 }
 
 // quotaTolerance returns how many percentage points the measured usage may differ from a quota of percent.
@@ -57,7 +59,8 @@ func quotaTolerance(percent float64) float64 {
 }
 
 // cpuCounters are a cgroup's CPU counters at one time. If a freezer enforces the quota, the kernel counts no
-// throttling, so periods and throttled count the polls of the freezer and those that found it frozen.
+// throttling. Then periods counts how often the freezer was polled, and throttled counts the polls that found the
+// cgroup frozen.
 type cpuCounters struct {
 	when          time.Time
 	usage         time.Duration
@@ -83,7 +86,8 @@ func readCPUCounters(n *cluster.Node) (cpuCounters, error) {
 	return cpuCounters{time.Now(), st.Usage, st.Periods, st.Throttled, st.ThrottledTime}, err
 }
 
-// Baseline reads what the nodes use unthrottled, for the report only.
+// Baseline measures the nodes' CPU usage before they are throttled. The result is only reported, and does not affect
+// the verdict.
 func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if m.isBaselineLimit {
 		return fault.Reading{}, nil
@@ -122,7 +126,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			m.requested = append(m.requested, own.percent)
-			// A freezer's quota needs a longer probe, because an overrun is repaid over several periods.
+			// A quota that a freezer enforces needs a longer probe, because an overrun is compensated over several
+			// periods.
 			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
 				m.kernelQuota = true
 			} else {
@@ -169,8 +174,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return m.judge()
 }
 
-// probeLength returns how long the busy loop runs. It skips two periods and measures at least two whole ones: in a part
-// of a period, it may get the whole quota or none of it.
+// probeLength returns how long the busy loop runs. The probe skips two quota periods and measures at least two whole
+// ones, because in a part of a period the loop may get the whole quota or none of it.
 func (m *quotaMeter) probeLength() time.Duration { return max(spinLength, 5*m.period) }
 
 // minFaultDuration returns how long the fault must last to run a probe on each node. Each probe has to start up under
@@ -179,14 +184,14 @@ func (m *quotaMeter) minFaultDuration() time.Duration {
 	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
 }
 
-// frozenSamples counts how often a cgroup was polled, and how often it was found frozen.
+// A freezerPolls counts how often a cgroup was polled, and how often it was found frozen.
 type frozenSamples struct{ polls, frozen uint64 }
 
 // pollFreezers polls until ctx ends whether each node is frozen. It skips nodes whose quota the bandwidth controller
 // enforces.
 func (m *quotaMeter) pollFreezers(ctx context.Context) []frozenSamples {
 	out := make([]frozenSamples, len(m.nodes))
-	const interval = 7 * time.Millisecond // chosen not to align with the quota period
+	const interval = 7 * time.Millisecond // the interval is chosen not to align with the quota period
 	for fault.Sleep(ctx, interval) {
 		for i, n := range m.nodes {
 			if q, err := n.Group().CPUQuota(); err == nil && q.Quota >= 0 {
@@ -201,7 +206,7 @@ func (m *quotaMeter) pollFreezers(ctx context.Context) []frozenSamples {
 	return out
 }
 
-// judge compares the collected samples with the requested quota.
+// judgeSamples compares the collected samples with the requested quota.
 func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	var want, got, used float64
 	var measured time.Duration // how long the first node was measured
@@ -224,7 +229,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		busy := nodePeriods >= minBusyPeriods && float64(nodeThrottled) >= minBusyThrottledFraction*float64(nodePeriods)
 		best := s.percent
 		wall := s.wall
-		if busy { // the node was always busy, so include its usage, which repays any overrun of the probe
+		if busy { // the node was always busy, so include its usage, which compensates for any overrun of the probe
 			wall += b.when.Sub(a.when)
 			best = percentOf(s.usage+b.usage-a.usage, wall)
 		}
@@ -322,7 +327,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 func (m *quotaMeter) Close() error { return nil }
 
-// Stopped describes the freezer that has frozen a node, or returns "".
+// Stopped returns a message that names the cgroup freezer that has frozen a node, or "" if the node is not frozen.
 func Stopped(n *cluster.Node) string {
 	for _, v := range []int{2, 1} {
 		f, err := n.Group().Freezer(v)
@@ -370,11 +375,12 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	return m.confinement.Lost(m.nodes, "cpu")
 }
 
-// freezerUsageWindow is the minimum time over which a node's usage is compared with a freezer's quota. It spans many
-// periods, because an overrun in one period is repaid in the next ones.
+// freezerUsageWindow is the minimum time over which a node's CPU usage is compared with a quota that a freezer
+// enforces. It spans many periods, because an overrun in one period is compensated in the next ones.
 const freezerUsageWindow = time.Second
 
-// exceedsFreezerQuota returns a reason if a node used more CPU time than the quota that a freezer should enforce.
+// checkFreezerQuota returns a reason if a node used more CPU time than the quota that a freezer should enforce, and ""
+// otherwise.
 func (m *quotaMeter) exceedsFreezerQuota(n *cluster.Node, own quota) string {
 	used, err := n.Group().CPUUsage()
 	if err != nil {
@@ -402,7 +408,7 @@ func (m *quotaMeter) exceedsFreezerQuota(n *cluster.Node, own quota) string {
 	return w.why
 }
 
-// raisedQuotaWindow is how long a raised quota is measured.
+// raisedQuotaWindow is how long the nodes are measured after their quota was raised.
 const raisedQuotaWindow = 500 * time.Millisecond
 
 // Raised reads the raised quota back from the kernel, and counts how often it still throttles the nodes. If a freezer

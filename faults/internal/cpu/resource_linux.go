@@ -6,7 +6,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// Resources returns the CPU limit that a node has without a fault.
+// Resources returns the CPU limit that a node has even without a fault, with the meter that verifies it.
 func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	if n.Resources().CPU == 0 {
 		return nil

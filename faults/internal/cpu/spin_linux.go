@@ -21,8 +21,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// SpinMain is "brownout _spin", a busy loop. It reports that it is ready, starts when it reads a line from stdin, and
-// exits after -for or with its parent. With -wait it idles.
+// SpinMain is the main function of "brownout _spin", a busy loop. The process reports that it is ready, and starts the
+// loop when it reads a line from stdin. It exits after the duration -for, or with its parent. With -wait it idles
+// instead.
 func SpinMain(args []string) int {
 	fs := flag.NewFlagSet("_spin", flag.ContinueOnError)
 	length := fs.Duration("for", 400*time.Millisecond, "duration of the busy loop; at most 10s")
@@ -54,7 +55,7 @@ func SpinMain(args []string) int {
 	for range *threads {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				for range 10_000 { // spins for a few microseconds
+				for range 10_000 { // this inner loop takes a few microseconds
 				}
 			}
 		})
@@ -68,18 +69,19 @@ func SpinMain(args []string) int {
 	return 0
 }
 
-// spinReady is the line that a spinner prints when it has started up and waits for the signal to spin.
+// spinnerReadyLine is the line that the busy-loop process prints when it has started up and waits for the signal to
+// begin.
 const spinReady = "ready\n"
 
-// A spinner is a helper process that spins inside a node's cgroup.
+// A spinner is a helper process that runs a busy loop inside a node's cgroup.
 type spinner struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
-	out io.ReadCloser // the spinner's stdout, on which it prints a line when it starts to spin
+	out io.ReadCloser // the spinner's stdout, on which it prints a line when it starts its busy loop
 }
 
-// startSpin starts a spinner and moves it into a node's cgroup, where it waits for [spinner.begin]. The caller must
-// stay on its OS thread until [spinner.end], because Pdeathsig is tied to that thread. The spinner starts up outside
+// startSpinner starts a spinner and moves it into a node's cgroup, where it waits for [spinner.begin]. The caller must
+// stay on its OS thread until [spinner.kill], because Pdeathsig is tied to that thread. The spinner starts up outside
 // the cgroup: startup takes 40 ms of CPU time, which would be seconds under a quota of 1% of a CPU.
 func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
 	cmd := exec.Command(exe, "_spin", "-threads", strconv.Itoa(threads), "-for", length.String())
@@ -113,33 +115,34 @@ func (s *spinner) begin() error { _, err := s.in.Write([]byte("\n")); return err
 // waitUntilSpinning blocks until the spinner has started its busy loop, or until it exits or is killed.
 func (s *spinner) waitUntilSpinning() error { _, err := s.out.Read(make([]byte, 1)); return err }
 
-// end kills the spinner and waits for its exit.
+// kill kills the spinner and waits for its exit.
 func (s *spinner) end() {
 	s.in.Close()
 	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait() // the error only reports the kill
 }
 
-// A spinSample is the CPU time that a node's cgroup got while a spinner ran in it.
+// A spinSample is the CPU time that a node's cgroup got while a busy loop ran in it.
 type spinSample struct {
-	percent         float64 // CPU usage of the whole cgroup, in percent of one CPU
+	percent         float64 // the CPU usage of the whole cgroup, in percent of one CPU
 	wall            time.Duration
 	periods         uint64
 	throttled       uint64
-	competitorUsage time.Duration // CPU time of the competing processes in the same interval, if requested
-	usage           time.Duration // CPU time of the cgroup
+	competitorUsage time.Duration // the CPU time of the competing processes in the same interval, if requested
+	usage           time.Duration // the CPU time of the cgroup
 	stealPercent    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
 }
 
 // spinSlack is how much longer than requested a measurement may take on a busy CPU.
 const spinSlack = 50 * time.Millisecond
 
-// spin runs a spinner in a node's cgroup for about length, and measures the cgroup's CPU usage. It measures between two
-// quota period boundaries, because a throttled cgroup gets its CPU time in a burst at the start of each period.
+// measureWithBusyLoop runs a busy loop in a node's cgroup for about length, and measures the cgroup's CPU usage. It
+// measures between two quota period boundaries, because a throttled cgroup gets its CPU time in a burst at the start of
+// each period.
 //
-// If competitorUsage is not nil, it returns the cumulative CPU time of the competing processes, which is measured too.
-// The measurement then starts after the spinner has run for settle. If the spinner was slow to start, the measurement
-// is shortened to meet ctx's deadline, to no less than half of length.
+// If competitorUsage is not nil, it must return the cumulative CPU time of the competing processes, which is measured
+// too. The measurement then starts after the loop has run for settle. If the loop was slow to start, the measurement is
+// shortened to meet ctx's deadline, to no less than half of length.
 func spin(
 	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
 	competitorUsage func() (time.Duration, error), settle time.Duration,
@@ -190,7 +193,8 @@ func spin(
 		return sample, err
 	}
 	begin.stolen = hypervisorSteal(cpus)
-	// readings just after a period starts; the first two periods are skipped, as they repay earlier overruns
+	// first and last are readings taken just after a period starts. The first two periods are skipped, because they
+	// compensate for earlier overruns.
 	var first, last reading
 	before := begin
 	for time.Since(begin.when) < length {
@@ -249,8 +253,9 @@ func hypervisorSteal(cpus []int) (sum time.Duration) {
 	return sum
 }
 
-// SpinThreads returns the fewest threads that demand more than percent of a CPU on a shared host. More would hurt
-// accuracy: each overruns the quota by up to a timer tick per period, which the cgroup repays later.
+// SpinThreads returns the smallest number of busy threads that together demand more than percent of a CPU on a shared
+// host. More threads would reduce accuracy: each thread overruns the quota by up to a timer tick per period, which the
+// kernel subtracts from later periods.
 func SpinThreads(percent float64) int {
 	return min(int(percent/60)+1, Usable())
 }

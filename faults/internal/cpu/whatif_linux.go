@@ -11,7 +11,7 @@ import (
 	"brownout/internal/sys/bpf"
 )
 
-// Lift removes every CPU quota of these nodes until the result is healed.
+// Lift removes every CPU quota of these nodes until the returned injection is healed.
 func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
 	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{lifted: true}, nil })
 }
@@ -20,7 +20,7 @@ func anyLifted(requested []quota) bool {
 	return slices.ContainsFunc(requested, func(q quota) bool { return q.lifted })
 }
 
-// Slow adds nodes to a slowdown until the result is healed.
+// Slow applies the BPF slowdown s to the cgroups of these nodes until the returned injection is healed.
 func (b *Bench) Slow(ctx context.Context, s *bpf.Slowdown, nodes []string) (fault.Injection, error) {
 	l := &fault.Ledger[string, bool]{}
 	l.Apply = fault.PerNode(b.Bench, func(_ context.Context, n *cluster.Node, requested []bool) error {
