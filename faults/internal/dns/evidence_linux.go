@@ -14,28 +14,30 @@ import (
 )
 
 const (
-	minLookups             = 3                      // fewest lookups that allow a verdict
+	minLookups             = 3                      // the smallest number of lookups that allows a verdict
 	replyTimeout           = 300 * time.Millisecond // how long to wait for a reply, in addition to the requested delays
-	delayToleranceFraction = 0.15                   // relative tolerance of a delay
+	delayToleranceFraction = 0.15                   // the relative tolerance of a delay
 	minDelayTolerance      = 3 * time.Millisecond
 )
 
-// A lookup is one query of a probe.
+// A lookup is one DNS query that a probe sent, with its result.
 type lookup struct {
+	// round groups lookups by their purpose; see matchingRound.
 	round            int
 	name             string
 	exists           bool
 	wantIPs          []netip.Addr  // the name's IPv4 addresses when the query was sent
-	otherDelay       time.Duration // delay that other faults add to this query
-	otherFailureProb float64       // probability that another fault makes this query fail
-	frozen           bool          // another fault keeps the answer for this name stale
+	otherDelay       time.Duration // the delay that other faults add to this query
+	otherFailureProb float64       // the probability that another fault makes this query fail
+	frozen           bool          // whether another fault keeps the answer for this name stale
 
 	sent    time.Time
 	latency time.Duration
 	reply   *nameserver.Reply // nil until a reply has arrived
 }
 
-// failure returns the lookup's error, or "" if a healthy server would have replied without one or with the same one.
+// failure returns the lookup's error, or "" if the lookup succeeded. NXDOMAIN for a name that does not exist counts as
+// success, since a healthy server would reply the same.
 func (l lookup) failure() string {
 	switch {
 	case l.reply == nil:
@@ -49,13 +51,13 @@ func (l lookup) failure() string {
 // isFresh reports whether the lookup succeeded and returned the name's current addresses.
 func (l lookup) isFresh() bool { return l.failure() == "" && slices.Equal(l.reply.Addrs, l.wantIPs) }
 
-// evidence holds the lookups on one node. Its judge methods compare them with a rule, and return the measured values
-// and a summary.
+// A lookupResults value holds the lookups on one node. Its judge methods compare them with the fault's DNS rule, and
+// return the measured values and a summary.
 type evidence struct {
 	*fault.Findings
 	node            string
 	lookups         []lookup
-	baselineLatency time.Duration // lookup latency at baseline
+	baselineLatency time.Duration // the latency of a lookup before the fault
 	now             time.Time
 }
 
@@ -94,7 +96,7 @@ func (e evidence) judgeDelay(want time.Duration) (map[string]any, string) {
 	return values, fmt.Sprintf("DNS latency %s (requested %s)", fault.Signed(got), fault.Signed(want))
 }
 
-// samplesFor returns how many lookups are needed to verify that the given fraction of queries fails.
+// samplesNeededFor returns how many lookups are needed to verify that the given fraction of queries fails.
 func samplesFor(share float64) int {
 	if share == 1 {
 		return minLookups
@@ -136,8 +138,8 @@ func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 	return values, fmt.Sprintf("%s for %.3g%% of DNS queries (requested %.3g%%)", want.Error, 100*got, 100*want.Share)
 }
 
-// judgeStaleness judges lookups of names whose addresses have changed. Fresh answers before the first stale one do not
-// count, because their record may have changed just before the injection.
+// judgeStaleness checks that lookups of names whose addresses have changed still return the old addresses. Fresh
+// answers before the first stale one do not count, because their record may have changed just before the injection.
 func (e evidence) judgeStaleness() (map[string]any, string) {
 	if len(e.lookups) == 0 {
 		e.NoEffect(run.NotCalled, "%s: no matching name got another address during the fault", e.node)

@@ -21,6 +21,7 @@ type Bench struct {
 	rules fault.Ledger[string, nameserver.Rule]
 }
 
+// benchOf returns the state of the DNS faults on the cluster of b, and creates that state on first use.
 func benchOf(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
@@ -93,7 +94,7 @@ func ruleOf(kind string, d fault.Dose) nameserver.Rule {
 	return r
 }
 
-// requested returns the rules of the active faults on a node, oldest first.
+// activeRules returns the rules of the active faults on a node, oldest first.
 func (b *Bench) requested(node string) []nameserver.Rule {
 	changes := b.rules.Timeline(node).Changes
 	if len(changes) == 0 {
@@ -106,7 +107,8 @@ func printShare(r *fault.Row, _, v fault.Dose) {
 	r.Compare(cmp.Or(v.Float("expected_percent"), 100), v.Float("percent"), fault.Unit("%", 1))
 }
 
-// changeRecord adds a DNS record and keeps changing its address, so that dns.stale can be calibrated without a restart.
+// startChangingRecord adds a DNS record and keeps changing its address until stop is called, so that dns.stale can be
+// calibrated without a restart.
 func changeRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) {
 	server, err := n.NameServer(ctx)
 	if err != nil {

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	burstInterval   = 10 * time.Millisecond // time between bursts of queries, until there are enough samples
-	steadyInterval  = 50 * time.Millisecond // time between single queries, once there are enough samples
+	burstInterval   = 10 * time.Millisecond // the time between bursts of queries, until there are enough samples
+	steadyInterval  = 50 * time.Millisecond // the time between single queries, once there are enough samples
 	queriesPerBurst = 4
 )
 
-// Round numbers, which group lookups by purpose. The baseline and each check after the heal use a new round, from
+// These round numbers group lookups by their purpose. The baseline and each check after the heal use a new round, from
 // firstHealthRound upwards.
 const (
 	matchingRound = iota // lookups of names that the fault affects
@@ -29,19 +29,19 @@ const (
 	firstHealthRound
 )
 
-// A meter verifies a DNS fault with its own queries. It uses the server's counters only to learn whether the fault
+// A dnsMeter verifies a DNS fault with its own queries. It uses the server's counters only to learn whether the fault
 // affected a query of the node itself.
 type meter struct {
 	b            *Bench
 	nodes        []string
 	rule         nameserver.Rule
 	nodeStates   []*nodeState
-	sent         int // queries sent on each node during the fault
+	sent         int // the number of queries sent on each node during the fault
 	healthRounds int
 	unverified   bool
 }
 
-// A nodeState is a meter's state for one node.
+// A nodeState is the state that a dnsMeter keeps for one node.
 type nodeState struct {
 	*probe
 	node            string
@@ -51,7 +51,7 @@ type nodeState struct {
 	// The remaining fields are recorded just before the injection.
 	zone            nameserver.Zone
 	counts          nameserver.Counts
-	sameMatchFaults int // number of active faults with the same kind and name pattern
+	sameMatchFaults int // the number of active faults with the same kind and name pattern
 }
 
 func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -70,19 +70,19 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 		m.nodeStates = append(m.nodeStates, s)
 	}
 	m.Fires()
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout) // another fault may delay the answers for long
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout) // another fault may delay the answers for a long time
 	defer cancel()
 	round, err := m.runHealthRound(ctx, 2*queriesPerBurst)
 	for _, s := range m.nodeStates {
 		all := s.evidence(nil, round).latencies()
 		if all != nil {
-			s.baselineLatency = min(max(slices.Min(all), 0), time.Millisecond) // more is the host's noise
+			s.baselineLatency = min(max(slices.Min(all), 0), time.Millisecond) // any latency above 1 ms is host noise
 		}
 	}
 	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.nodeStates[0].baselineLatency)}}, err
 }
 
-// Fires implements [fault.Firing].
+// Fires records each node's DNS records and query counters just before the injection. It implements [fault.Firing].
 func (m *meter) Fires() {
 	for _, s := range m.nodeStates {
 		s.zone = s.server.Zone()
@@ -159,7 +159,7 @@ func (s *nodeState) evidence(f *fault.Findings, round int) evidence {
 	}
 }
 
-// sample sends queries until ctx ends.
+// sendQueries sends queries until ctx ends.
 func (m *meter) sample(ctx context.Context) error {
 	for ctx.Err() == nil {
 		count := 1

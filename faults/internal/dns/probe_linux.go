@@ -13,16 +13,17 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// maxLookups is how many lookups a probe remembers. They must cover the longest delay.
+// maxLookups is how many lookups a probe remembers. It must be large enough that a lookup is still remembered when its
+// reply arrives after the longest delay.
 const maxLookups = 1 << 13
 
-// A probe sends queries from one node's network namespace.
+// A dnsProbe sends queries from one node's network namespace.
 type probe struct {
 	conn   net.PacketConn
 	reader sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	lookups []lookup   // oldest first; their query ids count up from firstID
+	lookups []lookup   // the lookups, oldest first; their query ids count up from firstID
 	firstID uint16
 }
 
@@ -74,7 +75,7 @@ func (p *probe) readReplies() {
 	}
 }
 
-// results returns the lookups of one round.
+// lookupsInRound returns the lookups with the given round number.
 func (p *probe) results(round int) []lookup {
 	p.mu.Lock()
 	defer p.mu.Unlock()
