@@ -17,7 +17,7 @@ type Bench struct {
 	requests fault.Ledger[string, memoryRequest]
 }
 
-// At returns the state of memory faults for a bench, and creates it on first use.
+// At returns the state of the memory faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -71,7 +71,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// sizeDoses returns one dose for each size in MiB, as the parameter called name.
+// sizeDoses returns one set of fault parameters for each size in MiB. In each set, the parameter called name has that
+// size.
 func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
@@ -82,7 +83,7 @@ func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
 // The functions below create demand for memory during calibration, because memory faults affect only a node that needs
 // more memory.
 
-// KeepHungry reads a large file in a node's cgroup until stop is called.
+// KeepHungry creates demand for page cache: it reads a large file in a node's cgroup until stop is called.
 func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	const size = 256 << 20
 	f, err := tenant.ScratchFile(b.Bench, n, size)
@@ -117,7 +118,7 @@ func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 		defer cancel()
-		_ = storm.Heal(ctx) // at the latest, the storm ends with the cluster
+		_ = storm.Heal(ctx) // on an error, the GC storm ends when the cluster stops
 	}
 }
 

@@ -27,10 +27,11 @@ import (
 
 // A memoryRequest is one fault's requested change to a node's memory cgroup.
 type memoryRequest struct {
-	limit        int64 // absolute limit in bytes; 0 means no limit
-	headroom     int64 // limit in bytes above the node's unreclaimable memory; 0 means no such limit
-	stall        bool  // block every allocation in the cgroup until the request is removed
-	oomKillLimit int64 // limit in bytes that should trigger an OOM kill; raised to the node's usage
+	limit    int64 // the absolute limit in bytes; 0 means no limit
+	headroom int64 // the limit in bytes above the node's unreclaimable memory; 0 means no such limit
+	stall    bool  // whether to block every allocation in the cgroup until the request is removed
+	// the limit in bytes that should trigger an OOM kill; it is raised to the node's usage if that is higher
+	oomKillLimit int64
 }
 
 // probeMemoryController calls try with a temporary cgroup, if the memory controller belongs to the given cgroup
@@ -45,15 +46,16 @@ func (b *Bench) probeMemoryController(kind string, version int, try func(*cgroup
 	})
 }
 
-// unreclaimable returns the bytes that the kernel cannot reclaim from a cgroup: all of its usage except page cache.
+// unreclaimableBytes returns the bytes that the kernel cannot reclaim from a cgroup: all of its usage except page
+// cache.
 func unreclaimable(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
 
-// limitSlack is the memory that a cgroup needs above its unreclaimable usage to make progress, because the kernel
+// limitSlackBytes is the memory that a cgroup needs above its unreclaimable usage to make progress, because the kernel
 // precharges some pages for each CPU.
 const limitSlack = 2 << 20
 
-// setMemory applies the lowest of the requested limits to a node. An OOM kill takes precedence over a stall, and a
-// stall over all limits.
+// applyMemoryRequests applies the lowest of the requested limits to a node. An OOM kill takes precedence over a stall,
+// and a stall over all limits.
 func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
 	g := n.Group()
 	lowest := cgroup.NoLimit
@@ -108,19 +110,21 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memo
 		return err
 	}
 	if version == 1 {
-		return g.SetOOMPause(false) // after raising the limit, so that waiting processes already have their memory
+		// do this after raising the limit, so that waiting processes already have their memory
+		return g.SetOOMPause(false)
 	}
 	return nil
 }
 
-// writeBackTimeout is how long writeBack waits. It is shorter than the kernel's sleep that writeBack avoids.
+// writeBackTimeout is how long flushDirtyPages waits. It is shorter than the kernel's sleep of 100 ms, which the flush
+// is meant to avoid.
 const writeBackTimeout = 30 * time.Millisecond
 
-// writeBack flushes the dirty pages of the files in a directory. In cgroup v1, a process that runs out of memory while
-// its cgroup has dirty pages sleeps for 100 ms before the kernel kills or pauses any process. If drop is set, the
+// flushDirtyPages flushes the dirty pages of the files in a directory. In cgroup v1, a process that runs out of memory
+// while its cgroup has dirty pages sleeps for 100 ms before the kernel kills or pauses any process. If drop is set, the
 // flushed pages are also evicted, so that reclaim has nothing to scan.
 //
-// writeBack waits for at most writeBackTimeout and ignores errors, because a failure only makes the fault slower.
+// flushDirtyPages waits for at most writeBackTimeout and ignores errors, because a failure only makes the fault slower.
 func writeBack(dir string, drop bool) {
 	done := make(chan struct{})
 	go func() {
@@ -162,7 +166,7 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 		if readErr != nil || m.UnderOOM {
 			return readErr
 		}
-		// the kernel refuses if the usage has grown since
+		// The kernel refuses the lower limit if the usage has grown since it was read.
 		if low := unreclaimable(m) + minSlack; low < limit && g.SetMemoryLimit(low) == nil {
 			limit = low
 		}
@@ -171,8 +175,9 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 }
 
 const (
-	minSlack          = 128 << 10
-	stallOnsetTimeout = 10 * time.Millisecond // a process that needs memory starts to wait for it within this time
+	minSlack = 128 << 10
+	// a process that needs memory starts to wait for it within this time after a stall begins
+	stallOnsetTimeout = 10 * time.Millisecond
 )
 
 // limitToUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
@@ -190,7 +195,8 @@ func limitToUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int6
 	}
 }
 
-// probeLimit returns the probe of a kind of fault that sets a memory limit.
+// newLimitProbe returns a function that checks whether this host can set a memory limit with a given cgroup version.
+// kind names the fault in its errors.
 func probeLimit(kind string) func(*Bench, int) error {
 	return func(b *Bench, version int) error {
 		return b.probeMemoryController(kind, version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
@@ -252,7 +258,7 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 	return p, nil
 }
 
-// A pressure is an active memory.pressure: a process in each node's cgroup that dirties pages.
+// A pressureInjection is an active memory.pressure fault. It runs a process in each node's cgroup that dirties pages.
 type pressure struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -302,8 +308,8 @@ func (p *pressure) stopLoad() {
 	p.files = nil
 }
 
-// maintain keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts the load
-// processes if one of them was killed.
+// keepAdjustingLimits keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts
+// the load processes if one of them was killed.
 func (p *pressure) maintain(ctx context.Context) {
 	for fault.Sleep(ctx, limitUpdateInterval) {
 		p.mu.Lock()
@@ -343,10 +349,11 @@ func (p *pressure) Heal(ctx context.Context) error {
 }
 
 const (
-	// oomLimit is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory, and
-	// oom_score_adj 1000 adds the limit to that. So a limit above the helper's resident set selects the node.
+	// minOOMLimitBytes is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory,
+	// and oom_score_adj 1000 adds the limit to that amount. So with a limit above the resident set of the allocating
+	// helper process, the kernel selects the node.
 	oomLimit       = 64 << 20
-	oomAttempts    = 3 // each attempt doubles the limit
+	oomAttempts    = 3 // each attempt doubles the memory limit
 	oomKillTimeout = 5 * time.Second
 )
 
@@ -401,12 +408,14 @@ func (b *Bench) oomKill(ctx context.Context, n *cluster.Node) (died time.Time, e
 	if err != nil {
 		return died, err
 	}
-	for _, pid := range pids { // raising oom_score_adj needs no privilege, unlike lowering the helper's
+	// raise the node's oom_score_adj, which needs no privilege, instead of lowering that of the helper process
+	for _, pid := range pids {
 		err := os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte("1000"), 0)
 		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) {
 			return died, err
 		}
-		// Stop the process so that it dirties no more pages; see writeBack. A stopped process can still be killed.
+		// Stop the process so that it dirties no more pages; see flushDirtyPages. A stopped process can still be
+		// killed.
 		if err := unix.Kill(pid, unix.SIGSTOP); err != nil && err != unix.ESRCH {
 			return died, err
 		}
@@ -442,7 +451,7 @@ func (b *Bench) exhaustMemory(
 	hold := b.requests.Post([]string{n.Name()},
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{oomKillLimit: limit}, nil })
 	defer func() { err = errors.Join(err, hold.Heal(ctx)) }()
-	defer t.End() // runs before the limit is lifted
+	defer t.End() // the helper process must end before the limit is lifted
 	if err := hold.Set(ctx, nil); err != nil {
 		return died, err
 	}
@@ -463,7 +472,7 @@ func (b *Bench) exhaustMemory(
 	}
 }
 
-// A stallFault provides memory.stall, which blocks nodes whenever they need new memory.
+// A stallProvider injects memory.stall, which blocks nodes whenever they need new memory.
 type stallFault struct {
 	b       *Bench
 	version int
@@ -484,8 +493,8 @@ func (f *stallFault) Probe(context.Context) error {
 
 const memoryHighSleep = plan.HighSleep
 
-// highLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a few
-// ticks short, and a process that wakes up before the stall ends would sleep again.
+// memoryHighLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a
+// few ticks short, and a process that wakes up before the stall ends would sleep again.
 const highLiftMargin = 50 * time.Millisecond
 
 // checkStallLength returns an error if the cgroup version cannot produce a stall of this length.

@@ -19,7 +19,7 @@ func TestCheckStallLength(t *testing.T) {
 		{1, 2500 * time.Millisecond, true},
 		{2, 10 * time.Millisecond, false},
 		{2, 200 * time.Millisecond, false},
-		{2, 1900 * time.Millisecond, true}, // within the tolerance of a pause
+		{2, 1900 * time.Millisecond, true}, // a stall of 2s is within the tolerance of this length
 		{2, 2 * time.Second, true},
 		{2, 2001 * time.Millisecond, false}, // a process that wakes up just before the stall ends would sleep again
 		{2, 3 * time.Second, false},
@@ -32,7 +32,8 @@ func TestCheckStallLength(t *testing.T) {
 	}
 }
 
-// A ramp or "brownout fault" must not change an active stall to a length that cgroup v2 cannot produce.
+// Neither a gradual change of intensity nor "brownout fault" may change an active stall to a length that cgroup v2
+// cannot produce.
 func TestStallSetRejectsUnsupportedLengths(t *testing.T) {
 	p := &process.Pulses{May: func(d fault.Dose) error { return checkStallLength(2, d.Duration("length")) }}
 	good := fault.Dose{"length_ns": int64(2 * memoryHighSleep)}

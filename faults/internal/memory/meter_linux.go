@@ -17,8 +17,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// Tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit exactly, and
-// it lets charges that must not fail exceed the limit.
+// These are the tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit
+// exactly. The kernel also lets charges that must not fail exceed the limit.
 const (
 	relTolerance = 0.05
 	minTolerance = 1 << 20
@@ -30,7 +30,7 @@ type memoryMeter struct {
 	b           *Bench
 	nodes       []*cluster.Node
 	baseline    []memorySample
-	otherFaults map[string]int // by node: number of other memory faults that were active at baseline
+	otherFaults map[string]int // maps each node to the number of other memory faults that were active on it at baseline
 
 	members membership.Members // used by Undone to detect processes that left the cgroup
 }
@@ -39,7 +39,7 @@ type memoryMeter struct {
 type memorySample struct {
 	when time.Time
 	cgroup.Memory
-	stalled time.Duration // total "some" time of memory PSI; 0 if the kernel does not count it
+	stalled time.Duration // the total "some" stall time of memory PSI; 0 if the kernel does not count it
 }
 
 func sampleMemory(n *cluster.Node) (memorySample, error) {
@@ -103,9 +103,9 @@ const (
 // limitTolerance returns how many bytes a cgroup's peak usage may differ from its limit.
 func limitTolerance(limit int64) int64 { return max(int64(relTolerance*float64(limit)), minTolerance) }
 
-// fillTimeoutFor returns the timeout of a fill. It is longer for a node with a CPU limit, which the probe shares. While
-// the usage is below the memory limit, the timeout restarts at each growth, so that a slow probe is not mistaken for a
-// low limit.
+// fillTimeoutFor returns the timeout for filling a node's cgroup with page cache. It is longer for a node with a CPU
+// limit, which the probe shares. While the usage is below the memory limit, the timeout restarts whenever the usage
+// grows, so that a slow probe is not mistaken for a low limit.
 func fillTimeoutFor(n *cluster.Node) time.Duration {
 	return time.Duration(float64(fillTimeout) / min(cmp.Or(n.Limits().CPUs, 1), 1))
 }
@@ -238,8 +238,9 @@ func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 const (
-	headroomPollInterval      = 5 * time.Millisecond
-	minPressureHitRate        = 5.0 // fewest limit hits per second that count as pressure
+	headroomPollInterval = 5 * time.Millisecond
+	// the smallest number of times per second that a cgroup must hit its limit to count as under pressure
+	minPressureHitRate        = 5.0
 	headroomToleranceFraction = 0.15
 )
 
@@ -378,7 +379,8 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	return r, a, nil
 }
 
-// Undone reads the limit back from the kernel.
+// Undone returns a reason if the kernel reports a higher memory limit than requested, if another program has changed
+// the cgroup's memory settings, or if a process has left its node's cgroup.
 func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.members.Escaped(m.nodes); why != "" {
 		return why
@@ -396,7 +398,8 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 	return ""
 }
 
-// Undone only checks that a limit exists, because its value follows the node's usage.
+// Undone returns a reason if a node has no memory limit, or if a process has left its node's cgroup. It does not check
+// the value of the limit, which follows the node's usage.
 func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 	if why := m.members.Escaped(m.nodes); why != "" {
 		return why
@@ -416,7 +419,7 @@ func formatLimit(limit int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(limit)/(1<<20))
 }
 
-// Raised reads the limit back from the kernel.
+// Raised reads the memory limit back from the kernel, and checks that it is at least the raised limit in d.
 func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	want := int64(d.Float("limit_bytes"))
 	values := map[string]any{}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Resources returns the memory limit that a node has without a fault.
+// Resources returns the memory limit that a node has even without a fault, with the meter that verifies it.
 func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	if n.Resources().MemoryBytes == 0 {
 		return nil
@@ -20,10 +20,11 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	}}}
 }
 
-// A resourceMeter verifies a limit that the node itself need not reach.
+// A resourceMeter verifies a node's permanent memory limit. Unlike with a fault, the node itself need not reach that
+// limit.
 type resourceMeter struct{ limitMeter }
 
-// maxFillBytes is the highest limit that the probe can fill within fillTimeout.
+// maxFillBytes is the highest memory limit that the probe can fill with page cache within fillTimeout.
 const maxFillBytes = 1 << 30
 
 func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {

@@ -17,8 +17,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// A stallMeter runs a process in each node's cgroup that allocates memory continuously, and watches whether the
-// nodes stall too: by pings if they answer any, and otherwise by the state of their threads.
+// A stallMeter verifies memory.stall. It runs a process in each node's cgroup that allocates memory continuously, and
+// watches whether the nodes stall too. It pings the nodes if they support pings, and otherwise reads the state of their
+// threads.
 type stallMeter struct {
 	b     *Bench
 	names []string
@@ -28,9 +29,9 @@ type stallMeter struct {
 	probes      []*stallProbe
 	baseline    []memorySample
 	baselineEnd time.Time
-	idle        bool // the latest Measure failed only because some node allocated no memory
+	idle        bool // whether the latest Measure failed only because some node allocated no memory
 
-	watchPeriod fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks for how long the fault has been active, for Undone
 }
 
 // A stallProbe is a process that allocates memory continuously, and the stalls that it has reported.
