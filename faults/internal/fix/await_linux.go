@@ -12,11 +12,11 @@ import (
 	"brownout/internal/plan"
 )
 
-// Intervals and timeouts of actions.
+// These are the intervals and timeouts of operator actions.
 const (
 	pollInterval     = 20 * time.Millisecond
 	maxRetryInterval = 100 * time.Millisecond
-	nodeTimeout      = 30 * time.Second // timeout per node, unless the action's `for` is longer
+	nodeTimeout      = 30 * time.Second // the timeout for each node, unless the action's `for` is longer
 )
 
 // withNodeTimeout returns a context with the timeout for an action on one node.
@@ -43,7 +43,7 @@ func retry(ctx context.Context, what string, try func() error) error {
 	}
 }
 
-// eachNode calls do for one node at a time, each with its own timeout. Leaders go last.
+// forEachNode calls do for one node at a time, each with its own timeout. Leaders go last.
 func eachNode(
 	ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix, do func(context.Context, *cluster.Node) error,
 ) error {
@@ -88,7 +88,8 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	})
 }
 
-// verified returns a [fault.Look] that always answers yes, for an action that was already verified while it ran.
+// alreadyVerified returns a [fault.Look] that always reports success, for an action that was already verified while it
+// ran.
 func verified(values map[string]any, format string, a ...any) (fault.Look, error) {
 	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.Yes(values, format, a...) }, nil
 }

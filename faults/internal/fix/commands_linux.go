@@ -11,8 +11,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A commandRunner performs one action with the user's command. The command runs only once, since it may not be
-// idempotent.
+// A commandRunner performs one operator action by running the user's command. The command runs only once, since it may
+// not be idempotent.
 type commandRunner struct {
 	*plan.Commands
 	b      *fault.Bench
@@ -21,8 +21,8 @@ type commandRunner struct {
 	err    error
 }
 
-// run runs the command on the node on. Placeholders such as {node.name} refer to subject. Later calls return the first
-// result.
+// run runs the command on the node runOn. Placeholders such as {node.name} refer to the node subject. Later calls
+// return the first result.
 func (c *commandRunner) run(ctx context.Context, on, subject *cluster.Node) error {
 	if c.ran || c.Run == nil {
 		return c.err
@@ -106,7 +106,7 @@ func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, on, subje
 	})
 }
 
-// execute runs an action's command on one node at a time.
+// execOnEachNode runs an action's command on one node at a time.
 func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		c := &commandRunner{b: b, Commands: f.Commands}

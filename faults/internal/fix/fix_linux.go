@@ -1,5 +1,5 @@
-// Package fix implements operator actions, and the fixes that change a node's settings. The nemesis itself implements
-// the fixes that change an active fault.
+// Package fix implements operator actions, such as a restart or a membership change, and the fixes that change a node's
+// settings. The nemesis itself implements the fixes that change an active fault.
 package fix
 
 import (
@@ -18,7 +18,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// All is the table of actions, and of fixes that act on nodes.
+// All lists the implementations of all operator actions, and of the fixes that act on nodes.
 var All = []fault.Fix{
 	{Kind: plan.LeaderMove, Lacks: requireInterface[cluster.Transferring]("leadership transfers"), Apply: moveLeader},
 	{Kind: plan.NodeRestart, Apply: restart},
@@ -35,7 +35,8 @@ var All = []fault.Fix{
 	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setGCSettings},
 }
 
-// requireInterface returns the [fault.Fix.Lacks] of an action whose target must implement the interface T.
+// requireInterface returns a function for [fault.Fix.Lacks] that checks whether a target implements the interface T.
+// what names the capability for the error message.
 func requireInterface[T any](what string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if _, ok := t.(T); ok {

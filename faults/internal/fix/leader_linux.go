@@ -13,10 +13,10 @@ import (
 	"brownout/internal/run"
 )
 
-// Timeouts of a leadership transfer.
+// These are the timeouts of a leadership transfer.
 const (
-	transferRequestTimeout = 2 * time.Second  // for one request
-	transferTimeout        = 10 * time.Second // for all shards of a node
+	transferRequestTimeout = 2 * time.Second  // the timeout of one transfer request
+	transferTimeout        = 10 * time.Second // the timeout for transferring all shards of a node
 )
 
 // shardsLedBy returns the shards that a node leads.
@@ -45,7 +45,7 @@ func leaderOf(b *fault.Bench, st []cluster.Status, shard int) (*cluster.Node, er
 	return nil, fmt.Errorf("%s does not confirm that it leads", names[0])
 }
 
-// moveLeader transfers every shard that the nodes lead.
+// moveLeader transfers the leadership of every shard that the nodes lead.
 func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	limit := max(transferTimeout, f.For)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
@@ -80,8 +80,9 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	return verified(map[string]any{"leader": names}, "%s is now the leader", names)
 }
 
-// transferLeadership retries until the node to leads all the shards, and returns the new leaders. If to is nil, any
-// leader other than from will do. It is not enough that from has stepped down, since it may be elected again.
+// transferLeadership retries until the node named by the parameter to leads all the shards, and returns the new
+// leaders. If to is nil, any leader other than from is accepted. It is not enough that from has stepped down, since it
+// may be elected again.
 func transferLeadership(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
@@ -111,7 +112,7 @@ func transferLeadership(
 	return leaders, err
 }
 
-// stepDown tries to move the leadership away from a node that is about to stop. If that fails, the others hold an
+// stepDown tries to move the leadership away from a node that is about to stop. If that fails, the other nodes hold an
 // election.
 func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	t, ok := n.Target().(cluster.Transferring)

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// maintain runs a snapshot, compaction or defragmentation on one node at a time.
+// runMaintenance runs a snapshot, compaction or defragmentation on one node at a time.
 func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	if f.Commands != nil {
 		return execute(ctx, b, nodes, f)
@@ -31,9 +31,9 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	return verified(values, "%s", strings.Join(changes, ", "))
 }
 
-// maintainOne runs the operation on one node. It returns the node's marker, the value that the operation must change,
-// from before and after. It starts over if the node restarts, since that may change the marker too. It gives up on a
-// node that has crashed.
+// runMaintenanceOnNode runs the operation on one node. It returns the node's marker, which is a value that the
+// operation must change, as it was before and after the operation. It starts over if the node restarts, since that may
+// change the marker too. It gives up on a node that has crashed.
 func maintainOne(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {

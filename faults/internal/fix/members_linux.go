@@ -16,8 +16,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// reconfigurer returns the implementation of membership changes: the action's commands if it has any, and otherwise the
-// node's target.
+// reconfigurerFor returns the implementation of membership changes: the action's commands if it has any, and otherwise
+// the node's target.
 func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
 	if f.Commands != nil {
 		return &commandRunner{b: b, Commands: f.Commands}
@@ -26,8 +26,8 @@ func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigu
 	return t
 }
 
-// coordinator returns the node that a membership change is sent to: the leader, or in a store without roles a running
-// member other than subject.
+// findCoordinator returns the node that a membership change is sent to. That is the leader or, in a store without
+// roles, a running member other than subject.
 func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
 	st := subject.PeerStatuses(ctx)
 	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
@@ -131,7 +131,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	return verifiedMembership(b, members, n.Name()+" joined and caught up")
 }
 
-// wipe stops a removed node and deletes its data.
+// wipeData stops a removed node and deletes its data.
 func wipe(ctx context.Context, n *cluster.Node) error {
 	if err := n.Stop(ctx); err != nil {
 		return err
@@ -175,8 +175,8 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	return verifiedMembership(b, members, namesOf(nodes)+" left")
 }
 
-// verifiedMembership returns the [fault.Look] of a membership change that is already verified. reported is the store's
-// member list, or nil if a user's command did the verification.
+// verifiedMembership returns a [fault.Look] that reports success, for a membership change that is already verified.
+// reported is the store's member list, or nil if a user's command did the verification.
 func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
 	if reported == nil {
 		names := namesOf(b.Cluster.Nodes())

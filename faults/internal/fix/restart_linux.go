@@ -20,9 +20,10 @@ import (
 	"brownout/internal/plan"
 )
 
+// defaultStopGracePeriod is how long a node may take to exit before it is killed, unless the action sets "grace".
 const defaultGrace = 10 * time.Second
 
-// restart restarts nodes one at a time, and verifies each before the next.
+// restartNodes restarts nodes one at a time, and verifies each before the next.
 func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	grace := cmp.Or(f.Params.Duration("grace"), defaultGrace)
 	f.For = max(f.For, nodeTimeout+grace)
@@ -63,7 +64,7 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 	}, nil
 }
 
-// restartOne restarts one node, and reports whether the node ignored its stop signal. If the node does not start with
+// restartNode restarts one node, and reports whether the node ignored its stop signal. If the node does not start with
 // its new settings, it gets the old ones back. That counts as a rejection of the settings, not as a crash.
 func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
 	if n.Membership() != cluster.Member {
@@ -79,7 +80,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	stepDown(ctx, b, n)
 	n.AllowExit(undo != nil)
 	defer n.AllowExit(false)
-	// A restart that has begun is completed: a node that stays down would be a fault of its own.
+	// Complete a restart that has begun even if ctx ends, because a node that stays down would be a fault of its own.
 	restartCtx, cancel := withNodeTimeout(context.WithoutCancel(ctx), f)
 	defer cancel()
 	forced, err := stopAndStart(restartCtx, b, n, grace)
@@ -116,7 +117,7 @@ func exitReason(n *cluster.Node, exit error) string {
 	}
 	defer log.Close()
 	from, _ := n.LogStart()
-	// a line without its newline is still useful
+	// Ignore the error, because a line without its newline is still useful.
 	first, _ := bufio.NewReader(io.NewSectionReader(log, from, 400)).ReadString('\n')
 	if i := strings.LastIndex(strings.TrimSuffix(why, ":"), ": "); i >= 0 && strings.HasSuffix(why, ":") {
 		why = why[:i] + ": " + strings.TrimSpace(first)
@@ -131,7 +132,8 @@ func checkRunning(n *cluster.Node) error {
 	return nil
 }
 
-// reconfigure changes what n's next start uses. undo is nil if nothing changes.
+// configureNextStart changes the settings, command line and environment that n's next start uses. undo is nil if
+// nothing changes.
 func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) (undo func(), err error) {
 	saveGCSettings(b, n, f)
 	if len(f.Config) == 0 {
