@@ -15,7 +15,7 @@ type Bench struct {
 	active activeNeighbours
 }
 
-// At returns the state of noisy-neighbour faults for a bench, and creates it on first use.
+// At returns the state of the noisy-neighbour faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench {
 	return fault.Keep(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
 }
@@ -42,7 +42,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// printNoisy prints each requested resource. The row's error is the largest relative error among them.
+// printNoisyNeighbour fills in a calibration row with the requested and the measured usage of each resource. The row's
+// error is the largest relative error among them.
 func printNoisy(r *fault.Row, d, v fault.Dose) {
 	for _, x := range []struct {
 		name      string

@@ -30,16 +30,17 @@ func (b *Bench) probe(version int) error {
 }
 
 const (
-	cpuQuotaPeriod   = 20 * time.Millisecond // short, so that the neighbour's threads alternate with the nodes often
+	// the period is short, so that the neighbour's threads alternate with the nodes often
+	cpuQuotaPeriod   = 20 * time.Millisecond
 	scratchFileBytes = 64 << 20
 	discardPort      = 9
 )
 
-// A loadRequest is the resource usage that a dose requests from a neighbour.
+// A loadRequest is the resource usage that a fault requests from a noisy neighbour.
 type loadRequest struct {
-	cpu    float64 // percent of one CPU
-	disk   int64   // bytes written per second
-	bits   int64   // bits per second sent to each node
+	cpu    float64 // the CPU usage, in percent of one CPU
+	disk   int64   // the bytes written to disk per second
+	bits   int64   // the bits per second sent to each node
 	memory int64
 }
 
@@ -75,20 +76,20 @@ func (b *Bench) inject(ctx context.Context, site fault.Site, d fault.Dose) (faul
 	return n, nil
 }
 
-// A neighbour is an active neighbour.noisy.
+// A neighbour is an active neighbour.noisy fault: load processes that compete with some nodes for the host's resources.
 type neighbour struct {
 	b     *Bench
 	nodes []*cluster.Node
 
 	mu          sync.Mutex
-	cpuGroup    *cgroup.Group // cgroup of the CPU load; nil if there is none
-	memoryGroup *cgroup.Group // cgroup of the memory load; nil if there is none
-	ioGroup     *cgroup.Group // cgroup of the disk and network load; nil if there is none
+	cpuGroup    *cgroup.Group // the cgroup of the CPU load; nil if there is none
+	memoryGroup *cgroup.Group // the cgroup of the memory load; nil if there is none
+	ioGroup     *cgroup.Group // the cgroup of the disk and network load; nil if there is none
 	cpuLoads    []*tenant.Tenant
 	diskLoad    *tenant.Tenant
 	otherLoads  []*tenant.Tenant
 	file        *os.File
-	port        int // the neighbour's switch port; 0, which belongs to a node, means none
+	port        int // the neighbour's port on the switch; 0 means none, since port 0 belongs to a node
 	ns          *os.File
 
 	settings membership.Settings // used by Undone to detect changes to the cgroups' limits
@@ -177,8 +178,8 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 	return nil
 }
 
-// newMemoryLimitedGroup creates a load cgroup with a memory limit, so that the load cannot take more than that from
-// others.
+// newMemoryLimitedGroup creates a cgroup for load processes with a memory limit, so that the load cannot take more than
+// that from other processes.
 func (n *neighbour) newMemoryLimitedGroup(bytes int64) (*cgroup.Group, error) {
 	g, err := tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, "")
 	if err != nil {
@@ -304,12 +305,12 @@ type neighbourMeter struct {
 	startWaits []cpu.SchedWait // the nodes' run-queue waits when the measurement began
 }
 
-// A consumption is the neighbour's cumulative resource usage at one time.
+// A resourceUsage is the neighbour's cumulative resource usage at one time.
 type consumption struct {
 	when     time.Time
 	cpu      time.Duration
 	disk     int64
-	netBytes int64 // bytes sent to the nodes, as counted by the switch
+	netBytes int64 // the bytes sent to the nodes, as counted by the switch
 	memory   int64
 }
 
@@ -355,7 +356,7 @@ func meanWaitPercent(from, to []cpu.SchedWait) (mean float64) {
 	return max(mean, 0)
 }
 
-// readConsumption reads the counters of the active neighbour. It returns nil if there is none.
+// readUsage reads the counters of the active neighbour. It returns nil if there is none.
 func (m *neighbourMeter) readConsumption() (*consumption, error) {
 	n := m.b.active.find(m.Nodes)
 	if n == nil {
