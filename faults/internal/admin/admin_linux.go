@@ -88,7 +88,7 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 // GCStats are the GC cycles and pauses that a Go runtime reports.
 type GCStats struct {
 	Cycles int64
-	pauses []gcPause // pauses of the last 256 cycles, latest first
+	pauses []gcPause // the pauses of the last 256 cycles, latest first
 }
 
 // A gcPause is the stop-the-world time of one GC cycle.
@@ -97,8 +97,8 @@ type gcPause struct {
 	length time.Duration
 }
 
-// GCStats reads runtime.MemStats from the heap profile of net/http/pprof, so the numbers are the runtime's and not the
-// target's.
+// GCStats reads runtime.MemStats from the heap profile of net/http/pprof, so the numbers come from the Go runtime and
+// not from the target's own code.
 func (a *Client) GCStats(ctx context.Context) (GCStats, error) {
 	var text string
 	if err := a.Call(ctx, http.MethodGet, "/debug/pprof/heap?debug=1", nil, &text); err != nil {
@@ -155,7 +155,7 @@ func parseInts(s string) ([]int64, error) {
 	return out, nil
 }
 
-// Since returns the pauses of at least minLength that happened after the reading before.
+// Since returns the GC pauses of at least minLength that happened after the earlier statistics before were read.
 func (a GCStats) Since(before GCStats, minLength time.Duration) (out []time.Duration) {
 	newCycles := a.Cycles - before.Cycles
 	if newCycles < 0 { // the node has restarted, so all cycles are new

@@ -14,12 +14,14 @@ import (
 // clock skew and GC storms. They are lost when the process is killed, so they are requested again after every start.
 
 const (
-	reapplyTimeout = 2 * time.Second // counted from the process's start; it normally serves within a tenth of this
+	// reapplyTimeout bounds how long requesting the faults again may take, counted from the start of the process. A
+	// process normally serves requests within a tenth of this time.
+	reapplyTimeout = 2 * time.Second
 	// TellPoll is the interval at which a request is retried while a node is starting.
 	TellPoll = 2 * time.Millisecond
 )
 
-// Launch starts a node and requests its active faults again.
+// Launch starts a node and requests its active faults again, since a new process has none of them.
 func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	if err := n.Start(ctx); err != nil {
 		return err
@@ -30,7 +32,7 @@ func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	return nil
 }
 
-// LivesOf returns how often each node has been started.
+// LivesOf returns how many times each node has been started.
 func LivesOf(nodes []*cluster.Node) []int {
 	out := make([]int, len(nodes))
 	for i, n := range nodes {
@@ -39,8 +41,8 @@ func LivesOf(nodes []*cluster.Node) []int {
 	return out
 }
 
-// Tell posts a request to a node's admin socket and waits for a node that is still starting. A node that is down gets
-// the request when it starts; see [Launch].
+// Tell posts a request to a node's admin socket, and retries while the node is still starting. It returns nil for a
+// node that is down, because such a node gets the request when it starts; see [Launch].
 func Tell(ctx context.Context, b *fault.Bench, node, path string, request any) error {
 	n, err := b.Node(node)
 	if err != nil {
