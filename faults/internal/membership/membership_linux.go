@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Confinement tracks both the members and the settings of nodes' cgroups.
+// A Confinement watches the cgroups of nodes for outside interference. It tracks both their processes and their
+// settings.
 type Confinement struct {
 	Members  Members
 	settings Settings
@@ -34,8 +35,8 @@ func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string 
 	return ""
 }
 
-// Settings remember the values of cgroup files as first read, or as brownout last wrote them. A change by another
-// program is reported from then on, even if it was reverted.
+// Settings remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once another
+// program has changed a value, that change is always reported, even if it is reverted later.
 type Settings struct {
 	snapshots map[*cgroup.Group]settingsSnapshot
 	why       string
@@ -49,7 +50,8 @@ type settingsSnapshot struct {
 	ownWrites int
 }
 
-// Altered describes an outside change to the settings of a cgroup or its ancestors, or returns "".
+// Altered describes a change that another program made to the settings of the cgroup g or its ancestors. It returns ""
+// if there was none.
 func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 	for ; g != nil && s.why == ""; g = g.Parent() {
 		s.checkGroup(g, controllers)
@@ -57,7 +59,8 @@ func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 	return s.why
 }
 
-// checkGroup takes a new snapshot of one cgroup, and sets s.why if a value has changed without a write by brownout.
+// checkGroup takes a new snapshot of one cgroup, and sets s.externalChange if a value has changed without a write by
+// brownout.
 func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
 	if s.snapshots == nil {
 		s.snapshots = map[*cgroup.Group]settingsSnapshot{}
@@ -75,17 +78,18 @@ func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
 	}
 }
 
-// Members are the processes that were seen in nodes' cgroups. A process that leaves escapes their limits.
-type Members map[int]member // by pid
+// Members holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a process that
+// leaves its cgroup, and so escapes the cgroup's limits.
+type Members map[int]member
 
-// A member is a process that was seen in a node's cgroup.
+// A trackedProcess is a process that was seen in a node's cgroup.
 type member struct {
 	node        *cluster.Node
 	startTime   uint64
 	cgroupLines map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
 }
 
-// Escaped describes a process or thread that has left its node's cgroup, or returns "".
+// Escaped describes a process or thread that has left its node's cgroup. It returns "" if there is none.
 func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 	if *m == nil {
 		*m = Members{}
@@ -110,7 +114,8 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 				return fmt.Sprintf("process %d has left %s's cgroup %s", pid, known.node.Name(), line)
 			}
 		}
-		for line := range current { // a new process joins the hierarchies one at a time
+		// remember new lines too, because a new process joins the cgroup hierarchies one at a time
+		for line := range current {
 			known.cgroupLines[line] = true
 		}
 		for _, c := range controllers {
@@ -123,15 +128,16 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 	return ""
 }
 
-// strayThread returns a thread of the process that is outside the node's cgroup of a v1 controller, or 0 if there is
-// none. In cgroup v1, each thread can be moved separately.
+// findEscapedThread returns a thread of the process that is outside the node's cgroup of a v1 controller, or 0 if there
+// is none. In cgroup v1, each thread can be moved separately.
 func strayThread(pid int, n *cluster.Node, controller string) int {
 	if _, version, err := n.Group().Dir(controller); err != nil || version != 1 {
 		return 0
 	}
 	tids, _ := proc.Threads(pid)
-	inside, ok := n.Group().Threads(controller) // read after tids, so a thread that is missing here has exited or left
-	if !ok || !slices.Contains(inside, pid) {   // the process that starts a node has only one thread in the cgroup
+	// this list is read after tids, so a thread that is missing from it has exited or left
+	inside, ok := n.Group().Threads(controller)
+	if !ok || !slices.Contains(inside, pid) { // the process that starts a node has only one thread in the cgroup
 		return 0
 	}
 	for _, tid := range tids {
