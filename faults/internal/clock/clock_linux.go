@@ -24,7 +24,7 @@ import (
 	"brownout/kvserver"
 )
 
-// Signed returns the requested clock offset, which is negative for direction: back.
+// Signed returns the clock offset that the fault parameters d request. It is negative for "direction: back".
 func Signed(d fault.Dose) time.Duration {
 	if d.String("direction") == "back" {
 		return -d.Duration("add")
@@ -32,8 +32,8 @@ func Signed(d fault.Dose) time.Duration {
 	return d.Duration("add")
 }
 
-// probeOffset checks that time namespaces work: it starts a child in one and compares the child's uptime with this
-// process's.
+// probeTimeNamespaces checks that time namespaces work: it starts a child in one and compares the child's uptime with
+// this process's.
 func (b *Bench) probeOffset(ctx context.Context) error {
 	unsupported := func(err error) error {
 		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "use Linux 5.6 or " +
@@ -45,7 +45,7 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 			err = unsupported(fmt.Errorf("unshare: %w", e))
 			return
 		}
-		const shift = 100_000 // offset of the child's clocks, in seconds
+		const shift = 100_000 // the offset of the child's clocks, in seconds
 		text := fmt.Sprintf("monotonic %d 0\nboottime %d 0\n", shift, shift)
 		if e := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); e != nil {
 			err = unsupported(e)
@@ -77,7 +77,7 @@ func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose)
 	return b.offsets.Inject(ctx, site.Nodes, d, offsetOf)
 }
 
-// offsetOf returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
+// parseOffset returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
 func offsetOf(d fault.Dose) (time.Duration, error) {
 	off := Signed(d)
 	if up := time.Duration(fault.Monotonic()); off < -up {
@@ -90,7 +90,7 @@ func offsetOf(d fault.Dose) (time.Duration, error) {
 	return off, nil
 }
 
-// setClock restarts a node with its clocks shifted by the sum of the requested offsets.
+// restartWithOffset restarts a node with its clocks shifted by the sum of the requested offsets.
 func (b *Bench) setClock(ctx context.Context, n *cluster.Node, requested []time.Duration) error {
 	var sum time.Duration
 	for _, off := range requested {
@@ -116,16 +116,18 @@ func (b *Bench) setClock(ctx context.Context, n *cluster.Node, requested []time.
 // A Sample is one measurement of a clock's offset.
 type Sample struct {
 	When time.Time
-	Off  time.Duration
-	Err  time.Duration // uncertainty: half of the round trip
+	// Off is how far the measured clock is ahead of the host's clock.
+	Off time.Duration
+	Err time.Duration // the uncertainty of Off, such as half of the round-trip time of the request
 
-	Processes int // number of processes that agree on Off; set only by [Bench.ReadWall]
+	Processes int // the number of processes that agree on Off; set only by [Bench.ReadWall]
 }
 
 // Samples is the number of times that [Read] reads a clock.
 const Samples = 15
 
-// Read returns a remote clock's offset from the local clock, from the sample with the shortest round trip.
+// Read reads a remote clock several times, and returns its offset from the local clock. It uses the reading with the
+// shortest round trip.
 func Read(ctx context.Context, local func() int64, remote func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
 	for i := range Samples {
@@ -148,9 +150,10 @@ func Read(ctx context.Context, local func() int64, remote func(context.Context) 
 // An offsetMeter verifies clock.offset by reading the nodes' monotonic clocks through their admin sockets. For a target
 // that does not report its clocks, it reads the offset from the kernel.
 type offsetMeter struct {
-	b           *Bench
-	nodes       []*cluster.Node
-	otherFaults map[string]int // by node: number of other clock.offset faults that were active at baseline
+	b     *Bench
+	nodes []*cluster.Node
+	// maps each node to the number of other clock.offset faults that were active on it at baseline
+	otherFaults map[string]int
 }
 
 func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -182,7 +185,8 @@ func (m *offsetMeter) readOffsets(ctx context.Context, n *cluster.Node) (mono, b
 // servesClock reports whether a node's target serves its clock readings at /clock.
 func servesClock(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
 
-// kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
+// readKernelOffset returns by how much the kernel shifts the clocks of a node's processes. It returns an error if the
+// processes have different offsets.
 func kernelOffset(n *cluster.Node) (time.Duration, error) {
 	pids, err := n.Pids()
 	if err != nil {
@@ -190,7 +194,7 @@ func kernelOffset(n *cluster.Node) (time.Duration, error) {
 	}
 	var offsets []time.Duration
 	for _, pid := range pids {
-		if !tenant.InBox(n, pid) { // skip the probes of other faults
+		if !tenant.InBox(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
 			continue
 		}
 		if off, err := proc.ClockOffset(pid); err == nil { // an error means that the process has exited
@@ -219,7 +223,7 @@ func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 const (
 	// Share is the relative tolerance of a measured drift rate.
 	Share = 0.05
-	Least = 2 * time.Millisecond // absolute tolerance of an offset, added to a sample's uncertainty
+	Least = 2 * time.Millisecond // the absolute tolerance of a clock offset, which is added to a sample's uncertainty
 )
 
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -279,7 +283,7 @@ func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
 			continue
 		}
 		for _, pid := range pids { // there are no processes while the node is down
-			if !tenant.InBox(n, pid) { // skip the probes of other faults
+			if !tenant.InBox(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
 				continue
 			}
 			off, err := proc.ClockOffset(pid)

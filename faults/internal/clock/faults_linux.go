@@ -1,4 +1,5 @@
-// Package clock implements the clock faults that work for any target: clock.offset, and clock.skew by vdso.
+// Package clock implements the clock faults that work for any target: clock.offset, and the provider "vdso" of
+// clock.skew.
 package clock
 
 import (
@@ -13,11 +14,12 @@ import (
 type Bench struct {
 	*fault.Bench
 	offsets fault.Ledger[string, time.Duration]
-	Walls   fault.Ledger[string, wallclock.Skew]
-	drifts  sync.Map // by *cluster.Node: the part of the node's wallclock.Skew that is caused by drift rates
+	// Walls holds the active clock.skew faults that change the wall clocks of nodes through the vDSO.
+	Walls  fault.Ledger[string, wallclock.Skew]
+	drifts sync.Map // maps each *cluster.Node to the part of its wallclock.Skew that is caused by drift rates
 }
 
-// At returns the state of clock faults for a bench, and creates it on first use.
+// At returns the state of the clock faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// setWall applies the sum of the requested skews to a node's wall clock. The offset that drift has accumulated is kept
-// until the total drift rate is zero.
+// applyWallClockSkew applies the sum of the requested skews to a node's wall clock. The offset that drift has
+// accumulated is kept until the total drift rate is zero.
 func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallclock.Skew) error {
 	sum := wallclock.Skew{Since: time.Now().UnixNano()}
 	for _, s := range requested {
@@ -37,7 +37,7 @@ func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallcl
 	return nil
 }
 
-// drift returns the part of a node's current skew that is caused by drift rates.
+// currentDrift returns the part of a node's current skew that is caused by drift rates.
 func (b *Bench) drift(n *cluster.Node) wallclock.Skew {
 	stored, _ := b.drifts.Load(n)
 	drift, _ := stored.(wallclock.Skew)
@@ -55,7 +55,8 @@ func Possible(s wallclock.Skew) error {
 	return nil
 }
 
-// ReadWall returns the offset of the time of day that a node's processes read. It waits while none of them runs.
+// ReadWall returns the offset of the wall clock that a node's processes see. If none of the processes runs, it waits
+// until one does or ctx ends.
 func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err error) {
 	for {
 		all, err := n.ReadWallClock(ctx)
@@ -96,5 +97,6 @@ func consistentSample(all []wallclock.Reading, rate float64) (Sample, error) {
 	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: uncertainty(best), Processes: len(all)}, nil
 }
 
-// LeastInProcess is the absolute tolerance that replaces [Least] for a sample of [Bench.ReadWall].
+// LeastInProcess is the absolute tolerance of a clock offset that was read inside the node's processes, by
+// [Bench.ReadWall]. It replaces [Least] for such a sample.
 const LeastInProcess = 100 * time.Microsecond
