@@ -19,7 +19,7 @@ import (
 )
 
 // A Client calls a node's admin socket. Every call opens a new connection, since the node may have restarted.
-type Client struct{ http http.Client }
+type Client struct{ httpClient http.Client }
 
 // ErrNoSocket means that the node has no admin socket.
 var ErrNoSocket = errors.New("no admin socket")
@@ -61,7 +61,7 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 	if err != nil {
 		return err
 	}
-	resp, err := a.http.Do(req)
+	resp, err := a.httpClient.Do(req)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestParseGCStats(t *testing.T) {
+func TestParseGCStatsReadsPausesFromAHeapProfile(t *testing.T) {
 	const text = "heap profile: 1: 2 [3: 4] @ heap/1048576\n# runtime.MemStats\n# Alloc = 1\n# LastGC = 9\n# PauseNs = [100 200 300 0]\n# PauseEnd = [11 12 13 0]\n# NumGC = 3\n"
 	stats, err := parseGCStats(text)
 	if err != nil {
