@@ -38,8 +38,8 @@ func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string 
 // Settings remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once another
 // program has changed a value, that change is always reported, even if it is reverted later.
 type Settings struct {
-	snapshots map[*cgroup.Group]settingsSnapshot
-	why       string
+	snapshots      map[*cgroup.Group]settingsSnapshot
+	externalChange string
 }
 
 // A settingsSnapshot is one reading of a cgroup's settings.
@@ -53,10 +53,10 @@ type settingsSnapshot struct {
 // Altered describes a change that another program made to the settings of the cgroup g or its ancestors. It returns ""
 // if there was none.
 func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
-	for ; g != nil && s.why == ""; g = g.Parent() {
+	for ; g != nil && s.externalChange == ""; g = g.Parent() {
 		s.checkGroup(g, controllers)
 	}
-	return s.why
+	return s.externalChange
 }
 
 // checkGroup takes a new snapshot of one cgroup, and sets s.externalChange if a value has changed without a write by
@@ -73,17 +73,17 @@ func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
 	}
 	for name, value := range files {
 		if before, ok := previous.files[name]; ok && before != value {
-			s.why = fmt.Sprintf("%s of cgroup %s is %q, not %q", name, g.Name(), value, before)
+			s.externalChange = fmt.Sprintf("%s of cgroup %s is %q, not %q", name, g.Name(), value, before)
 		}
 	}
 }
 
 // Members holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a process that
 // leaves its cgroup, and so escapes the cgroup's limits.
-type Members map[int]member
+type Members map[int]trackedProcess
 
 // A trackedProcess is a process that was seen in a node's cgroup.
-type member struct {
+type trackedProcess struct {
 	node        *cluster.Node
 	startTime   uint64
 	cgroupLines map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
@@ -98,12 +98,12 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 		pids, _ := n.Pids()
 		for _, pid := range pids {
 			if start, err := proc.StartTime(pid); err == nil && (*m)[pid].startTime != start {
-				(*m)[pid] = member{n, start, map[string]bool{}}
+				(*m)[pid] = trackedProcess{n, start, map[string]bool{}}
 			}
 		}
 	}
 	for pid, known := range *m {
-		current := nodeCgroupLines(pid, known.node)
+		current := readNodeCgroupLines(pid, known.node)
 		// A process that exits also leaves its cgroups, which is not an escape.
 		if st, err := proc.ReadStat(pid); err != nil || st.Start != known.startTime || tenant.Ended(st) {
 			delete(*m, pid)
@@ -119,7 +119,7 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 			known.cgroupLines[line] = true
 		}
 		for _, c := range controllers {
-			if tid := strayThread(pid, known.node, c); tid != 0 {
+			if tid := findEscapedThread(pid, known.node, c); tid != 0 {
 				return fmt.Sprintf("thread %d of process %d has left %s's cgroup of the %s controller", tid, pid,
 					known.node.Name(), c)
 			}
@@ -130,7 +130,7 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 
 // findEscapedThread returns a thread of the process that is outside the node's cgroup of a v1 controller, or 0 if there
 // is none. In cgroup v1, each thread can be moved separately.
-func strayThread(pid int, n *cluster.Node, controller string) int {
+func findEscapedThread(pid int, n *cluster.Node, controller string) int {
 	if _, version, err := n.Group().Dir(controller); err != nil || version != 1 {
 		return 0
 	}
@@ -151,8 +151,8 @@ func strayThread(pid int, n *cluster.Node, controller string) int {
 	return 0
 }
 
-// nodeCgroupLines returns the lines of /proc/PID/cgroup that name the node's cgroup, one for each hierarchy.
-func nodeCgroupLines(pid int, n *cluster.Node) map[string]bool {
+// readNodeCgroupLines returns the lines of /proc/PID/cgroup that name the node's cgroup, one for each hierarchy.
+func readNodeCgroupLines(pid int, n *cluster.Node) map[string]bool {
 	out := map[string]bool{}
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	for line := range strings.Lines(string(b)) {
