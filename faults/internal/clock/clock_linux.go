@@ -34,7 +34,7 @@ func Signed(d fault.Dose) time.Duration {
 
 // probeTimeNamespaces checks that time namespaces work: it starts a child in one and compares the child's uptime with
 // this process's.
-func (b *Bench) probeOffset(ctx context.Context) error {
+func (b *Bench) probeTimeNamespaces(ctx context.Context) error {
 	unsupported := func(err error) error {
 		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "use Linux 5.6 or " +
 			"later with CONFIG_TIME_NS, and run as root"}
@@ -74,11 +74,11 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 }
 
 func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.offsets.Inject(ctx, site.Nodes, d, offsetOf)
+	return b.offsets.Inject(ctx, site.Nodes, d, parseOffset)
 }
 
 // parseOffset returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
-func offsetOf(d fault.Dose) (time.Duration, error) {
+func parseOffset(d fault.Dose) (time.Duration, error) {
 	off := Signed(d)
 	if up := time.Duration(fault.Monotonic()); off < -up {
 		return 0, fmt.Errorf("cannot set clocks back by %v: the maximum is this host's uptime, %v", -off,
@@ -91,7 +91,7 @@ func offsetOf(d fault.Dose) (time.Duration, error) {
 }
 
 // restartWithOffset restarts a node with its clocks shifted by the sum of the requested offsets.
-func (b *Bench) setClock(ctx context.Context, n *cluster.Node, requested []time.Duration) error {
+func (b *Bench) restartWithOffset(ctx context.Context, n *cluster.Node, requested []time.Duration) error {
 	var sum time.Duration
 	for _, off := range requested {
 		sum += off
@@ -139,9 +139,9 @@ func Read(ctx context.Context, local func() int64, remote func(context.Context) 
 			return best, err
 		}
 		half := time.Duration(after-before) / 2
-		l := Sample{When: at, Off: time.Duration(got-before) - half, Err: half + time.Microsecond}
-		if i == 0 || l.Err < best.Err {
-			best = l
+		sample := Sample{When: at, Off: time.Duration(got-before) - half, Err: half + time.Microsecond}
+		if i == 0 || sample.Err < best.Err {
+			best = sample
 		}
 	}
 	return best, nil
@@ -153,10 +153,10 @@ type offsetMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 	// maps each node to the number of other clock.offset faults that were active on it at baseline
-	otherFaults map[string]int
+	otherFaultCounts map[string]int
 }
 
-func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newOffsetMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	return &offsetMeter{b: b, nodes: nodes}, err
 }
@@ -164,7 +164,7 @@ func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 // readOffsets measures the offsets of a node's monotonic and boot clocks.
 func (m *offsetMeter) readOffsets(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
 	if !servesClock(n) {
-		off, err := kernelOffset(n)
+		off, err := readKernelOffset(n)
 		return Sample{When: time.Now(), Off: off}, Sample{When: time.Now(), Off: off}, err
 	}
 	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
@@ -187,7 +187,7 @@ func servesClock(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clo
 
 // readKernelOffset returns by how much the kernel shifts the clocks of a node's processes. It returns an error if the
 // processes have different offsets.
-func kernelOffset(n *cluster.Node) (time.Duration, error) {
+func readKernelOffset(n *cluster.Node) (time.Duration, error) {
 	pids, err := n.Pids()
 	if err != nil {
 		return 0, err
@@ -212,9 +212,9 @@ func kernelOffset(n *cluster.Node) (time.Duration, error) {
 }
 
 func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.otherFaults = map[string]int{}
+	m.otherFaultCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherFaults[n.Name()] = m.b.offsets.Asks(n.Name())
+		m.otherFaultCounts[n.Name()] = m.b.offsets.Asks(n.Name())
 	}
 	mono, _, err := m.readOffsets(ctx, m.nodes[0])
 	return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, err
@@ -231,31 +231,31 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	defer cancel()
 	want := Signed(d)
 	var all []time.Duration
-	var bad []string
+	var deviations []string
 	for _, n := range m.nodes {
 		mono, boot, err := m.readOffsets(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the clocks of %s: %w", n.Name(), err)
 		}
 		all = append(all, mono.Off)
-		for what, l := range map[string]Sample{"monotonic": mono, "boot": boot} {
-			if !fault.Within(l.Off, want, 0, l.Err+Least) {
-				bad = append(bad, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
-					fault.Short(l.Off), fault.Short(l.Err+Least)))
+		for what, sample := range map[string]Sample{"monotonic": mono, "boot": boot} {
+			if !fault.Within(sample.Off, want, 0, sample.Err+Least) {
+				deviations = append(deviations, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
+					fault.Short(sample.Off), fault.Short(sample.Err+Least)))
 			}
 		}
 	}
 	got := slices.Sorted(slices.Values(all))[len(all)/2]
 	n := len(all) * Samples
-	by := "read by the target"
+	source := "read by the target"
 	if !servesClock(m.nodes[0]) {
 		n = len(all)
-		by = "reported by the kernel"
+		source = "reported by the kernel"
 	}
 	values := map[string]any{"off_ns": int64(got), "n": n}
-	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, by, n)
-	slices.Sort(bad)
-	return fault.Judge(values, why, bad)
+	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, source, n)
+	slices.Sort(deviations)
+	return fault.Judge(values, why, deviations)
 }
 
 func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -264,7 +264,7 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.offsets.Still(n.Name(), m.otherFaults[n.Name()]) {
+		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.offsets.Still(n.Name(), m.otherFaultCounts[n.Name()]) {
 			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
 				fault.Short(mono.Off))
 		}

@@ -22,27 +22,27 @@ type Bench struct {
 // At returns the state of the clock faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	b.offsets.Apply = fault.PerNode(at, b.setClock)
-	b.Walls.Apply = fault.PerNode(at, b.setWall)
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.offsets.Apply = fault.PerNode(base, b.restartWithOffset)
+	b.Walls.Apply = fault.PerNode(base, b.applyWallClockSkew)
 	return b
 }
 
 // Faults is the table of clock faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "clock.offset", Meter: meterOffset,
+		Kind: "clock.offset", Meter: newOffsetMeter,
 		Sources: []fault.Source[Bench]{
-			fault.Via("timens", (*Bench).probeOffset, (*Bench).injectOffset, fault.Valid(offsetOf)),
+			fault.Via("timens", (*Bench).probeTimeNamespaces, (*Bench).injectOffset, fault.Valid(parseOffset)),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold:  500 * time.Millisecond,
-			Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset,
+			Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffsetRow,
 		},
 	},
 })
 
-func printOffset(r *fault.Row, d, v fault.Dose) {
+func printOffsetRow(r *fault.Row, d, v fault.Dose) {
 	r.Compare(float64(Signed(d)), v.Float("off_ns"), fault.Nanos)
 }

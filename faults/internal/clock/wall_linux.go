@@ -16,7 +16,7 @@ import (
 
 // applyWallClockSkew applies the sum of the requested skews to a node's wall clock. The offset that drift has
 // accumulated is kept until the total drift rate is zero.
-func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallclock.Skew) error {
+func (b *Bench) applyWallClockSkew(ctx context.Context, n *cluster.Node, requested []wallclock.Skew) error {
 	sum := wallclock.Skew{Since: time.Now().UnixNano()}
 	for _, s := range requested {
 		sum.Offset += s.Offset
@@ -24,7 +24,7 @@ func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallcl
 	}
 	drift := wallclock.Skew{Rate: sum.Rate, Since: sum.Since}
 	if sum.Rate != 0 {
-		drift.Offset = b.drift(n).At(sum.Since)
+		drift.Offset = b.currentDrift(n).At(sum.Since)
 	}
 	sum.Offset += drift.Offset
 	if err := Possible(sum); err != nil {
@@ -38,7 +38,7 @@ func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallcl
 }
 
 // currentDrift returns the part of a node's current skew that is caused by drift rates.
-func (b *Bench) drift(n *cluster.Node) wallclock.Skew {
+func (b *Bench) currentDrift(n *cluster.Node) wallclock.Skew {
 	stored, _ := b.drifts.Load(n)
 	drift, _ := stored.(wallclock.Skew)
 	return drift
@@ -63,7 +63,7 @@ func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err er
 		if err != nil {
 			return s, err
 		}
-		if s, err = consistentSample(all, b.drift(n).Rate); err != nil || s.Processes > 0 {
+		if s, err = consistentSample(all, b.currentDrift(n).Rate); err != nil || s.Processes > 0 {
 			return s, err
 		}
 		if !fault.Sleep(ctx, fault.WatchEvery) {
