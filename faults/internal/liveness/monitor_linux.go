@@ -32,11 +32,11 @@ type Monitor struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu        sync.Mutex
-	lastSeen  time.Time     // when the signal was last seen
-	lastLag   time.Duration // how long before lastSeen that signal may have been sent
-	usualGaps stats.Hist
-	gaps      []gap
+	mu         sync.Mutex
+	lastSeen   time.Time     // when the signal was last seen
+	lastLag    time.Duration // how long before lastSeen that signal may have been sent
+	normalGaps stats.Hist
+	gaps       []gap
 }
 
 // A gap is a period in which a node's liveness signal was absent.
@@ -60,10 +60,10 @@ const maxGaps = 1 << 14
 
 // poll calls isAlive repeatedly until ctx ends, and records the results. A sample that comes late, as on a busy host,
 // does not count as a gap.
-func (p *Monitor) poll(ctx context.Context, alive func() bool) {
+func (p *Monitor) poll(ctx context.Context, isAlive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
-		present := alive()
+		present := isAlive()
 		if present && absent { // use the end of the sample, so that the gap does not seem shorter than it was
 			p.record(time.Now(), 0, true)
 		} else if present {
@@ -87,7 +87,7 @@ func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 	case p.lastSeen.IsZero():
 		lag = 0 // the node may not have been ready for the first ping
 	case d < p.minGap:
-		p.usualGaps.Record(int64(d))
+		p.normalGaps.Record(int64(d))
 	case missed:
 		if len(p.gaps) == maxGaps {
 			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
@@ -101,7 +101,7 @@ func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 
 // State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
 // of the last signal.
-func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last time.Time) {
+func (p *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, last time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range p.gaps {
@@ -109,7 +109,7 @@ func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last 
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps, time.Duration(p.usualGaps.Quantile(0.5)), p.lastSeen
+	return gaps, time.Duration(p.normalGaps.Quantile(0.5)), p.lastSeen
 }
 
 // Settled waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
@@ -129,7 +129,7 @@ type Monitors struct {
 }
 
 // baselineDuration is how long the typical time between two signals is measured before a fault.
-const baselineLength = 350 * time.Millisecond
+const baselineDuration = 350 * time.Millisecond
 
 // Start begins to sample the named nodes at the given interval, and to record gaps of at least minGap. It returns once
 // it has measured the baseline.
@@ -139,15 +139,15 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 		return err
 	}
 	for _, n := range g.Nodes {
-		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
 		g.Of = append(g.Of, p)
 		go func() {
 			defer close(p.done)
-			g.Signal.watch(own, b.Cluster, n, p)
+			g.Signal.watch(watchCtx, b.Cluster, n, p)
 		}()
 	}
-	if !fault.Observe(ctx, baselineLength, func() bool { return g.allSeenSince(time.Time{}) }) {
+	if !fault.Observe(ctx, baselineDuration, func() bool { return g.allSeenSince(time.Time{}) }) {
 		return ctx.Err()
 	}
 	var errs []error
@@ -208,10 +208,10 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 		return ""
 	}
 	for i, p := range g.Of {
-		gaps, usual, last := p.State(since)
+		gaps, typical, last := p.State(since)
 		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
 		for _, x := range append(gaps, gap{last, time.Now()}) {
-			if d := x.To.Sub(x.From) - usual; d >= minGap {
+			if d := x.To.Sub(x.From) - typical; d >= minGap {
 				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
 					fault.Short(d), fault.Short(x.From.Sub(since)))
 			}

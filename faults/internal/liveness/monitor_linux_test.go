@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestReplyThatIsReadLateDoesNotShortenTheNextGap(t *testing.T) {
+func TestPingReplyThatIsReadLateDoesNotShortenTheMeasuredPause(t *testing.T) {
 	type ping struct{ sentMS, readMS int64 }
 	for _, tt := range []struct {
 		name   string

@@ -19,7 +19,7 @@ import (
 // Pings is the signal that a node replies to liveness requests; see [cluster.Pinger]. The requests are sent on one
 // connection from the clients' network namespace. This signal detects stalls inside a process, such as GC pauses, which
 // the kernel cannot distinguish from idle time.
-var Pings = Signal{Absent: "answered no ping", Gap: "ping gap", watch: ping}
+var Pings = Signal{Absent: "answered no ping", Gap: "ping gap", watch: watchPings}
 
 // Answers reports whether a node's target supports the liveness requests of [Pings].
 func Answers(n *cluster.Node) bool {
@@ -32,7 +32,7 @@ func Answers(n *cluster.Node) bool {
 const DialWithin = 200 * time.Millisecond
 
 // watchPings pings a node until ctx ends, and reconnects whenever the connection breaks.
-func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
+func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
 		return
@@ -47,7 +47,7 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 			conn, err = g.Admit(ctx, n, conn)
 		}
 		if err == nil {
-			pingOn(ctx, conn, request, m)
+			pingUntilClosed(ctx, conn, request, m)
 			conn.Close()
 		}
 		fault.Sleep(ctx, m.interval)
@@ -55,7 +55,7 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 }
 
 // pingUntilClosed pings on one connection until the connection breaks or ctx ends.
-func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
+func pingUntilClosed(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in := bufio.NewReader(c)
 	tick := time.NewTicker(m.interval)
@@ -65,7 +65,7 @@ func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 		if _, err := c.Write([]byte(request.Request)); err != nil {
 			return
 		}
-		if err := readAnswer(in, request.Answers); err != nil {
+		if err := readPingReply(in, request.Answers); err != nil {
 			return
 		}
 		now := time.Now()
@@ -81,7 +81,7 @@ func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 // readPingReply reads one reply to a ping. If prefixes is nil, the reply is an HTTP response. Otherwise it is the next
 // line that starts with one of the prefixes; a greeting or the rest of the previous reply is skipped. The last line of
 // a connection needs no newline.
-func readAnswer(in *bufio.Reader, prefixes []string) error {
+func readPingReply(in *bufio.Reader, prefixes []string) error {
 	if prefixes == nil {
 		resp, err := http.ReadResponse(in, nil)
 		if err != nil {

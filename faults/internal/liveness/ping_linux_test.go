@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestReadAnswerSkipsLinesThatAreNotReplies(t *testing.T) {
+func TestReadPingReplySkipsLinesThatAreNotReplies(t *testing.T) {
 	for _, tt := range []struct {
 		name, input, prefixes string
 		answers               int
@@ -19,7 +19,7 @@ func TestReadAnswerSkipsLinesThatAreNotReplies(t *testing.T) {
 		{"none", "\r\nnonsense\r\n", "ok", 0},
 	} {
 		in, n := bufio.NewReader(strings.NewReader(tt.input)), 0
-		for readAnswer(in, strings.Fields(tt.prefixes)) == nil {
+		for readPingReply(in, strings.Fields(tt.prefixes)) == nil {
 			n++
 		}
 		if n != tt.answers {

@@ -21,7 +21,7 @@ var Threads = Signal{Absent: "was stopped", Gap: "full stop", watch: watchThread
 // ThreadsOf returns a signal like [Threads] that watches only the processes that find returns for the given name.
 func ThreadsOf(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-		m.poll(ctx, (&threadWatch{list: func() ([]int, error) { return find(n, name) }}).canRun)
+		m.poll(ctx, (&threadWatcher{listPIDs: func() ([]int, error) { return find(n, name) }}).canRun)
 	}
 	return Signal{Absent: "had " + name + " stopped", Gap: name + " stop", watch: watch}
 }
@@ -40,28 +40,28 @@ func isSuspended(t proc.Task) bool {
 type threadState int
 
 const (
-	exited  threadState = iota
-	blocked             // the thread is stopped, frozen or in uninterruptible sleep
-	runnable
-	asleep  // the thread is in an ordinary, interruptible sleep
-	unknown // the thread is sleeping but still on a run queue, so the kernel reports no wait channel
+	threadExited  threadState = iota
+	threadBlocked             // the thread is stopped, frozen or in uninterruptible sleep
+	threadRunnable
+	threadAsleep       // the thread is in an ordinary, interruptible sleep
+	threadStateUnknown // the thread is sleeping but still on a run queue, so the kernel reports no wait channel
 	numThreadStates
 )
 
 // readThreadState classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that
 // state, and no freezer can freeze a thread that is already in it.
-func stateOf(pid, tid int) threadState {
+func readThreadState(pid, tid int) threadState {
 	switch t, err := proc.ReadTask(pid, tid); {
 	case err != nil || t.State == 'Z' || t.State == 'X':
-		return exited
+		return threadExited
 	case isSuspended(t) || t.State == 'D':
-		return blocked
+		return threadBlocked
 	case t.State == 'R':
-		return runnable
+		return threadRunnable
 	case t.Waiting == "" && SeesFreezer():
-		return unknown
+		return threadStateUnknown
 	}
-	return asleep
+	return threadAsleep
 }
 
 // SeesFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel). [Threads]
@@ -88,65 +88,65 @@ func Suspended(n *cluster.Node) (pid int, ok bool) {
 	return 0, false
 }
 
-// maxCPUWhileStopped is the CPU time that the threads of a stopped node may use to finish system calls and receive
+// maxCPUTimeWhileStopped is the CPU time that the threads of a stopped node may use to finish system calls and receive
 // signals.
-const maxCPUWhileStopped = 2 * time.Millisecond
+const maxCPUTimeWhileStopped = 2 * time.Millisecond
 
 // A threadWatcher takes the samples of the signal [Threads]. It reads the state of every thread only when the node's
 // state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still stopped
 // as long as it uses no CPU time.
-type threadWatch struct {
-	list func() ([]int, error) // returns the processes in the node's cgroup
+type threadWatcher struct {
+	listPIDs func() ([]int, error) // returns the processes in the node's cgroup
 	// every process that listPIDs has returned and that still exists, even if it left the cgroup
 	pids []int
 
-	pid, tid   int           // a thread whose state represents the result of the latest scan
-	stopped    bool          // whether the latest sample found the node stopped
-	conclusive bool          // whether the latest scan found no thread that was runnable or in an unknown state
-	cpuAtStop  time.Duration // the total CPU time of pids when all their threads were found stopped
+	pid, tid       int           // a thread whose state represents the result of the latest scan
+	stopped        bool          // whether the latest sample found the node stopped
+	scanConclusive bool          // whether the latest scan found no thread that was runnable or in an unknown state
+	cpuAtStop      time.Duration // the total CPU time of pids when all their threads were found stopped
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-	m.poll(ctx, (&threadWatch{list: n.Pids}).canRun)
+	m.poll(ctx, (&threadWatcher{listPIDs: n.Pids}).canRun)
 }
 
 // canRun takes one sample and reports whether any thread can run user code.
-func (w *threadWatch) canRun() bool {
-	switch s := stateOf(w.pid, w.tid); {
-	case !w.stopped && (s == runnable || s == asleep):
+func (w *threadWatcher) canRun() bool {
+	switch s := readThreadState(w.pid, w.tid); {
+	case !w.stopped && (s == threadRunnable || s == threadAsleep):
 		return true
-	case w.stopped && w.conclusive && s == blocked && w.cpuTime() == w.cpuAtStop:
+	case w.stopped && w.scanConclusive && s == threadBlocked && w.cpuTime() == w.cpuAtStop:
 		return false
 	}
-	seen := w.scan()
-	w.conclusive = seen[unknown]+seen[runnable] == 0
+	seen := w.scanThreads()
+	w.scanConclusive = seen[threadStateUnknown]+seen[threadRunnable] == 0
 	switch {
-	case seen[asleep] > 0, seen[blocked] == 0 && (w.conclusive || seen[runnable] > 1):
+	case seen[threadAsleep] > 0, seen[threadBlocked] == 0 && (w.scanConclusive || seen[threadRunnable] > 1):
 		// thawing a frozen cgroup makes all of its threads runnable at once
 		w.stopped = false
-	case seen[blocked] > 0 && seen[runnable] == 0:
+	case seen[threadBlocked] > 0 && seen[threadRunnable] == 0:
 		w.stopped, w.cpuAtStop = true, w.cpuTime()
 	case w.stopped: // a signal or the end of an I/O makes a frozen thread runnable for a moment
-		w.stopped = (w.cpuTime() - w.cpuAtStop).Abs() < maxCPUWhileStopped
+		w.stopped = (w.cpuTime() - w.cpuAtStop).Abs() < maxCPUTimeWhileStopped
 	}
 	return !w.stopped
 }
 
 // scanThreads counts the threads in each state. It stops at the first thread that is in an ordinary sleep.
-func (w *threadWatch) scan() (seen [numThreadStates]int) {
-	now, _ := w.list()
+func (w *threadWatcher) scanThreads() (seen [numThreadStates]int) {
+	now, _ := w.listPIDs()
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
 	w.pids = slices.Compact(slices.Sorted(slices.Values(append(w.pids, now...))))
 	for _, pid := range w.pids {
 		tids, _ := proc.Threads(pid) // the process may have exited
 		for _, tid := range tids {
-			s := stateOf(pid, tid)
+			s := readThreadState(pid, tid)
 			seen[s]++
-			if s == asleep || s == runnable || (s == blocked && seen[runnable] == 0) {
+			if s == threadAsleep || s == threadRunnable || (s == threadBlocked && seen[threadRunnable] == 0) {
 				w.pid = pid
 				w.tid = tid
 			}
-			if s == asleep {
+			if s == threadAsleep {
 				return seen
 			}
 		}
@@ -154,7 +154,7 @@ func (w *threadWatch) scan() (seen [numThreadStates]int) {
 	return seen
 }
 
-func (w *threadWatch) cpuTime() (sum time.Duration) {
+func (w *threadWatcher) cpuTime() (sum time.Duration) {
 	for _, pid := range w.pids {
 		used, _ := proc.CPUTime(pid) // if the process has exited, the sum changes, which causes a new scan
 		sum += used

@@ -13,7 +13,7 @@ import (
 
 // A node counts as stopped only while all of its processes are stopped, whether idle or busy, and even if they left its
 // cgroup.
-func TestThreadWatchReportsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
+func TestNodeCountsAsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	var pids []int
 	for _, script := range []string{"exec sleep 60", "while :; do :; done"} {
 		cmd := exec.Command("sh", "-c", script)
@@ -25,7 +25,7 @@ func TestThreadWatchReportsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	}
 	idle, busy := pids[0], pids[1]
 	awaitSleep(t, idle)
-	w := &threadWatch{list: func() ([]int, error) { return pids, nil }}
+	w := &threadWatcher{listPIDs: func() ([]int, error) { return pids, nil }}
 	for _, step := range []struct {
 		name   string
 		pid    int
@@ -66,7 +66,7 @@ func awaitSleep(t *testing.T, pid int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		if string(name) == "sleep\n" && stateOf(pid, pid) == asleep {
+		if string(name) == "sleep\n" && readThreadState(pid, pid) == threadAsleep {
 			return
 		}
 		if time.Now().After(deadline) {
