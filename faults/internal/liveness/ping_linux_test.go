@@ -12,11 +12,11 @@ func TestReadPingReplySkipsLinesThatAreNotReplies(t *testing.T) {
 		answers               int
 	}{
 		{"Redis", "+PONG\r\n-LOADING\r\n", "+ -", 2},
-		{"a greeting before it", "INFO {}\r\nPONG\r\n", "PONG", 1},
-		{"a long greeting that seems to hold one", strings.Repeat("x", 4096) + "PONG\r\n", "PONG", 0},
-		{"headers after it", "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nHTTP/1.1 503\r\n", "HTTP/", 2},
-		{"the connection ends with it", "imok", "imok", 1},
-		{"none", "\r\nnonsense\r\n", "ok", 0},
+		{"greeting before the reply", "INFO {}\r\nPONG\r\n", "PONG", 1},
+		{"long greeting that contains the reply's prefix", strings.Repeat("x", 4096) + "PONG\r\n", "PONG", 0},
+		{"headers after the reply", "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nHTTP/1.1 503\r\n", "HTTP/", 2},
+		{"reply without a newline at the end of the connection", "imok", "imok", 1},
+		{"no reply", "\r\nnonsense\r\n", "ok", 0},
 	} {
 		in, n := bufio.NewReader(strings.NewReader(tt.input)), 0
 		for readPingReply(in, strings.Fields(tt.prefixes)) == nil {

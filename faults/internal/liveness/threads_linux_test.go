@@ -36,7 +36,7 @@ func TestNodeCountsAsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
 		{"the idle process runs", busy, syscall.SIGSTOP, pids, true},
 		{"both are stopped", idle, syscall.SIGSTOP, pids, false},
 		{"the busy process runs", busy, syscall.SIGCONT, pids, true},
-		{"it has left the cgroup", idle, syscall.SIGSTOP, []int{idle}, true},
+		{"the busy process has left the cgroup", idle, syscall.SIGSTOP, []int{idle}, true},
 		{"both are stopped again", busy, syscall.SIGSTOP, pids, false},
 		{"the idle process wakes", idle, syscall.SIGCONT, pids, true},
 	} {
