@@ -17,23 +17,23 @@ import (
 
 // A contendProvider injects cpu.contend and cpu.steal. It starts burners, which are busy loops that compete for a
 // node's CPUs.
-type contendFault struct {
-	b       *Bench
-	kind    string
-	version int
-	specOf  func(fault.Dose) (burnSpec, error)
+type contendProvider struct {
+	b             *Bench
+	kind          string
+	cgroupVersion int
+	settingsOf    func(fault.Dose) (burnerSettings, error)
 }
 
-func newContend(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.contend", version, contendSpecOf} }
+func newContendProvider(version int) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &contendProvider{b, "cpu.contend", version, contendSettingsOf} }
 }
 
-func newSteal(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.steal", version, stealSpecOf} }
+func newStealProvider(version int) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &contendProvider{b, "cpu.steal", version, stealSettingsOf} }
 }
 
 // A burnerSettings value describes the CPU load that the burners (busy loops) on one list of CPUs generate.
-type burnSpec struct {
+type burnerSettings struct {
 	threads int // the number of busy threads; 0 means one for each CPU
 	// shares is the CPU weight of the burners' cgroup.
 	shares  int
@@ -42,8 +42,8 @@ type burnSpec struct {
 }
 
 // contendSettingsOf returns the settings of the busy loops for a cpu.contend fault with the parameters d.
-func contendSpecOf(d fault.Dose) (burnSpec, error) {
-	return burnSpec{
+func contendSettingsOf(d fault.Dose) (burnerSettings, error) {
+	return burnerSettings{
 		threads: max(int(d.Float("burners")), 1),
 		shares:  max(int(d.Float("weight")), cgroup.MinShares),
 	}, nil
@@ -51,8 +51,8 @@ func contendSpecOf(d fault.Dose) (burnSpec, error) {
 
 // stealSettingsOf returns the settings of the busy loops for a cpu.steal fault with the parameters d. The loops get the
 // maximum CPU weight, and are limited by a quota.
-func stealSpecOf(d fault.Dose) (burnSpec, error) {
-	w := burnSpec{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
+func stealSettingsOf(d fault.Dose) (burnerSettings, error) {
+	w := burnerSettings{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
 	if w.burst == 0 {
 		w.burst = 10 * time.Millisecond
 	}
@@ -68,24 +68,24 @@ func stealSpecOf(d fault.Dose) (burnSpec, error) {
 }
 
 // quota returns the cgroup quota and period for busy loops that run on the given number of CPUs.
-func (w burnSpec) quota(cpus int) (percent float64, period time.Duration) {
+func (w burnerSettings) quota(cpus int) (percent float64, period time.Duration) {
 	return w.percent * float64(cpus), time.Duration(float64(w.burst) * 100 / w.percent)
 }
 
-func (f *contendFault) Probe(context.Context) error {
-	return tenant.ProbeController(f.b.Bench, f.kind, "cpu", f.version, func(g *cgroup.Group) error {
+func (f *contendProvider) Probe(context.Context) error {
+	return tenant.ProbeController(f.b.Bench, f.kind, "cpu", f.cgroupVersion, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUShares(cgroup.MaxShares), g.SetCPUQuota(50, 20*time.Millisecond))
 	})
 }
 
-func (f *contendFault) Bound(d fault.Dose) error {
+func (f *contendProvider) Bound(d fault.Dose) error {
 	_, err := f.b.assignCPUs(nil, d.String("cpus"))
 	return err
 }
 
 // Inject pins the nodes to CPUs and starts busy loops on the same CPUs, with one process for each list of CPUs.
-func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	w, err := f.specOf(d)
+func (f *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+	w, err := f.settingsOf(d)
 	if err != nil {
 		return nil, err
 	}
@@ -99,20 +99,20 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	inj := &contendInjection{f: f, burners: map[string]*burnerProcess{}}
+	inj := &contendInjection{provider: f, burners: map[string]*burnerProcess{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, inj.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if inj.runWeight, err = f.b.weights.Inject(ctx, []string{""}, nil,
+	if inj.runWeight, err = f.b.runWeights.Inject(ctx, []string{""}, nil,
 		func(fault.Dose) (bool, error) { return true, nil }); err != nil {
 		return nil, err
 	}
 	for _, n := range site.Nodes {
 		if excludesSomeCPU(cpusByNode[n]) {
 			hold, err := f.b.pins.Inject(ctx, []string{n}, nil,
-				func(fault.Dose) (pin, error) { return pin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
+				func(fault.Dose) (cpuPin, error) { return cpuPin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
 			if err != nil {
 				return nil, err
 			}
@@ -136,11 +136,11 @@ type burnerProcess struct {
 	cpuCount int
 	group    *cgroup.Group
 	process  *tenant.Tenant
-	spec     burnSpec
+	settings burnerSettings
 }
 
 // startBurners starts a process with busy loops on a list of CPUs, and waits until it uses CPU time.
-func (b *Bench) startBurners(list string, w burnSpec) (_ *burnerProcess, err error) {
+func (b *Bench) startBurners(list string, w burnerSettings) (_ *burnerProcess, err error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
 		return nil, err
@@ -151,10 +151,10 @@ func (b *Bench) startBurners(list string, w burnSpec) (_ *burnerProcess, err err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, f.end(context.Background()))
+			err = errors.Join(err, f.stop(context.Background()))
 		}
 	}()
-	if err := f.set(w); err != nil {
+	if err := f.applySettings(w); err != nil {
 		return nil, err
 	}
 	useCpuset := pinMechanism(f.group) != "affinity"
@@ -203,8 +203,8 @@ func (f *burnerProcess) waitUntilRunning() error {
 }
 
 // applySettings changes the CPU weight and the quota of the process's cgroup.
-func (f *burnerProcess) set(w burnSpec) error {
-	f.spec = w
+func (f *burnerProcess) applySettings(w burnerSettings) error {
+	f.settings = w
 	if err := f.group.SetCPUShares(w.shares); err != nil {
 		return err
 	}
@@ -217,9 +217,9 @@ func (f *burnerProcess) set(w burnSpec) error {
 
 // stop kills the process and deletes its cgroup. It clears the quota first, because a throttled process cannot exit
 // until its next period.
-func (f *burnerProcess) end(ctx context.Context) error {
+func (f *burnerProcess) stop(ctx context.Context) error {
 	var err error
-	if f.spec.percent > 0 {
+	if f.settings.percent > 0 {
 		err = f.group.ClearCPUQuota()
 	}
 	if f.process != nil {
@@ -231,7 +231,7 @@ func (f *burnerProcess) end(ctx context.Context) error {
 // A contendInjection is an active cpu.contend or cpu.steal fault. It holds the processes that run the busy loops
 // (burners), and the pins that keep the nodes on the same CPUs.
 type contendInjection struct {
-	f         *contendFault
+	provider  *contendProvider
 	runWeight fault.Injection // raises the CPU weight of the run's cgroup
 	pins      []fault.Injection
 
@@ -242,18 +242,18 @@ type contendInjection struct {
 
 // Set changes the CPU weight and the quota of the busy loops. Their number and their CPUs cannot change.
 func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
-	w, err := f.f.specOf(d)
+	w, err := f.provider.settingsOf(d)
 	if err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
-		if w.threads != b.spec.threads && w.threads > 0 {
+		if w.threads != b.settings.threads && w.threads > 0 {
 			return fmt.Errorf("cannot change to %d burners: the number, %d, is fixed while the fault is active",
-				w.threads, b.spec.threads)
+				w.threads, b.settings.threads)
 		}
-		if err := b.set(w); err != nil {
+		if err := b.applySettings(w); err != nil {
 			return err
 		}
 	}
@@ -265,7 +265,7 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 	defer f.mu.Unlock()
 	var errs []error
 	for list, b := range f.burners {
-		if err := b.end(ctx); err != nil {
+		if err := b.stop(ctx); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -288,7 +288,7 @@ const runWeightWithBurners = 8 << 10
 
 // applyRunWeight gives the run's cgroup the CPU weight runWeightWithBurners while any fault runs busy loops, and
 // restores its original weight afterwards.
-func (b *Bench) setWeight(_ context.Context, _ string, requested []bool) error {
+func (b *Bench) applyRunWeight(_ context.Context, _ string, requested []bool) error {
 	g := b.Cluster.Group()
 	if len(requested) > 0 {
 		if b.originalWeight == 0 {

@@ -41,23 +41,23 @@ type contendMeter struct {
 	expectedLoss func(fault.Dose, *cluster.Node, int) (float64, error)
 
 	cpus            map[string][]int // maps each node to the CPUs that it runs on during the fault
-	spins           []spinSample
+	probeSamples    []spinSample
 	lostPercent     []float64 // for each node: the CPU time that it lost, in percent
 	burnerPercent   []float64 // for each node: the burners' usage of each of its CPUs, in percent
 	baselinePercent float64   // the percentage of a CPU that a busy loop got at baseline, plus hypervisor steal
 	startCounters   []cpuCounters
-	waits           []SchedWait
+	startWaits      []SchedWait
 
 	// the number of cgroups for load processes that other faults had created at baseline
-	earlierLoadGroups int
-	baselineNonNode   []float64 // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
+	earlierLoadGroups      int
+	baselineNonNodePercent []float64 // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
 	// for each node: the usage at the start of the interval that Undone is currently measuring
-	windowStart  []nonNodeUsage
-	undoneReason string    // the result of Undone for the previous interval
-	lastCall     time.Time // when Undone was last called
-	confinement  membership.Confinement
+	windowStart    []nonNodeUsage
+	revertedReason string    // the result of Undone for the previous interval
+	lastUndoneCall time.Time // when Undone was last called
+	confinement    membership.Confinement
 	// maps each node to the number of other faults that had pinned it to CPUs at baseline
-	otherPins map[string]int
+	otherPinCounts map[string]int
 }
 
 // A SchedWait is the cumulative run-queue wait of a node's threads at one time.
@@ -66,8 +66,8 @@ type SchedWait struct {
 	Wait time.Duration
 }
 
-func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := stealSpecOf(d); err != nil {
+func newStealMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if _, err := stealSettingsOf(d); err != nil {
 		return nil, err
 	}
 	return newContendMeter(b, site, d, false,
@@ -76,7 +76,7 @@ func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // stealPeriod returns the quota period of a cpu.steal fault with the parameters d, or 0 if they are invalid.
 func stealPeriod(d fault.Dose) time.Duration {
-	w, err := stealSpecOf(d)
+	w, err := stealSettingsOf(d)
 	if err != nil {
 		return 0
 	}
@@ -93,9 +93,9 @@ func roundToPeriods(d, period time.Duration) time.Duration {
 	return max(d/period, 1) * period
 }
 
-func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newWeightedContendMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newContendMeter(b, site, d, true, func(d fault.Dose, n *cluster.Node, cpus int) (float64, error) {
-		w, err := contendSpecOf(d)
+		w, err := contendSettingsOf(d)
 		if err != nil {
 			return 0, err
 		}
@@ -127,8 +127,8 @@ func newContendMeter(
 }
 
 const (
-	baselineSpinLength = 150 * time.Millisecond // how long the probe's busy loop runs at baseline and after the heal
-	contendSpinLength  = 1500 * time.Millisecond
+	baselineProbeDuration = 150 * time.Millisecond // how long the probe's busy loop runs at baseline and after the heal
+	contendProbeDuration  = 1500 * time.Millisecond
 
 	// weightSettleTime lets the kernel's load averages settle, which have a half-life of 32 ms. Until they have, a new
 	// process gets a different CPU share than its weight implies.
@@ -136,16 +136,16 @@ const (
 )
 
 func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.otherPins = map[string]int{}
+	m.otherPinCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherPins[n.Name()] = m.b.pins.Asks(n.Name())
+		m.otherPinCounts[n.Name()] = m.b.pins.Asks(n.Name())
 	}
 	m.earlierLoadGroups = tenant.LoadGroupsAt(m.b.Bench).Count()
 	was, err := m.sampleNonNodeUsage()
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	sample, err := spin(ctx, m.b.Exe, m.nodes[0], 1, baselineSpinLength, nil, 0)
+	sample, err := measureWithBusyLoop(ctx, m.b.Exe, m.nodes[0], 1, baselineProbeDuration, nil, 0)
 	if err != nil {
 		return fault.Reading{}, err
 	}
@@ -154,14 +154,16 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	m.baselinePercent = sample.percent + sample.stealPercent
-	m.baselineNonNode = make([]float64, len(m.nodes))
+	m.baselineNonNodePercent = make([]float64, len(m.nodes))
 	for i := range m.nodes {
-		m.baselineNonNode[i] = now[i].percentSince(was[i])
+		m.baselineNonNodePercent[i] = now[i].percentSince(was[i])
 	}
 	return fault.Reading{Values: map[string]any{"percent": fault.Round1(m.baselinePercent)}}, nil
 }
 
-func percentOf(used, of time.Duration) float64 { return 100 * float64(used) / float64(max(of, 1)) }
+func percentOf(used, total time.Duration) float64 {
+	return 100 * float64(used) / float64(max(total, 1))
+}
 
 // WaitOf returns the total time that a node's processes have waited on a run queue so far.
 func WaitOf(n *cluster.Node) (SchedWait, error) {
@@ -215,8 +217,8 @@ func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 }
 
 func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.spins == nil {
-		length := contendSpinLength
+	if m.probeSamples == nil {
+		length := contendProbeDuration
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)*3/4/time.Duration(len(m.nodes)))
 		}
@@ -228,21 +230,21 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			length = roundToPeriods(length, stealPeriod(d))
 		}
 		m.startCounters = nil
-		m.waits = nil
+		m.startWaits = nil
 		for _, n := range m.nodes {
 			before, err := readCPUCounters(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			cpus := len(m.cpus[n.Name()])
-			sample, err := spin(ctx, m.b.Exe, n, cpus, length,
+			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, cpus, length,
 				func() (time.Duration, error) { return m.nonNodeCPUTime(n) }, settle)
 			if err != nil {
-				m.spins = nil
+				m.probeSamples = nil
 				m.lostPercent = nil
 				m.burnerPercent = nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*max(contendSpinLength, length),
+					return fault.TooShort(2*time.Duration(len(m.nodes))*max(contendProbeDuration, length),
 						"the probe did not finish")
 				}
 				return fault.Reading{}, fault.Answer{}, err
@@ -257,19 +259,19 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			}
 			m.lostPercent = append(m.lostPercent, taken)
 			// Subtract the run's baseline usage outside its nodes, which does not come from the burners.
-			burnt := percentOf(sample.competitorUsage, sample.wall) - m.baselineNonNode[len(m.burnerPercent)]
-			m.burnerPercent = append(m.burnerPercent, burnt/float64(cpus))
-			m.spins = append(m.spins, sample)
+			burnerUsage := percentOf(sample.competitorUsage, sample.wallTime) - m.baselineNonNodePercent[len(m.burnerPercent)]
+			m.burnerPercent = append(m.burnerPercent, burnerUsage/float64(cpus))
+			m.probeSamples = append(m.probeSamples, sample)
 			m.startCounters = append(m.startCounters, before)
-			m.waits = append(m.waits, wait)
+			m.startWaits = append(m.startWaits, wait)
 		}
 	}
 	<-ctx.Done()
 	var got, want, waited, missing, stolen float64
 	var throttled uint64
-	var bad []string
+	var deviations []string
 	for i, n := range m.nodes {
-		stolen = max(stolen, m.spins[i].stealPercent)
+		stolen = max(stolen, m.probeSamples[i].stealPercent)
 		cpus := len(m.cpus[n.Name()])
 		requested, err := m.expectedLoss(d, n, cpus)
 		if err != nil {
@@ -284,10 +286,10 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When),
+		waited += 100 * float64(wait.Wait-m.startWaits[i].Wait) / float64(max(wait.When.Sub(m.startWaits[i].When),
 			1)) / float64(len(m.nodes))
 		if own := 100 * n.Limits().CPUs; own == 0 {
-			throttled += c.throttled - m.startCounters[i].throttled
+			throttled += c.throttledPeriods - m.startCounters[i].throttledPeriods
 		} else if m.byWeight { // the burners also get the CPU time that the node's own limit leaves unused
 			requested = max(requested, 100-own/float64(cpus))
 		}
@@ -299,7 +301,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		}
 		got, want = got+measured/float64(len(m.nodes)), want+requested/float64(len(m.nodes))
 		tol := max(contendTolerancePoints, contendToleranceFraction*requested) +
-			stealErrorFraction*m.spins[i].stealPercent
+			stealErrorFraction*m.probeSamples[i].stealPercent
 		off := taken - requested
 		// For cpu.steal, a larger loss is accepted, because other nodes and clients use that CPU too. Host noise is
 		// checked separately.
@@ -307,19 +309,19 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			off = min(off, 0)
 		}
 		if math.Abs(off) > tol {
-			bad = append(bad, fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
+			deviations = append(deviations, fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
 				n.Name(), taken, requested, tol))
 		} else if !m.byWeight && math.Abs(m.burnerPercent[i]-requested) > tol {
-			bad = append(bad, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
+			deviations = append(deviations, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
 				"the burners used %.1f%% of a CPU", n.Name(), m.burnerPercent[i]))
 		}
 	}
 	if throttled > 0 {
-		bad = append(bad, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
+		deviations = append(deviations, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
 	}
 	values := fault.Reading{Values: map[string]any{
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited,
-			0)), "throttled_periods": int64(throttled), "n": len(m.spins),
+			0)), "throttled_periods": int64(throttled), "n": len(m.probeSamples),
 	}}
 	if !m.byWeight {
 		values.Values["missing_percent"] = fault.Round1(missing)
@@ -332,13 +334,13 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if stolen >= 1 {
 		why += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}
-	if bad != nil {
+	if deviations != nil {
 		// Discard the samples, so that the next call measures again.
-		m.spins = nil
+		m.probeSamples = nil
 		m.lostPercent = nil
 		m.burnerPercent = nil
 	}
-	return fault.Judge(values.Values, why, bad)
+	return fault.Judge(values.Values, why, deviations)
 }
 
 // Healed runs a busy loop in each node's cgroup. The loop must get about as much CPU time as at baseline, or nearly a
@@ -346,7 +348,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := fault.Reading{Values: map[string]any{}}
 	for _, n := range m.nodes {
-		sample, err := spin(ctx, m.b.Exe, n, 1, baselineSpinLength, nil, 0)
+		sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, 1, baselineProbeDuration, nil, 0)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
@@ -357,7 +359,7 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 				m.baselinePercent)
 		}
 		cpus, err := AllowedCPUs(n)
-		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.otherPins[n.Name()]) {
+		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.otherPinCounts[n.Name()]) {
 			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}
@@ -371,7 +373,7 @@ func (m *contendMeter) Close() error { return nil }
 type usageWindow struct {
 	from, lastCall time.Time
 	usageAtStart   time.Duration
-	why            string // describes how the node exceeded its quota in the previous interval; "" if it did not
+	violation      string // describes how the node exceeded its quota in the previous interval; "" if it did not
 }
 
 const (
@@ -395,29 +397,29 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 		window += weightSettleTime
 	}
 	was := m.windowStart
-	called := m.lastCall
-	m.lastCall = now[0].when
+	called := m.lastUndoneCall
+	m.lastUndoneCall = now[0].when
 	switch {
-	case was == nil || m.lastCall.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
+	case was == nil || m.lastUndoneCall.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
 		m.windowStart = now
-		m.undoneReason = ""
+		m.revertedReason = ""
 		return ""
-	case m.lastCall.Sub(was[0].when) < window:
-		return m.undoneReason
+	case m.lastUndoneCall.Sub(was[0].when) < window:
+		return m.revertedReason
 	}
 	m.windowStart = now
-	m.undoneReason = ""
+	m.revertedReason = ""
 	for i, n := range m.nodes {
 		cpus := len(m.cpus[n.Name()])
 		requested, err := m.expectedLoss(d, n, cpus)
 		if err != nil {
 			return ""
 		}
-		if used := (now[i].percentSince(was[i]) - m.baselineNonNode[i]) / float64(cpus); used < requested/4 {
-			m.undoneReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(),
+		if used := (now[i].percentSince(was[i]) - m.baselineNonNodePercent[i]) / float64(cpus); used < requested/4 {
+			m.revertedReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(),
 				max(used, 0),
 				requested)
 		}
 	}
-	return m.undoneReason
+	return m.revertedReason
 }

@@ -17,9 +17,9 @@ import (
 type Bench struct {
 	*fault.Bench
 	quotas fault.Ledger[string, quota]
-	pins   fault.Ledger[string, pin]
+	pins   fault.Ledger[string, cpuPin]
 	// the requests to raise the CPU weight of the run's cgroup, all under the key ""
-	weights fault.Ledger[string, bool]
+	runWeights fault.Ledger[string, bool]
 	// the original CPU weight of the run's cgroup while it is raised; otherwise 0
 	originalWeight int
 	usageHistory   usageHistory
@@ -28,33 +28,33 @@ type Bench struct {
 // At returns the state of the CPU faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	b.quotas.Apply = fault.PerNode(at, b.setQuota)
-	b.pins.Apply = fault.PerNode(at, b.setPin)
-	b.weights.Apply = b.setWeight
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.quotas.Apply = fault.PerNode(base, b.applyQuota)
+	b.pins.Apply = fault.PerNode(base, b.applyPin)
+	b.runWeights.Apply = b.applyRunWeight
 	return b
 }
 
 // Faults is the table of CPU faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "cpu.quota", Meter: meterQuota,
+		Kind: "cpu.quota", Meter: newQuotaMeter,
 		Sources: append(fault.ViaCgroup((*Bench).probeQuota, (*Bench).injectQuota, nil),
-			fault.By("freezer2", newQuotaByFreezer("freezer2"))),
+			fault.By("freezer2", newFreezerQuotaProvider("freezer2"))),
 		Trial: fault.Trial[Bench]{
 			Hold: 3 * time.Second, Doses: fault.Percents(5, 10, 20, 50, 80),
-			Busy: keepBusy, Print: fault.PrintPercent,
+			Busy: startPingLoad, Print: fault.PrintPercent,
 		},
 	},
 	{
-		Kind: "cpu.contend", Meter: meterContend,
+		Kind: "cpu.contend", Meter: newWeightedContendMeter,
 		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newContend(2)),
-			fault.By("cgroup1", newContend(1)),
+			fault.By("cgroup2", newContendProvider(2)),
+			fault.By("cgroup1", newContendProvider(1)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Print: printCPULoss,
+			Hold: 2 * time.Second, Print: printCPULossRow,
 			Doses: []fault.Dose{
 				contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096),
 				contendDose(1, 16384),
@@ -62,24 +62,24 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "cpu.steal", Meter: meterSteal,
+		Kind: "cpu.steal", Meter: newStealMeter,
 		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newSteal(2)),
-			fault.By("cgroup1", newSteal(1)),
+			fault.By("cgroup2", newStealProvider(2)),
+			fault.By("cgroup1", newStealProvider(1)),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90),
-			Print: printCPULoss,
+			Print: printCPULossRow,
 		},
 	},
 	{
-		Kind: "cpu.pin", Meter: meterPin,
+		Kind: "cpu.pin", Meter: newPinMeter,
 		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newPin("cgroup2")),
-			fault.By("cgroup1", newPin("cgroup1")),
-			fault.By("affinity", newPin("affinity")),
+			fault.By("cgroup2", newPinProvider("cgroup2")),
+			fault.By("cgroup1", newPinProvider("cgroup1")),
+			fault.By("affinity", newPinProvider("affinity")),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPin},
+		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPinRow},
 	},
 })
 
@@ -97,17 +97,17 @@ func singleCPUDoses() (out []fault.Dose) {
 	return out
 }
 
-func printCPULoss(r *fault.Row, _, v fault.Dose) {
+func printCPULossRow(r *fault.Row, _, v fault.Dose) {
 	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.Unit("%", 1))
 }
 
-func printPin(r *fault.Row, d, v fault.Dose) {
+func printPinRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = "on " + d.String("cpus")
 	r.MeasuredP50 = "on " + v.String("cpus")
 }
 
 // startPingLoad starts clients that ping a node as fast as they can until stop is called.
-func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
+func startPingLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
 		return func() {} // the node stays idle, and the meter reports that it never reached the quota

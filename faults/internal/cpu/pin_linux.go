@@ -54,16 +54,16 @@ func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, erro
 func excludesSomeCPU(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
 // A pinProvider injects cpu.pin, which restricts nodes to some CPUs.
-type pinFault struct {
+type pinProvider struct {
 	b         *Bench
 	mechanism string
 }
 
-func newPin(mechanism string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pinFault{b, mechanism} }
+func newPinProvider(mechanism string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &pinProvider{b, mechanism} }
 }
 
-func (f *pinFault) Probe(context.Context) error {
+func (f *pinProvider) Probe(context.Context) error {
 	if n := Usable(); n < 2 {
 		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
 			"CPUs"}
@@ -86,28 +86,28 @@ func (f *pinFault) Probe(context.Context) error {
 	})
 }
 
-func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *pinProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return f.b.pins.Inject(ctx, site.Nodes, d, f.pinOf)
 }
 
 // pinOf returns the pin that the fault parameters d request, or an error if the list of CPUs is invalid or excludes no
 // CPU.
-func (f *pinFault) pinOf(d fault.Dose) (pin, error) {
+func (f *pinProvider) pinOf(d fault.Dose) (cpuPin, error) {
 	cpus, err := parseUsableCPUs(d.String("cpus"))
 	if err == nil && !excludesSomeCPU(tenant.FormatCPUs(cpus)) {
 		err = fmt.Errorf("cpus %s: the list has all of the host's CPUs; leave at least one out", d.String("cpus"))
 	}
-	return pin{tenant.FormatCPUs(cpus), f.mechanism}, err
+	return cpuPin{tenant.FormatCPUs(cpus), f.mechanism}, err
 }
 
-func (f *pinFault) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
+func (f *pinProvider) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
 
 // A cpuPin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
-type pin struct{ cpus, mechanism string }
+type cpuPin struct{ cpus, mechanism string }
 
 // applyPin binds a node to the CPUs of the latest requested pin, or unpins it if there is none. A pin survives a
 // restart of the node if it uses the node's cgroup.
-func (b *Bench) setPin(_ context.Context, n *cluster.Node, requested []pin) error {
+func (b *Bench) applyPin(_ context.Context, n *cluster.Node, requested []cpuPin) error {
 	if len(requested) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err

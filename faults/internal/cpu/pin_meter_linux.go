@@ -25,7 +25,7 @@ type pinMeter struct {
 	confinement membership.Confinement // used by Undone to detect processes that left the cgroup
 }
 
-func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newPinMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if _, err := parseUsableCPUs(d.String("cpus")); err != nil {
 		return nil, err
 	}
@@ -35,52 +35,52 @@ func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // A pinSample records on which CPUs the probe's threads and the node's threads were seen running.
 type pinSample struct {
-	spinner, node map[int]int // map each CPU to the number of times that a running thread was seen on it
-	percent       float64     // the CPU usage of the whole cgroup, in percent of one CPU
+	probeCPUs, nodeCPUs map[int]int // map each CPU to the number of times that a running thread was seen on it
+	percent             float64     // the CPU usage of the whole cgroup, in percent of one CPU
 }
 
 const (
-	pinSpinLength     = 300 * time.Millisecond
+	pinProbeDuration  = 300 * time.Millisecond
 	pinSampleInterval = 2 * time.Millisecond
 )
 
 // sampleCPUs starts one busy thread per usable CPU in the node's cgroup. For the duration length, it then samples on
 // which CPUs threads run.
 func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
-	l := pinSample{spinner: map[int]int{}, node: map[int]int{}}
+	sample := pinSample{probeCPUs: map[int]int{}, nodeCPUs: map[int]int{}}
 	g := n.Group()
 	nodePids, err := n.Pids()
 	if err != nil {
-		return l, err
+		return sample, err
 	}
 	t, err := tenant.StartTenant(m.b.Bench, g, tenant.Load{Burn: Usable()}, nil)
 	if err != nil {
-		return l, err
+		return sample, err
 	}
 	defer t.End()
 	if err := copyNodeAffinity(t.Pid(), n); err != nil {
-		return l, err
+		return sample, err
 	}
 	if err := t.Begin(); err != nil {
-		return l, err
+		return sample, err
 	}
 	fault.Sleep(ctx, 10*time.Millisecond) // give the scheduler time to move the threads to their CPUs
 	begun := time.Now()
 	from := time.Duration(0)
 	if from, err = g.CPUUsage(); err != nil {
-		return l, err
+		return sample, err
 	}
 	for time.Since(begun) < length && fault.Sleep(ctx, pinSampleInterval) {
-		if err := countRunningThreads([]int{t.Pid()}, l.spinner); err != nil {
-			return l, err
+		if err := countRunningThreads([]int{t.Pid()}, sample.probeCPUs); err != nil {
+			return sample, err
 		}
-		if err := countRunningThreads(nodePids, l.node); err != nil {
-			return l, err
+		if err := countRunningThreads(nodePids, sample.nodeCPUs); err != nil {
+			return sample, err
 		}
 	}
 	to, err := g.CPUUsage()
-	l.percent = 100 * float64(to-from) / float64(time.Since(begun))
-	return l, err
+	sample.percent = 100 * float64(to-from) / float64(time.Since(begun))
+	return sample, err
 }
 
 // countRunningThreads increments countByCPU for the CPU of each running thread of the processes.
@@ -132,8 +132,8 @@ func copyNodeAffinity(pid int, n *cluster.Node) error {
 }
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	l, err := m.sampleCPUs(ctx, m.nodes[0], pinSpinLength/3)
-	cpus := tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
+	l, err := m.sampleCPUs(ctx, m.nodes[0], pinProbeDuration/3)
+	cpus := tenant.FormatCPUs(slices.Sorted(maps.Keys(l.probeCPUs)))
 	return fault.Reading{Values: map[string]any{"cpus": cpus, "percent": fault.Round1(l.percent)}}, err
 }
 
@@ -142,12 +142,12 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	length := pinSpinLength
+	length := pinProbeDuration
 	if at, ok := ctx.Deadline(); ok {
 		length = min(length, time.Until(at)*2/3/time.Duration(len(m.nodes)))
 	}
 	values := map[string]any{}
-	var bad []string
+	var deviations []string
 	var seen []int
 	n := 0
 	for _, node := range m.nodes {
@@ -155,25 +155,25 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		for _, on := range []map[int]int{l.spinner, l.node} {
+		for _, on := range []map[int]int{l.probeCPUs, l.nodeCPUs} {
 			for c, times := range on {
 				seen = append(seen, c)
 				n += times
 				if !slices.Contains(want, c) {
-					bad = append(bad, fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
+					deviations = append(deviations, fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
 				}
 			}
 		}
 		if maxPercent := 100*float64(len(want)) + 5; l.percent > maxPercent {
-			bad = append(bad, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
+			deviations = append(deviations, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
 				l.percent, len(want)))
 		}
 		// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
 		if why := m.unpinnedReason(node, want); why != "" {
-			bad = append(bad, why)
+			deviations = append(deviations, why)
 		}
-		if len(l.spinner) == 0 {
-			bad = append(bad, node.Name()+": the probe's threads never ran")
+		if len(l.probeCPUs) == 0 {
+			deviations = append(deviations, node.Name()+": the probe's threads never ran")
 		}
 		values["percent"] = fault.Round1(l.percent)
 	}
@@ -182,7 +182,7 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	values["n"] = n
 	why := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%", values["cpus"],
 		tenant.FormatCPUs(want), n, values["percent"])
-	return fault.Judge(values, why, bad)
+	return fault.Judge(values, why, deviations)
 }
 
 // Healed checks that threads run on all of each node's CPUs again.
@@ -190,11 +190,11 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 	values := map[string]any{}
 	for _, node := range m.nodes {
 		all := node.CPUs()
-		l, err := m.sampleCPUs(ctx, node, pinSpinLength/3)
+		l, err := m.sampleCPUs(ctx, node, pinProbeDuration/3)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
+		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.probeCPUs)))
 		if values["cpus"] != tenant.FormatCPUs(all) {
 			return fault.No(values, "%s: the probe's threads ran only on CPUs %s", node.Name(), values["cpus"])
 		}

@@ -30,7 +30,7 @@ type quota struct {
 	percentOfDemand float64
 	baselineUsage   map[string]float64 // maps each node to its baseline CPU usage, in percent of one CPU
 	// if true, the node has no limit at all, whatever else is requested; see [Bench.Lift]
-	lifted bool
+	unlimited bool
 }
 
 // forNode returns the quota of one node, with percentOfDemand converted to a percentage of one CPU. It returns an error
@@ -88,7 +88,7 @@ func (b *Bench) probeQuota(version int) error {
 
 // injectQuota throttles nodes with the bandwidth controller of their cgroups.
 func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	used, err := b.demandOf(ctx, site.Nodes, d)
+	used, err := b.baselineUsageOf(ctx, site.Nodes, d)
 	if err != nil {
 		return nil, err
 	}
@@ -97,12 +97,12 @@ func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) 
 
 // applyQuota sets a node's CPU quota to the lowest requested one. The cgroup package reads each value back after it
 // writes it.
-func (b *Bench) setQuota(_ context.Context, n *cluster.Node, requested []quota) error {
+func (b *Bench) applyQuota(_ context.Context, n *cluster.Node, requested []quota) error {
 	g := n.Group()
 	if err := g.SetCPUBurst(0); err != nil { // clear the burst first, because it must never exceed the quota
 		return err
 	}
-	if anyLifted(requested) {
+	if anyUnlimited(requested) {
 		return g.LiftCPUQuota()
 	}
 	q, err := lowestQuota(n.Name(), requested)
@@ -134,9 +134,9 @@ func lowestQuota(node string, requested []quota) (low quota, err error) {
 // A usageHistory holds periodic samples of the nodes' CPU usage, for quotas that are a percentage of that usage
 // (of_demand).
 type usageHistory struct {
-	mu         sync.Mutex
-	samples    []usageSample
-	lastDemand map[string]float64 // maps each node to the CPU usage on which its latest of_demand quota was based
+	mu                sync.Mutex
+	samples           []usageSample
+	lastBaselineUsage map[string]float64 // maps each node to the CPU usage on which its latest of_demand quota was based
 }
 
 // A usageSample is the cumulative CPU time of each node at one time.
@@ -181,7 +181,7 @@ func (b *Bench) WatchDemand(ctx context.Context) {
 
 // baselineUsageOf returns each node's CPU usage in percent of one CPU: during the run's baseline, or recently if the
 // run has no baseline. It returns nil if d does not have the parameter of_demand.
-func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[string]float64, error) {
+func (b *Bench) baselineUsageOf(_ context.Context, nodes []string, d fault.Dose) (map[string]float64, error) {
 	if !d.Has("of_demand") {
 		return nil, nil
 	}
@@ -207,35 +207,35 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 			"use a baseline of 1s or more")
 	}
 	used := map[string]float64{}
-	if b.usageHistory.lastDemand == nil {
-		b.usageHistory.lastDemand = map[string]float64{}
+	if b.usageHistory.lastBaselineUsage == nil {
+		b.usageHistory.lastBaselineUsage = map[string]float64{}
 	}
 	for _, n := range nodes {
 		used[n] = 100 * float64(last.used[n]-first.used[n]) / float64(last.when.Sub(first.when))
-		b.usageHistory.lastDemand[n] = used[n]
+		b.usageHistory.lastBaselineUsage[n] = used[n]
 	}
 	return used, nil
 }
 
 // lastBaselineUsage returns each node's CPU usage on which the latest quota with the parameter of_demand was based.
-func (b *Bench) lastDemand() map[string]float64 {
+func (b *Bench) lastBaselineUsage() map[string]float64 {
 	b.usageHistory.mu.Lock()
 	defer b.usageHistory.mu.Unlock()
-	return maps.Clone(b.usageHistory.lastDemand)
+	return maps.Clone(b.usageHistory.lastBaselineUsage)
 }
 
 // A freezerQuotaProvider injects cpu.quota without the kernel's bandwidth controller. It polls a node's CPU usage, and
 // once the node has used its quota, freezes it for the rest of the period.
-type freezerQuota struct {
+type freezerQuotaProvider struct {
 	b       *Bench
 	freezer string
 }
 
-func newQuotaByFreezer(freezer string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &freezerQuota{b, freezer} }
+func newFreezerQuotaProvider(freezer string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &freezerQuotaProvider{b, freezer} }
 }
 
-func (f *freezerQuota) Probe(ctx context.Context) error {
+func (f *freezerQuotaProvider) Probe(ctx context.Context) error {
 	if err := process.NewPause(f.freezer)(process.At(f.b.Bench)).Probe(ctx); err != nil {
 		return err
 	}
@@ -247,41 +247,41 @@ func (f *freezerQuota) Probe(ctx context.Context) error {
 }
 
 // Inject starts one goroutine for each node to enforce the quota.
-func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *freezerQuotaProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	nodes, err := f.b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	used, err := f.b.demandOf(ctx, site.Nodes, d)
+	used, err := f.b.baselineUsageOf(ctx, site.Nodes, d)
 	if err != nil {
 		return nil, err
 	}
-	r := &quotaEnforcer{f: f, nodes: nodes, baselineUsage: used}
+	r := &quotaEnforcer{provider: f, nodes: nodes, baselineUsage: used}
 	if err := r.Set(ctx, d); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	enforceCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
 	for _, n := range nodes {
-		r.wg.Go(func() { r.enforce(own, n) })
+		r.wg.Go(func() { r.enforce(enforceCtx, n) })
 	}
 	return r, nil
 }
 
 // A quotaEnforcer is an active cpu.quota fault of a freezerQuotaProvider. It enforces the quota by freezing nodes.
 type quotaEnforcer struct {
-	f             *freezerQuota
+	provider      *freezerQuotaProvider
 	nodes         []*cluster.Node
 	baselineUsage map[string]float64
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup
 
-	mu  sync.Mutex
-	q   quota
-	err error
+	mu    sync.Mutex
+	quota quota
+	err   error
 }
 
 func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
@@ -289,7 +289,7 @@ func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
 	if err != nil {
 		return err
 	}
-	if err := fault.Cannot("cpu.quota", r.f.freezer, d); err != nil {
+	if err := fault.Cannot("cpu.quota", r.provider.freezer, d); err != nil {
 		return err
 	}
 	for _, n := range r.nodes {
@@ -299,7 +299,7 @@ func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.q = q
+	r.quota = q
 	return nil
 }
 
@@ -317,11 +317,11 @@ const minEnforcePollInterval = plan.FreezerPeriod / 4
 // enforce freezes a node whenever it has used its quota for the current period, until ctx ends. Any overrun is
 // subtracted from the next period's budget.
 func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
-	l := process.At(r.f.b.Bench).Frozen[r.f.freezer]
-	hold := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
+	l := process.At(r.provider.b.Bench).Frozen[r.provider.freezer]
+	freeze := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
 	defer func() {
-		if err := hold.Heal(context.WithoutCancel(ctx)); err != nil {
-			r.fail(err)
+		if err := freeze.Heal(context.WithoutCancel(ctx)); err != nil {
+			r.recordError(err)
 		}
 	}()
 	// The loop must wake up on time on a busy host, so it gets its own thread with a raised priority. The thread exits
@@ -329,15 +329,15 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 	runtime.LockOSThread()
 	// If this fails, the loop is sometimes late. The resulting overrun is subtracted from the next period's budget.
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, -15)
-	var debt time.Duration
+	var overrun time.Duration
 	begin := time.Now()
 	from, err := n.Group().CPUUsage()
 	for err == nil && ctx.Err() == nil {
 		r.mu.Lock()
-		q, _ := r.q.forNode(n.Name()) // Set has validated the quota for this node
+		q, _ := r.quota.forNode(n.Name()) // Set has validated the quota for this node
 		r.mu.Unlock()
 		end := begin.Add(q.period)
-		budget := time.Duration(q.percent/100*float64(q.period)) - debt
+		budget := time.Duration(q.percent/100*float64(q.period)) - overrun
 		var used time.Duration
 		for {
 			now, e := n.Group().CPUUsage()
@@ -355,17 +355,17 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 			break
 		}
 		if used >= budget && time.Until(end) > 0 {
-			if err = hold.Set(ctx, nil); err != nil {
+			if err = freeze.Set(ctx, nil); err != nil {
 				break
 			}
 			nanosleep(time.Until(end)) // sleeps for at most one period
-			if err = hold.Heal(context.WithoutCancel(ctx)); err != nil {
+			if err = freeze.Heal(context.WithoutCancel(ctx)); err != nil {
 				break
 			}
 		}
 		var now time.Duration
 		if now, err = n.Group().CPUUsage(); err == nil {
-			debt = max(now-from-budget, 0)
+			overrun = max(now-from-budget, 0)
 			// The next period starts at the scheduled end of this one, even if the thaw was late.
 			from = now
 			begin = end
@@ -375,7 +375,7 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		r.fail(fmt.Errorf("enforce the CPU quota of %s: %w", n.Name(), err))
+		r.recordError(fmt.Errorf("enforce the CPU quota of %s: %w", n.Name(), err))
 	}
 }
 
@@ -389,7 +389,7 @@ func nanosleep(d time.Duration) {
 }
 
 // recordError records an error for Heal to return.
-func (r *quotaEnforcer) fail(err error) {
+func (r *quotaEnforcer) recordError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = errors.Join(r.err, err)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestLowestQuota(t *testing.T) {
+func TestLowestOfSeveralCPUQuotasIsChosen(t *testing.T) {
 	a, b := quota{percent: 50, period: time.Second}, quota{percent: 20, period: 10 * time.Millisecond}
 	if got, err := lowestQuota("n1", []quota{a, b}); err != nil || got.percent != b.percent || got.period != b.period {
 		t.Errorf("lowest = %v", got)
@@ -15,7 +15,7 @@ func TestLowestQuota(t *testing.T) {
 	}
 }
 
-func TestRoundToPeriods(t *testing.T) {
+func TestRoundToPeriodsRoundsDownToAtLeastOnePeriod(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct{ d, period, want time.Duration }{
 		{1000 * ms, 300 * ms, 900 * ms}, {100 * ms, 300 * ms, 300 * ms}, {100 * ms, 0, 100 * ms},

@@ -18,7 +18,7 @@ const (
 	// the absolute tolerance in percentage points; quotaTolerance combines it with the relative tolerance
 	quotaTolerancePoints   = 3.0
 	quotaToleranceFraction = 0.1
-	spinLength             = 500 * time.Millisecond
+	quotaProbeDuration     = 500 * time.Millisecond
 
 	// A node that is throttled in nearly all periods acts as a busy loop itself, so its usage can extend the
 	// measurement. That helps because half a second of probing covers only a few periods. Each period may overrun the
@@ -33,24 +33,24 @@ const (
 // The busy loop runs in the node's cgroup and shares its quota, for [quotaMeter.probeLength] after the injection. The
 // throttling of the node itself is read from the cgroup's counter nr_throttled outside that time.
 type quotaMeter struct {
-	b         *Bench
-	nodes     []*cluster.Node
-	dose      fault.Dose
-	requested []float64 // for each node: the quota in percent of one CPU; set by Measure
-	period    time.Duration
+	b                *Bench
+	nodes            []*cluster.Node
+	dose             fault.Dose
+	requestedPercent []float64 // for each node: the quota in percent of one CPU; set by Measure
+	period           time.Duration
 
-	spins         []spinSample  // one probe result for each node; nil until the probes have run
+	probeSamples  []spinSample  // one probe result for each node; nil until the probes have run
 	startCounters []cpuCounters // for each node: its counters right after the probe
 	endCounters   []cpuCounters
 
-	kernelQuota bool // whether Measure found the quota in the kernel's bandwidth controller
+	usesKernelQuota bool // whether Measure found the quota in the kernel's bandwidth controller
 	// whether the quota is a permanent resource limit instead of a fault; the node then need not reach it
 	isBaselineLimit bool
 
 	// The remaining fields are the state of Undone.
-	byController bool // whether Undone has found the quota in the kernel's bandwidth controller
-	confinement  membership.Confinement
-	usageWindows map[string]usageWindow // maps each node to the interval that checkFreezerQuota is currently measuring
+	sawKernelQuota bool // whether Undone has found the quota in the kernel's bandwidth controller
+	confinement    membership.Confinement
+	usageWindows   map[string]usageWindow // maps each node to the interval that checkFreezerQuota is currently measuring
 }
 
 // quotaTolerance returns how many percentage points the measured usage may differ from a quota of percent.
@@ -62,14 +62,14 @@ func quotaTolerance(percent float64) float64 {
 // throttling. Then periods counts how often the freezer was polled, and throttled counts the polls that found the
 // cgroup frozen.
 type cpuCounters struct {
-	when          time.Time
-	usage         time.Duration
-	periods       uint64
-	throttled     uint64
-	throttledTime time.Duration
+	when             time.Time
+	usage            time.Duration
+	periods          uint64
+	throttledPeriods uint64
+	throttledTime    time.Duration
 }
 
-func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newQuotaMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	q, err := quotaOf(d, nil)
 	if err != nil {
 		return nil, err
@@ -109,13 +109,13 @@ func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.spins == nil {
-		q, err := quotaOf(d, m.b.lastDemand())
+	if m.probeSamples == nil {
+		q, err := quotaOf(d, m.b.lastBaselineUsage())
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		m.dose = d
-		m.requested = nil
+		m.requestedPercent = nil
 		length := m.probeLength()
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)/3)
@@ -125,26 +125,26 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.requested = append(m.requested, own.percent)
+			m.requestedPercent = append(m.requestedPercent, own.percent)
 			// A quota that a freezer enforces needs a longer probe, because an overrun is compensated over several
 			// periods.
 			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
-				m.kernelQuota = true
+				m.usesKernelQuota = true
 			} else {
 				if at, ok := ctx.Deadline(); ok {
-					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*spinLength))
+					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*quotaProbeDuration))
 				}
 			}
-			sample, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
+			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
 				// Discard the samples of the earlier nodes.
-				m.spins = nil
+				m.probeSamples = nil
 				m.startCounters = nil
 				m.endCounters = nil
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if err == nil {
-				m.spins = append(m.spins, sample)
+				m.probeSamples = append(m.probeSamples, sample)
 			}
 			c, err := readCPUCounters(n)
 			if err != nil {
@@ -153,44 +153,44 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			m.startCounters = append(m.startCounters, c)
 			m.endCounters = append(m.endCounters, c)
 		}
-		if len(m.spins) < len(m.nodes) {
-			m.spins = nil
+		if len(m.probeSamples) < len(m.nodes) {
+			m.probeSamples = nil
 			return fault.TooShort(m.minFaultDuration(), "the probe did not finish")
 		}
 	}
 	if m.isBaselineLimit {
-		return m.judge()
+		return m.judgeSamples()
 	}
 	frozen := m.pollFreezers(ctx)
 	for i, n := range m.nodes {
 		c, err := readCPUCounters(n)
 		c.periods += frozen[i].polls
-		c.throttled += frozen[i].frozen
+		c.throttledPeriods += frozen[i].frozen
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		m.endCounters[i] = c
 	}
-	return m.judge()
+	return m.judgeSamples()
 }
 
 // probeLength returns how long the busy loop runs. The probe skips two quota periods and measures at least two whole
 // ones, because in a part of a period the loop may get the whole quota or none of it.
-func (m *quotaMeter) probeLength() time.Duration { return max(spinLength, 5*m.period) }
+func (m *quotaMeter) probeLength() time.Duration { return max(quotaProbeDuration, 5*m.period) }
 
 // minFaultDuration returns how long the fault must last to run a probe on each node. Each probe has to start up under
 // the quota.
 func (m *quotaMeter) minFaultDuration() time.Duration {
-	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
+	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*quotaProbeDuration, 3*m.period)
 }
 
 // A freezerPolls counts how often a cgroup was polled, and how often it was found frozen.
-type frozenSamples struct{ polls, frozen uint64 }
+type freezerPolls struct{ polls, frozen uint64 }
 
 // pollFreezers polls until ctx ends whether each node is frozen. It skips nodes whose quota the bandwidth controller
 // enforces.
-func (m *quotaMeter) pollFreezers(ctx context.Context) []frozenSamples {
-	out := make([]frozenSamples, len(m.nodes))
+func (m *quotaMeter) pollFreezers(ctx context.Context) []freezerPolls {
+	out := make([]freezerPolls, len(m.nodes))
 	const interval = 7 * time.Millisecond // the interval is chosen not to align with the quota period
 	for fault.Sleep(ctx, interval) {
 		for i, n := range m.nodes {
@@ -207,28 +207,28 @@ func (m *quotaMeter) pollFreezers(ctx context.Context) []frozenSamples {
 }
 
 // judgeSamples compares the collected samples with the requested quota.
-func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
+func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 	var want, got, used float64
 	var measured time.Duration // how long the first node was measured
 	var throttled, periods uint64
 	var stalled time.Duration
 	var found fault.Findings
 	for i, n := range m.nodes {
-		requested := m.requested[i]
+		requested := m.requestedPercent[i]
 		tol := quotaTolerance(requested)
-		s := m.spins[i]
+		s := m.probeSamples[i]
 		want += requested / float64(len(m.nodes))
 		a, b := m.startCounters[i], m.endCounters[i]
 		share := 100 * float64(b.usage-a.usage) / float64(max(b.when.Sub(a.when), 1))
 		used += share / float64(len(m.nodes))
-		nodeThrottled := b.throttled - a.throttled
+		nodeThrottled := b.throttledPeriods - a.throttledPeriods
 		nodePeriods := b.periods - a.periods
 		throttled += nodeThrottled
 		periods += nodePeriods
 		stalled = stalled + b.throttledTime - a.throttledTime
 		busy := nodePeriods >= minBusyPeriods && float64(nodeThrottled) >= minBusyThrottledFraction*float64(nodePeriods)
 		best := s.percent
-		wall := s.wall
+		wall := s.wallTime
 		if busy { // the node was always busy, so include its usage, which compensates for any overrun of the probe
 			wall += b.when.Sub(a.when)
 			best = percentOf(s.usage+b.usage-a.usage, wall)
@@ -245,7 +245,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		case s.percent > requested+tol:
 			found.Wrong("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, requested, tol)
-		case s.percent < requested-tol && s.throttled == 0 && nodeThrottled == 0:
+		case s.percent < requested-tol && s.throttledPeriods == 0 && nodeThrottled == 0:
 			found.NoEffect(run.NotReached, "%s: this host gave a busy loop only %.1f%% of a CPU, "+
 				"so a quota of %.4g%% had no effect", n.Name(), s.percent, requested)
 		case s.percent < requested-tol:
@@ -273,7 +273,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	}
 	if !found.None() {
 		// Discard the samples, so that the next call measures again.
-		m.spins = nil
+		m.probeSamples = nil
 		m.startCounters = nil
 		m.endCounters = nil
 	}
@@ -283,7 +283,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 // Healed runs the busy loop again, which must not be throttled. On a busy host the loop may stay below the quota and so
 // avoid throttling. Therefore the quota must also be gone from the controller, or the loop must exceed it.
 func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	q, err := quotaOf(m.dose, m.b.lastDemand())
+	q, err := quotaOf(m.dose, m.b.lastBaselineUsage())
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -294,30 +294,30 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		threads := 1
-		if !m.kernelQuota {
+		if !m.usesKernelQuota {
 			threads = SpinThreads(own.percent)
 		}
-		sample, err := spin(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
+		sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["percent"] = fault.Round1(sample.percent)
-		values["throttled_periods"] = int64(sample.throttled)
+		values["throttled_periods"] = int64(sample.throttledPeriods)
 		maxPercent := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
 		cpus := n.Limits().CPUs
 		switch why := Stopped(n); {
 		case why != "":
 			return fault.No(values, "%s: %s", n.Name(), why)
-		case cpus > 0 && err == nil && m.kernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
+		case cpus > 0 && err == nil && m.usesKernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
 			// The node is back at its own limit, which may throttle the busy loop.
-		case sample.throttled > 0 && cpus == 0:
+		case sample.throttledPeriods > 0 && cpus == 0:
 			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(),
-				sample.throttled,
+				sample.throttledPeriods,
 				sample.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= maxPercent:
 			return fault.No(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
-		case (err != nil || !m.kernelQuota) && sample.percent <= maxPercent:
+		case (err != nil || !m.usesKernelQuota) && sample.percent <= maxPercent:
 			return fault.CannotTell(run.ProbeStarved, values, "%s: a busy loop got %.1f%% of a CPU, "+
 				"which is within the quota", n.Name(), sample.percent)
 		}
@@ -344,7 +344,7 @@ func Stopped(n *cluster.Node) string {
 // Undone returns a reason if the kernel reports a higher quota than requested, or if a process has left its node's
 // cgroup. If a freezer enforces the quota, it checks the node's CPU usage instead of the kernel's quota.
 func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
-	q, err := quotaOf(d, m.b.lastDemand())
+	q, err := quotaOf(d, m.b.lastBaselineUsage())
 	if err != nil {
 		return ""
 	}
@@ -353,7 +353,7 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	}
 	for _, n := range m.nodes {
 		own, err := q.forNode(n.Name())
-		if err != nil || anyLifted(m.b.quotas.Timeline(n.Name()).At(time.Now())) {
+		if err != nil || anyUnlimited(m.b.quotas.Timeline(n.Name()).At(time.Now())) {
 			continue
 		}
 		now, err := n.Group().CPUQuota()
@@ -361,9 +361,9 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 		case err != nil:
 			continue
 		case now.Quota >= 0:
-			m.byController = true
-		case !m.byController:
-			if why := m.exceedsFreezerQuota(n, own); why != "" {
+			m.sawKernelQuota = true
+		case !m.sawKernelQuota:
+			if why := m.checkFreezerQuota(n, own); why != "" {
 				return why
 			}
 			continue
@@ -381,7 +381,7 @@ const freezerUsageWindow = time.Second
 
 // checkFreezerQuota returns a reason if a node used more CPU time than the quota that a freezer should enforce, and ""
 // otherwise.
-func (m *quotaMeter) exceedsFreezerQuota(n *cluster.Node, own quota) string {
+func (m *quotaMeter) checkFreezerQuota(n *cluster.Node, own quota) string {
 	used, err := n.Group().CPUUsage()
 	if err != nil {
 		return ""
@@ -398,14 +398,14 @@ func (m *quotaMeter) exceedsFreezerQuota(n *cluster.Node, own quota) string {
 			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.Short(took),
 				own.percent)
 		}
-		w = usageWindow{from: now, usageAtStart: used, why: why}
+		w = usageWindow{from: now, usageAtStart: used, violation: why}
 	}
 	w.lastCall = now
 	if m.usageWindows == nil {
 		m.usageWindows = map[string]usageWindow{}
 	}
 	m.usageWindows[n.Name()] = w
-	return w.why
+	return w.violation
 }
 
 // raisedQuotaWindow is how long the nodes are measured after their quota was raised.
@@ -414,11 +414,11 @@ const raisedQuotaWindow = 500 * time.Millisecond
 // Raised reads the raised quota back from the kernel, and counts how often it still throttles the nodes. If a freezer
 // enforces the quota, a busy loop must get more than the old quota instead.
 func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	q, err := quotaOf(d, m.b.lastDemand())
+	q, err := quotaOf(d, m.b.lastBaselineUsage())
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	old, err := quotaOf(m.dose, m.b.lastDemand())
+	old, err := quotaOf(m.dose, m.b.lastBaselineUsage())
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -438,7 +438,7 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 		wanted := own.percent * (1 - quotaToleranceFraction)
 		if err != nil || now.Quota < 0 {
 			wanted = before.percent + quotaTolerance(before.percent)
-			sample, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedQuotaWindow, nil, 0)
+			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedQuotaWindow, nil, 0)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -454,7 +454,7 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		periods = periods + b.periods - a.periods
-		throttled = throttled + b.throttled - a.throttled
+		throttled = throttled + b.throttledPeriods - a.throttledPeriods
 		if i == 0 || got < minPercent {
 			minPercent = got
 		}

@@ -15,7 +15,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	return []fault.Resource{{Name: "cpu", Dose: d, Meter: func() (fault.Meter, error) {
 		return &quotaMeter{
 			b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
-			byController: true,
+			sawKernelQuota: true,
 		}, nil
 	}}}
 }

@@ -41,7 +41,7 @@ func SpinMain(args []string) int {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		return 0
 	}
-	fmt.Print(spinReady)
+	fmt.Print(spinnerReadyLine)
 	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 		return 1
 	}
@@ -71,19 +71,19 @@ func SpinMain(args []string) int {
 
 // spinnerReadyLine is the line that the busy-loop process prints when it has started up and waits for the signal to
 // begin.
-const spinReady = "ready\n"
+const spinnerReadyLine = "ready\n"
 
 // A spinner is a helper process that runs a busy loop inside a node's cgroup.
 type spinner struct {
-	cmd *exec.Cmd
-	in  io.WriteCloser
-	out io.ReadCloser // the spinner's stdout, on which it prints a line when it starts its busy loop
+	cmd    *exec.Cmd
+	stdin  io.WriteCloser
+	stdout io.ReadCloser // the spinner's stdout, on which it prints a line when it starts its busy loop
 }
 
 // startSpinner starts a spinner and moves it into a node's cgroup, where it waits for [spinner.begin]. The caller must
 // stay on its OS thread until [spinner.kill], because Pdeathsig is tied to that thread. The spinner starts up outside
 // the cgroup: startup takes 40 ms of CPU time, which would be seconds under a quota of 1% of a CPU.
-func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
+func startSpinner(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
 	cmd := exec.Command(exe, "_spin", "-threads", strconv.Itoa(threads), "-for", length.String())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, err := cmd.StdinPipe()
@@ -98,43 +98,43 @@ func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (
 		return nil, fmt.Errorf("start spin probe: %w", err)
 	}
 	s := &spinner{cmd, in, out}
-	if _, err := io.ReadFull(out, make([]byte, len(spinReady))); err != nil {
-		s.end()
+	if _, err := io.ReadFull(out, make([]byte, len(spinnerReadyLine))); err != nil {
+		s.kill()
 		return nil, fmt.Errorf("start spin probe: %w", err)
 	}
 	if err := errors.Join(n.Group().Add(cmd.Process.Pid), copyNodeAffinity(cmd.Process.Pid, n)); err != nil {
-		s.end()
+		s.kill()
 		return nil, err
 	}
 	return s, nil
 }
 
 // begin signals the spinner to start its busy loop.
-func (s *spinner) begin() error { _, err := s.in.Write([]byte("\n")); return err }
+func (s *spinner) begin() error { _, err := s.stdin.Write([]byte("\n")); return err }
 
 // waitUntilSpinning blocks until the spinner has started its busy loop, or until it exits or is killed.
-func (s *spinner) waitUntilSpinning() error { _, err := s.out.Read(make([]byte, 1)); return err }
+func (s *spinner) waitUntilSpinning() error { _, err := s.stdout.Read(make([]byte, 1)); return err }
 
 // kill kills the spinner and waits for its exit.
-func (s *spinner) end() {
-	s.in.Close()
+func (s *spinner) kill() {
+	s.stdin.Close()
 	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait() // the error only reports the kill
 }
 
 // A spinSample is the CPU time that a node's cgroup got while a busy loop ran in it.
 type spinSample struct {
-	percent         float64 // the CPU usage of the whole cgroup, in percent of one CPU
-	wall            time.Duration
-	periods         uint64
-	throttled       uint64
-	competitorUsage time.Duration // the CPU time of the competing processes in the same interval, if requested
-	usage           time.Duration // the CPU time of the cgroup
-	stealPercent    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
+	percent          float64 // the CPU usage of the whole cgroup, in percent of one CPU
+	wallTime         time.Duration
+	periods          uint64
+	throttledPeriods uint64
+	competitorUsage  time.Duration // the CPU time of the competing processes in the same interval, if requested
+	usage            time.Duration // the CPU time of the cgroup
+	stealPercent     float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
 }
 
-// spinSlack is how much longer than requested a measurement may take on a busy CPU.
-const spinSlack = 50 * time.Millisecond
+// probeOverrunAllowance is how much longer than requested a measurement may take on a busy CPU.
+const probeOverrunAllowance = 50 * time.Millisecond
 
 // measureWithBusyLoop runs a busy loop in a node's cgroup for about length, and measures the cgroup's CPU usage. It
 // measures between two quota period boundaries, because a throttled cgroup gets its CPU time in a burst at the start of
@@ -143,17 +143,17 @@ const spinSlack = 50 * time.Millisecond
 // If competitorUsage is not nil, it must return the cumulative CPU time of the competing processes, which is measured
 // too. The measurement then starts after the loop has run for settle. If the loop was slow to start, the measurement is
 // shortened to meet ctx's deadline, to no less than half of length.
-func spin(
+func measureWithBusyLoop(
 	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
 	competitorUsage func() (time.Duration, error), settle time.Duration,
 ) (sample spinSample, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	s, err := startSpin(exe, n, threads, settle+length+time.Second)
+	s, err := startSpinner(exe, n, threads, settle+length+time.Second)
 	if err != nil {
 		return sample, err
 	}
-	defer s.end()
+	defer s.kill()
 	if err := s.begin(); err != nil {
 		return sample, fmt.Errorf("start spin probe: %w", err)
 	}
@@ -165,7 +165,7 @@ func spin(
 		competitorUsage time.Duration
 		stolen          time.Duration
 	}
-	cpus := cpusOf(n)
+	cpus := allowedCPUList(n)
 	read := func() (a reading, err error) {
 		st, err := n.Group().Stat()
 		if err == nil && !st.Has.CPU {
@@ -182,7 +182,7 @@ func spin(
 			return sample, fmt.Errorf("start spin probe: %w", err)
 		}
 		if end, ok := ctx.Deadline(); ok && settle > 0 { // starting takes a while on a contended CPU
-			length = max(length/2, min(length, time.Until(end)-settle-spinSlack))
+			length = max(length/2, min(length, time.Until(end)-settle-probeOverrunAllowance))
 		}
 		if !fault.Sleep(ctx, settle) {
 			return sample, ctx.Err()
@@ -192,7 +192,7 @@ func spin(
 	if err != nil {
 		return sample, err
 	}
-	begin.stolen = hypervisorSteal(cpus)
+	begin.stolen = readStealTime(cpus)
 	// first and last are readings taken just after a period starts. The first two periods are skipped, because they
 	// compensate for earlier overruns.
 	var first, last reading
@@ -206,7 +206,7 @@ func spin(
 			return sample, err
 		}
 		if now.periods > before.periods {
-			now.stolen = hypervisorSteal(cpus)
+			now.stolen = readStealTime(cpus)
 			if first.when.IsZero() && now.periods >= begin.periods+2 {
 				first = now
 			}
@@ -214,25 +214,25 @@ func spin(
 		}
 		before = now
 	}
-	before.stolen = hypervisorSteal(cpus)
+	before.stolen = readStealTime(cpus)
 	sample.periods = before.periods - begin.periods
-	sample.throttled = before.throttled - begin.throttled
+	sample.throttledPeriods = before.throttled - begin.throttled
 	if first.when.IsZero() || last.periods < first.periods+2 { // no quota is enforced, so measure the whole length
 		first, last = begin, before
 	}
-	sample.wall = last.when.Sub(first.when)
+	sample.wallTime = last.when.Sub(first.when)
 	sample.usage = last.usage - first.usage
 	sample.competitorUsage = last.competitorUsage - first.competitorUsage
-	if sample.wall <= 0 {
+	if sample.wallTime <= 0 {
 		return sample, errors.New("too short to measure: no time was left for the probe")
 	}
-	sample.percent = percentOf(sample.usage, sample.wall)
-	sample.stealPercent = min(100, percentOf(last.stolen-first.stolen, sample.wall)/float64(max(len(cpus), 1)))
+	sample.percent = percentOf(sample.usage, sample.wallTime)
+	sample.stealPercent = min(100, percentOf(last.stolen-first.stolen, sample.wallTime)/float64(max(len(cpus), 1)))
 	return sample, nil
 }
 
-// cpusOf returns the CPUs that a node may use, or nil if they cannot be read.
-func cpusOf(n *cluster.Node) []int {
+// allowedCPUList returns the CPUs that a node may use, or nil if they cannot be read.
+func allowedCPUList(n *cluster.Node) []int {
 	list, err := AllowedCPUs(n)
 	if err != nil {
 		return nil
@@ -241,8 +241,8 @@ func cpusOf(n *cluster.Node) []int {
 	return cpus
 }
 
-// hypervisorSteal returns the cumulative steal time of the CPUs, accurate to one timer tick.
-func hypervisorSteal(cpus []int) (sum time.Duration) {
+// readStealTime returns the cumulative steal time of the CPUs, accurate to one timer tick.
+func readStealTime(cpus []int) (sum time.Duration) {
 	h, err := proc.ReadHost()
 	if err != nil {
 		return 0

@@ -13,11 +13,11 @@ import (
 
 // Lift removes every CPU quota of these nodes until the returned injection is healed.
 func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
-	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{lifted: true}, nil })
+	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{unlimited: true}, nil })
 }
 
-func anyLifted(requested []quota) bool {
-	return slices.ContainsFunc(requested, func(q quota) bool { return q.lifted })
+func anyUnlimited(requested []quota) bool {
+	return slices.ContainsFunc(requested, func(q quota) bool { return q.unlimited })
 }
 
 // Slow applies the BPF slowdown s to the cgroups of these nodes until the returned injection is healed.
