@@ -25,13 +25,13 @@ type lookup struct {
 	// round groups lookups by their purpose; see matchingRound.
 	round            int
 	name             string
-	exists           bool
+	nameExists       bool
 	wantIPs          []netip.Addr  // the name's IPv4 addresses when the query was sent
 	otherDelay       time.Duration // the delay that other faults add to this query
 	otherFailureProb float64       // the probability that another fault makes this query fail
-	frozen           bool          // whether another fault keeps the answer for this name stale
+	keptStale        bool          // whether another fault keeps the answer for this name stale
 
-	sent    time.Time
+	sentAt  time.Time
 	latency time.Duration
 	reply   *nameserver.Reply // nil until a reply has arrived
 }
@@ -42,7 +42,7 @@ func (l lookup) failure() string {
 	switch {
 	case l.reply == nil:
 		return nameserver.Timeout
-	case l.reply.Error == nameserver.NXDomain && !l.exists:
+	case l.reply.Error == nameserver.NXDomain && !l.nameExists:
 		return ""
 	}
 	return l.reply.Error
@@ -53,7 +53,7 @@ func (l lookup) isFresh() bool { return l.failure() == "" && slices.Equal(l.repl
 
 // A lookupResults value holds the lookups on one node. Its judge methods compare them with the fault's DNS rule, and
 // return the measured values and a summary.
-type evidence struct {
+type lookupResults struct {
 	*fault.Findings
 	node            string
 	lookups         []lookup
@@ -62,7 +62,7 @@ type evidence struct {
 }
 
 // reportTooFew records that there are too few lookups to judge.
-func (e evidence) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
+func (e lookupResults) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
 	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.otherFailureProb == 1 }) {
 		e.Unknown(run.Overlapped, "%s: another fault fails all queries", e.node)
 	} else {
@@ -72,7 +72,7 @@ func (e evidence) reportTooFew(have int, needs time.Duration) (map[string]any, s
 }
 
 // latencies returns the latencies of the answered lookups, minus the baseline latency and the delays of other faults.
-func (e evidence) latencies() (all []time.Duration) {
+func (e lookupResults) latencies() (all []time.Duration) {
 	for _, l := range e.lookups {
 		if l.reply != nil {
 			all = append(all, l.latency-l.otherDelay-e.baselineLatency)
@@ -81,7 +81,7 @@ func (e evidence) latencies() (all []time.Duration) {
 	return all
 }
 
-func (e evidence) judgeDelay(want time.Duration) (map[string]any, string) {
+func (e lookupResults) judgeDelay(want time.Duration) (map[string]any, string) {
 	all := e.latencies()
 	if len(all) < minLookups {
 		return e.reportTooFew(len(all), want+time.Second)
@@ -97,22 +97,22 @@ func (e evidence) judgeDelay(want time.Duration) (map[string]any, string) {
 }
 
 // samplesNeededFor returns how many lookups are needed to verify that the given fraction of queries fails.
-func samplesFor(share float64) int {
+func samplesNeededFor(share float64) int {
 	if share == 1 {
 		return minLookups
 	}
 	return max(200, int(10/max(share, 0.01)))
 }
 
-func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
+func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 	var n, failed int
 	var expected float64
 	for _, l := range e.lookups {
-		if !l.exists && want.Error == nameserver.NXDomain {
+		if !l.nameExists && want.Error == nameserver.NXDomain {
 			e.NoEffect(run.NotCalled, "%s does not resolve without the fault either", l.name)
 			return map[string]any{"n": 0}, ""
 		}
-		if l.otherFailureProb == 1 || e.now.Sub(l.sent) < l.otherDelay+replyTimeout {
+		if l.otherFailureProb == 1 || e.now.Sub(l.sentAt) < l.otherDelay+replyTimeout {
 			continue
 		}
 		n++
@@ -121,7 +121,7 @@ func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 			failed++
 		}
 	}
-	needed := samplesFor(want.Share)
+	needed := samplesNeededFor(want.Share)
 	if n < needed {
 		return e.reportTooFew(n, time.Second+time.Duration(2*needed/queriesPerBurst)*burstInterval)
 	}
@@ -140,12 +140,12 @@ func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 
 // judgeStaleness checks that lookups of names whose addresses have changed still return the old addresses. Fresh
 // answers before the first stale one do not count, because their record may have changed just before the injection.
-func (e evidence) judgeStaleness() (map[string]any, string) {
+func (e lookupResults) judgeStaleness() (map[string]any, string) {
 	if len(e.lookups) == 0 {
 		e.NoEffect(run.NotCalled, "%s: no matching name got another address during the fault", e.node)
 		return map[string]any{"n": 0}, ""
 	}
-	var answered, stale, relapsed int
+	var answered, stale, freshAfterStale int
 	var summary string
 	wasStale := map[string]bool{}
 	for _, l := range e.lookups {
@@ -158,13 +158,13 @@ func (e evidence) judgeStaleness() (map[string]any, string) {
 			wasStale[l.name] = true
 			summary = fmt.Sprintf("%s resolved to %v instead of %v", l.name, l.reply.Addrs, l.wantIPs)
 		} else if wasStale[l.name] {
-			relapsed++
+			freshAfterStale++
 		}
 	}
 	if answered < minLookups {
 		return e.reportTooFew(answered, time.Second)
 	}
-	share := float64(stale) / float64(max(stale+relapsed, 1))
+	share := float64(stale) / float64(max(stale+freshAfterStale, 1))
 	if share < 0.95 {
 		e.Wrong("%s: %d of %d answers had the current address", e.node, answered-stale, answered)
 	}
@@ -173,15 +173,15 @@ func (e evidence) judgeStaleness() (map[string]any, string) {
 
 // countUnaffected returns how many lookups were answered as if the rule did not exist, and how many were considered. It
 // ignores lookups that are pending or that another fault may have failed.
-func (e evidence) countUnaffected(rule nameserver.Rule) (good, n int) {
+func (e lookupResults) countUnaffected(rule nameserver.Rule) (good, n int) {
 	for _, l := range e.lookups {
-		pending := l.reply == nil && e.now.Sub(l.sent) < l.otherDelay+replyTimeout
+		pending := l.reply == nil && e.now.Sub(l.sentAt) < l.otherDelay+replyTimeout
 		if pending || (l.otherFailureProb > 0 && l.failure() != "") {
 			continue
 		}
 		n++
 		slow := rule.Delay > 0 && l.latency-l.otherDelay >= rule.Delay
-		if !slow && (l.isFresh() || (l.frozen && l.failure() == "")) {
+		if !slow && (l.isFresh() || (l.keptStale && l.failure() == "")) {
 			good++
 		}
 	}

@@ -38,23 +38,23 @@ func newBench(base *fault.Bench) *Bench {
 
 // Faults is the table of DNS faults.
 var Faults = fault.Everywhere(benchOf, []fault.Mechanism[Bench]{
-	mechanism(plan.DNSDelay, fault.Trial[Bench]{Hold: time.Second, Doses: fault.Times("add", 20, 50, 100, 200, 500)}),
-	mechanism(plan.DNSError, fault.Trial[Bench]{
-		Hold: 2 * time.Second, Doses: fault.Percents(30, 50, 70, 90, 100), Print: printShare,
+	newMechanism(plan.DNSDelay, fault.Trial[Bench]{Hold: time.Second, Doses: fault.Times("add", 20, 50, 100, 200, 500)}),
+	newMechanism(plan.DNSError, fault.Trial[Bench]{
+		Hold: 2 * time.Second, Doses: fault.Percents(30, 50, 70, 90, 100), Print: printPercentRow,
 	}),
-	mechanism(plan.DNSStale, fault.Trial[Bench]{
-		Hold: time.Second, Doses: []fault.Dose{{}}, Busy: changeRecord, Print: printShare,
+	newMechanism(plan.DNSStale, fault.Trial[Bench]{
+		Hold: time.Second, Doses: []fault.Dose{{}}, Busy: startChangingRecord, Print: printPercentRow,
 	}),
 })
 
-func mechanism(kind string, trial fault.Trial[Bench]) fault.Mechanism[Bench] {
+func newMechanism(kind string, calibration fault.Trial[Bench]) fault.Mechanism[Bench] {
 	inject := func(b *Bench, ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 		return b.inject(ctx, kind, site.Nodes, d)
 	}
 	return fault.Mechanism[Bench]{
-		Kind: kind, Trial: trial, Sources: []fault.Source[Bench]{fault.Via("nameserver", nil, inject, nil)},
+		Kind: kind, Trial: calibration, Sources: []fault.Source[Bench]{fault.Via("nameserver", nil, inject, nil)},
 		Meter: func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-			return &meter{b: b, nodes: site.Nodes, rule: ruleOf(kind, d)}, nil
+			return &dnsMeter{b: b, nodes: site.Nodes, rule: ruleOf(kind, d)}, nil
 		},
 	}
 }
@@ -95,7 +95,7 @@ func ruleOf(kind string, d fault.Dose) nameserver.Rule {
 }
 
 // activeRules returns the rules of the active faults on a node, oldest first.
-func (b *Bench) requested(node string) []nameserver.Rule {
+func (b *Bench) activeRules(node string) []nameserver.Rule {
 	changes := b.rules.Timeline(node).Changes
 	if len(changes) == 0 {
 		return nil
@@ -103,13 +103,13 @@ func (b *Bench) requested(node string) []nameserver.Rule {
 	return slices.Clone(changes[len(changes)-1].Asked)
 }
 
-func printShare(r *fault.Row, _, v fault.Dose) {
+func printPercentRow(r *fault.Row, _, v fault.Dose) {
 	r.Compare(cmp.Or(v.Float("expected_percent"), 100), v.Float("percent"), fault.Unit("%", 1))
 }
 
 // startChangingRecord adds a DNS record and keeps changing its address until stop is called, so that dns.stale can be
 // calibrated without a restart.
-func changeRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) {
+func startChangingRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) {
 	server, err := n.NameServer(ctx)
 	if err != nil {
 		return func() {} // the meter reports the error
@@ -118,7 +118,7 @@ func changeRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) 
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); fault.Sleep(ctx, steadyInterval); addr = addr.Next() {
+		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); fault.Sleep(ctx, singleQueryInterval); addr = addr.Next() {
 			server.SetZone(append(zone, nameserver.Host{Addr: addr, Names: []string{"calibration.test"}}))
 		}
 	})

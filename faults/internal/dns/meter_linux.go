@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	burstInterval   = 10 * time.Millisecond // the time between bursts of queries, until there are enough samples
-	steadyInterval  = 50 * time.Millisecond // the time between single queries, once there are enough samples
-	queriesPerBurst = 4
+	burstInterval       = 10 * time.Millisecond // the time between bursts of queries, until there are enough samples
+	singleQueryInterval = 50 * time.Millisecond // the time between single queries, once there are enough samples
+	queriesPerBurst     = 4
 )
 
 // These round numbers group lookups by their purpose. The baseline and each check after the heal use a new round, from
@@ -31,19 +31,19 @@ const (
 
 // A dnsMeter verifies a DNS fault with its own queries. It uses the server's counters only to learn whether the fault
 // affected a query of the node itself.
-type meter struct {
+type dnsMeter struct {
 	b            *Bench
 	nodes        []string
 	rule         nameserver.Rule
 	nodeStates   []*nodeState
-	sent         int // the number of queries sent on each node during the fault
+	queriesSent  int // the number of queries sent on each node during the fault
 	healthRounds int
 	unverified   bool
 }
 
 // A nodeState is the state that a dnsMeter keeps for one node.
 type nodeState struct {
-	*probe
+	*dnsProbe
 	node            string
 	server          *nameserver.Server
 	baselineLatency time.Duration
@@ -54,7 +54,7 @@ type nodeState struct {
 	sameMatchFaults int // the number of active faults with the same kind and name pattern
 }
 
-func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *dnsMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	nodes, err := m.b.Nodes(m.nodes)
 	if err != nil {
 		return fault.Reading{}, err
@@ -64,7 +64,7 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if s.server, err = n.NameServer(ctx); err != nil {
 			return fault.Reading{}, err
 		}
-		if s.probe, err = openProbe(ctx, n); err != nil {
+		if s.dnsProbe, err = openProbe(ctx, n); err != nil {
 			return fault.Reading{}, fmt.Errorf("open the DNS probe of %s: %w", s.node, err)
 		}
 		m.nodeStates = append(m.nodeStates, s)
@@ -74,7 +74,7 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 	defer cancel()
 	round, err := m.runHealthRound(ctx, 2*queriesPerBurst)
 	for _, s := range m.nodeStates {
-		all := s.evidence(nil, round).latencies()
+		all := s.resultsOfRound(nil, round).latencies()
 		if all != nil {
 			s.baselineLatency = min(max(slices.Min(all), 0), time.Millisecond) // any latency above 1 ms is host noise
 		}
@@ -83,7 +83,7 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 // Fires records each node's DNS records and query counters just before the injection. It implements [fault.Firing].
-func (m *meter) Fires() {
+func (m *dnsMeter) Fires() {
 	for _, s := range m.nodeStates {
 		s.zone = s.server.Zone()
 		s.counts = s.server.Counts()
@@ -92,14 +92,14 @@ func (m *meter) Fires() {
 }
 
 // countSameMatch returns the number of active faults on a node with the same kind and name pattern as the measured one.
-func (m *meter) countSameMatch(s *nodeState) int {
+func (m *dnsMeter) countSameMatch(s *nodeState) int {
 	differs := func(r nameserver.Rule) bool { return r.Match != m.rule.Match }
-	return len(slices.DeleteFunc(m.b.requested(s.node), differs))
+	return len(slices.DeleteFunc(m.b.activeRules(s.node), differs))
 }
 
 // otherRules returns the rules of a node's active faults, except the measured fault's.
-func (m *meter) otherRules(s *nodeState) []nameserver.Rule {
-	rules := m.b.requested(s.node)
+func (m *dnsMeter) otherRules(s *nodeState) []nameserver.Rule {
+	rules := m.b.activeRules(s.node)
 	own := slices.IndexFunc(rules, func(r nameserver.Rule) bool {
 		return r.Match == m.rule.Match && r.Delay == m.rule.Delay && r.Error == m.rule.Error && r.Share == m.rule.Share
 	})
@@ -114,7 +114,7 @@ func (m *meter) otherRules(s *nodeState) []nameserver.Rule {
 
 // probeNames returns the names to look up: one that the fault affects, all affected names whose addresses have changed,
 // and one that the fault does not affect.
-func (m *meter) probeNames(s *nodeState) (affected string, changed []string, unaffected string) {
+func (m *dnsMeter) probeNames(s *nodeState) (affected string, changed []string, unaffected string) {
 	affected = strings.ReplaceAll(m.rule.Pattern, "*", "x") // fallback if no name in the zone matches the pattern
 	zone := s.server.Zone()
 	for _, name := range slices.Backward(zone.Names()) {
@@ -134,7 +134,7 @@ func (m *meter) probeNames(s *nodeState) (affected string, changed []string, una
 func (s *nodeState) query(round int, name string, others []nameserver.Rule) error {
 	l := lookup{round: round, name: name}
 	for _, addr := range s.server.Zone().Lookup(name) {
-		l.exists = true
+		l.nameExists = true
 		if addr.Is4() {
 			l.wantIPs = append(l.wantIPs, addr)
 		}
@@ -143,7 +143,7 @@ func (s *nodeState) query(round int, name string, others []nameserver.Rule) erro
 		if r.Covers(name) {
 			l.otherDelay += r.Delay
 			l.otherFailureProb = 1 - (1-l.otherFailureProb)*(1-r.Share)
-			l.frozen = l.frozen || r.Frozen != nil
+			l.keptStale = l.keptStale || r.Frozen != nil
 		}
 	}
 	if err := s.send(l); err != nil {
@@ -152,21 +152,21 @@ func (s *nodeState) query(round int, name string, others []nameserver.Rule) erro
 	return nil
 }
 
-func (s *nodeState) evidence(f *fault.Findings, round int) evidence {
-	return evidence{
-		Findings: f, node: s.node, now: time.Now(), lookups: s.results(round),
+func (s *nodeState) resultsOfRound(f *fault.Findings, round int) lookupResults {
+	return lookupResults{
+		Findings: f, node: s.node, now: time.Now(), lookups: s.lookupsInRound(round),
 		baselineLatency: s.baselineLatency,
 	}
 }
 
 // sendQueries sends queries until ctx ends.
-func (m *meter) sample(ctx context.Context) error {
+func (m *dnsMeter) sendQueries(ctx context.Context) error {
 	for ctx.Err() == nil {
 		count := 1
-		pace := steadyInterval
-		if m.sent < 2*queriesPerBurst || (m.rule.Error != "" && m.sent < 3*samplesFor(m.rule.Share)) {
+		interval := singleQueryInterval
+		if m.queriesSent < 2*queriesPerBurst || (m.rule.Error != "" && m.queriesSent < 3*samplesNeededFor(m.rule.Share)) {
 			count = queriesPerBurst
-			pace = burstInterval
+			interval = burstInterval
 		}
 		var errs []error
 		for _, s := range m.nodeStates {
@@ -185,22 +185,22 @@ func (m *meter) sample(ctx context.Context) error {
 		if err := errors.Join(errs...); err != nil {
 			return err
 		}
-		m.sent += count
-		fault.Sleep(ctx, pace)
+		m.queriesSent += count
+		fault.Sleep(ctx, interval)
 	}
 	return nil
 }
 
-func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *dnsMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.rule = ruleOf(m.rule.Kind, d)
-	if err := m.sample(ctx); err != nil {
+	if err := m.sendQueries(ctx); err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var f fault.Findings
 	var values map[string]any
 	var summary string
 	for _, s := range m.nodeStates { // the values are those of the last node; each node has its own findings
-		e := s.evidence(&f, matchingRound)
+		e := s.resultsOfRound(&f, matchingRound)
 		switch m.rule.Kind {
 		case plan.DNSDelay:
 			values, summary = e.judgeDelay(m.rule.Delay)
@@ -209,7 +209,7 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 		default:
 			values, summary = e.judgeStaleness()
 		}
-		good, n := s.evidence(nil, controlRound).countUnaffected(m.rule)
+		good, n := s.resultsOfRound(nil, controlRound).countUnaffected(m.rule)
 		if n > 2*queriesPerBurst && good == 0 {
 			f.Wrong("%s: a name that does not match %s is affected too", s.node, m.rule.Pattern)
 		}
@@ -222,10 +222,10 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 }
 
 // UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
-func (m *meter) UnmetYet() bool { return m.unverified }
+func (m *dnsMeter) UnmetYet() bool { return m.unverified }
 
 // checkNodeQueries records a finding unless the fault changed a reply to one of the nodes' own queries.
-func (m *meter) checkNodeQueries(f *fault.Findings, values map[string]any) (summary string) {
+func (m *dnsMeter) checkNodeQueries(f *fault.Findings, values map[string]any) (summary string) {
 	var matched, affected int
 	queried := map[string]bool{}
 	for _, s := range m.nodeStates {
@@ -256,12 +256,12 @@ func (m *meter) checkNodeQueries(f *fault.Findings, values map[string]any) (summ
 }
 
 // runHealthRound sends a new round of queries that expect the fault to be absent, and waits for their replies.
-func (m *meter) runHealthRound(ctx context.Context, count int) (round int, err error) {
+func (m *dnsMeter) runHealthRound(ctx context.Context, count int) (round int, err error) {
 	round = firstHealthRound + m.healthRounds
 	m.healthRounds++
 	for sent := 0; sent < count && ctx.Err() == nil; sent += queriesPerBurst {
 		for _, s := range m.nodeStates {
-			others := m.b.requested(s.node)
+			others := m.b.activeRules(s.node)
 			if m.countSameMatch(s) > s.sameMatchFaults { // the measured fault is still active, and its effects must not be excused
 				others = m.otherRules(s)
 			}
@@ -275,15 +275,15 @@ func (m *meter) runHealthRound(ctx context.Context, count int) (round int, err e
 		}
 		fault.Sleep(ctx, time.Millisecond)
 	}
-	pending := func(l lookup) bool { return l.reply == nil && time.Since(l.sent) < l.otherDelay+replyTimeout }
+	pending := func(l lookup) bool { return l.reply == nil && time.Since(l.sentAt) < l.otherDelay+replyTimeout }
 	for _, s := range m.nodeStates {
-		for slices.ContainsFunc(s.results(round), pending) && fault.Sleep(ctx, burstInterval) {
+		for slices.ContainsFunc(s.lookupsInRound(round), pending) && fault.Sleep(ctx, burstInterval) {
 		}
 	}
 	return round, nil
 }
 
-func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *dnsMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	count := 2 * queriesPerBurst
 	if m.rule.Error != "" {
 		count = int(float64(count) / max(m.rule.Share, 0.01))
@@ -295,7 +295,7 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 	var f fault.Findings
 	total := 0
 	for _, s := range m.nodeStates {
-		e := s.evidence(&f, round)
+		e := s.resultsOfRound(&f, round)
 		good, n := e.countUnaffected(m.rule)
 		total += good
 		switch {
@@ -308,7 +308,7 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 	return f.Answer(map[string]any{"n": total}, fmt.Sprintf("%d DNS queries answered as usual", total))
 }
 
-func (m *meter) Close() error {
+func (m *dnsMeter) Close() error {
 	var errs []error
 	for _, s := range m.nodeStates {
 		errs = append(errs, s.close())

@@ -18,7 +18,7 @@ import (
 const maxLookups = 1 << 13
 
 // A dnsProbe sends queries from one node's network namespace.
-type probe struct {
+type dnsProbe struct {
 	conn   net.PacketConn
 	reader sync.WaitGroup
 
@@ -27,18 +27,18 @@ type probe struct {
 	firstID uint16
 }
 
-func openProbe(ctx context.Context, n *cluster.Node) (*probe, error) {
+func openProbe(ctx context.Context, n *cluster.Node) (*dnsProbe, error) {
 	conn, err := netns.ListenPacket(ctx, n.NetNS(), "udp4", nameserver.ProbeIP+":0", netns.MarkProbe)
 	if err != nil {
 		return nil, err
 	}
-	p := &probe{conn: conn}
+	p := &dnsProbe{conn: conn}
 	p.reader.Go(p.readReplies)
 	return p, nil
 }
 
 // send sends l's query, and does not wait for the reply.
-func (p *probe) send(l lookup) error {
+func (p *dnsProbe) send(l lookup) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.lookups) == maxLookups {
@@ -49,14 +49,14 @@ func (p *probe) send(l lookup) error {
 	if err != nil {
 		return err
 	}
-	l.sent = time.Now()
+	l.sentAt = time.Now()
 	p.lookups = append(p.lookups, l)
 	_, err = p.conn.WriteTo(query, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(nameserver.Addr)))
 	return err
 }
 
 // readReplies stores each reply in its lookup, until the connection is closed.
-func (p *probe) readReplies() {
+func (p *dnsProbe) readReplies() {
 	b := make([]byte, 4096)
 	for {
 		size, _, err := p.conn.ReadFrom(b)
@@ -69,20 +69,20 @@ func (p *probe) readReplies() {
 		i := int(reply.ID - p.firstID)
 		if err == nil && i < len(p.lookups) {
 			p.lookups[i].reply = &reply
-			p.lookups[i].latency = now.Sub(p.lookups[i].sent)
+			p.lookups[i].latency = now.Sub(p.lookups[i].sentAt)
 		}
 		p.mu.Unlock()
 	}
 }
 
 // lookupsInRound returns the lookups with the given round number.
-func (p *probe) results(round int) []lookup {
+func (p *dnsProbe) lookupsInRound(round int) []lookup {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(p.lookups), func(l lookup) bool { return l.round != round })
 }
 
-func (p *probe) close() error {
+func (p *dnsProbe) close() error {
 	err := p.conn.Close()
 	p.reader.Wait()
 	return err
