@@ -38,13 +38,13 @@ func retry(ctx context.Context, what string, try func() error) error {
 			last = err
 		}
 		if !fault.Sleep(ctx, pause) {
-			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), firstLine(last))}
+			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), oneLineMessage(last))}
 		}
 	}
 }
 
 // forEachNode calls do for one node at a time, each with its own timeout. Leaders go last.
-func eachNode(
+func forEachNode(
 	ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix, do func(context.Context, *cluster.Node) error,
 ) error {
 	st := b.Statuses(ctx)
@@ -90,11 +90,11 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 
 // alreadyVerified returns a [fault.Look] that always reports success, for an action that was already verified while it
 // ran.
-func verified(values map[string]any, format string, a ...any) (fault.Look, error) {
+func alreadyVerified(values map[string]any, format string, a ...any) (fault.Look, error) {
 	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.Yes(values, format, a...) }, nil
 }
 
-func namesOf(nodes []*cluster.Node) string {
+func joinNames(nodes []*cluster.Node) string {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name())

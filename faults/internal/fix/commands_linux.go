@@ -16,19 +16,19 @@ import (
 type commandRunner struct {
 	*plan.Commands
 	b      *fault.Bench
-	ran    bool
+	hasRun bool
 	result cluster.ExecResult
 	err    error
 }
 
 // run runs the command on the node runOn. Placeholders such as {node.name} refer to the node subject. Later calls
 // return the first result.
-func (c *commandRunner) run(ctx context.Context, on, subject *cluster.Node) error {
-	if c.ran || c.Run == nil {
+func (c *commandRunner) run(ctx context.Context, runOn, subject *cluster.Node) error {
+	if c.hasRun || c.Run == nil {
 		return c.err
 	}
-	r, err := on.Exec(ctx, expandCommand(c.b, c.Run, on, subject)...)
-	c.ran = true
+	r, err := runOn.Exec(ctx, expandCommand(c.b, c.Run, runOn, subject)...)
+	c.hasRun = true
 	c.result = r
 	switch {
 	case err != nil:
@@ -50,17 +50,17 @@ func outputTail(r cluster.ExecResult) string {
 }
 
 // expandCommand replaces the placeholders in command; see [fault.Bed.Expand].
-func expandCommand(b *fault.Bench, command []string, on, subject *cluster.Node) []string {
+func expandCommand(b *fault.Bench, command []string, runOn, subject *cluster.Node) []string {
 	if b.Expand == nil {
 		return command
 	}
-	return b.Expand(command, on, subject)
+	return b.Expand(command, runOn, subject)
 }
 
 // TransferLeader runs the command and always returns an error. The caller retries until it sees that the leader has
 // changed.
 func (c *commandRunner) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
-	if to == nil && !c.ran {
+	if to == nil && !c.hasRun {
 		if to, err = leader.Successor(ctx, shard); err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (c *commandRunner) TransferLeader(ctx context.Context, leader, to *cluster.
 }
 
 func (c *commandRunner) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	if c.StartFirst && !c.ran {
+	if c.StartFirst && !c.hasRun {
 		if err := start(ctx); err != nil {
 			return err
 		}
@@ -92,12 +92,12 @@ func (c *commandRunner) MemberNames(context.Context, *cluster.Node) ([]string, e
 }
 
 // runVerifyCommand repeats an action's verify command, if it has one, until it exits with 0.
-func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *cluster.Node) error {
+func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, runOn, subject *cluster.Node) error {
 	if f.Commands == nil || f.Commands.Verify == nil {
 		return nil
 	}
-	return retry(ctx, "verify on "+on.Name(), func() error {
-		r, err := on.Poll(ctx, expandCommand(b, f.Commands.Verify, on, subject)...)
+	return retry(ctx, "verify on "+runOn.Name(), func() error {
+		r, err := runOn.Poll(ctx, expandCommand(b, f.Commands.Verify, runOn, subject)...)
 		if err == nil && r.Code != 0 {
 			fault.Sleep(ctx, 2*maxRetryInterval) // poll less often, since each attempt starts a process
 			err = fmt.Errorf("exit code %d%s", r.Code, outputTail(r))
@@ -107,8 +107,8 @@ func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, on, subje
 }
 
 // execOnEachNode runs an action's command on one node at a time.
-func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
-	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+func execOnEachNode(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		c := &commandRunner{b: b, Commands: f.Commands}
 		if err := c.run(ctx, n, n); c.result.Code == 126 || c.result.Code == 127 {
 			return errors.New("the command could not start" + outputTail(c.result))
@@ -124,5 +124,5 @@ func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 	if f.Commands.Verify != nil {
 		which += " and its verify command"
 	}
-	return verified(map[string]any{"exit_code": 0}, "%s exited with 0 on %s", which, namesOf(nodes))
+	return alreadyVerified(map[string]any{"exit_code": 0}, "%s exited with 0 on %s", which, joinNames(nodes))
 }

@@ -21,16 +21,16 @@ import (
 // All lists the implementations of all operator actions, and of the fixes that act on nodes.
 var All = []fault.Fix{
 	{Kind: plan.LeaderMove, Lacks: requireInterface[cluster.Transferring]("leadership transfers"), Apply: moveLeader},
-	{Kind: plan.NodeRestart, Apply: restart},
+	{Kind: plan.NodeRestart, Apply: restartNodes},
 	{Kind: plan.MemberAdd, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"), Apply: addMember},
 	{
 		Kind: plan.MemberRemove, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"),
 		Apply: removeMembers,
 	},
-	{Kind: plan.StoreSnapshot, Lacks: requireInterface[cluster.Maintained]("snapshots"), Apply: maintain},
-	{Kind: plan.StoreCompact, Lacks: requireInterface[cluster.Maintained]("compaction"), Apply: maintain},
-	{Kind: plan.StoreDefragment, Lacks: requireInterface[cluster.Maintained]("defragmentation"), Apply: maintain},
-	{Kind: plan.Exec, Apply: execute},
+	{Kind: plan.StoreSnapshot, Lacks: requireInterface[cluster.Maintained]("snapshots"), Apply: runMaintenance},
+	{Kind: plan.StoreCompact, Lacks: requireInterface[cluster.Maintained]("compaction"), Apply: runMaintenance},
+	{Kind: plan.StoreDefragment, Lacks: requireInterface[cluster.Maintained]("defragmentation"), Apply: runMaintenance},
+	{Kind: plan.Exec, Apply: execOnEachNode},
 	{Kind: "codec.set", Lacks: fault.LacksPath("/codec"), Apply: setCodec},
 	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setGCSettings},
 }

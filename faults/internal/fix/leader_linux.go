@@ -76,8 +76,8 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 		}
 		leaders = append(leaders, newLeaders...)
 	}
-	names := namesOf(leaders)
-	return verified(map[string]any{"leader": names}, "%s is now the leader", names)
+	names := joinNames(leaders)
+	return alreadyVerified(map[string]any{"leader": names}, "%s is now the leader", names)
 }
 
 // transferLeadership retries until the node named by the parameter to leads all the shards, and returns the new
@@ -99,7 +99,7 @@ func transferLeadership(
 			default:
 				requestCtx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
 				// a user's command runs only once, so it gets the whole timeout
-				if c, ok := t.(*commandRunner); ok && !c.ran {
+				if c, ok := t.(*commandRunner); ok && !c.hasRun {
 					requestCtx = ctx
 				}
 				stillLeaderErr := fmt.Errorf("%s is still the leader", leader.Name())
@@ -124,5 +124,5 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	_, _ = transferLeadership(ctx, b, t, n, nil, shardsLedBy(b.Statuses(ctx), n.Name()))
 }
 
-// firstLine returns the message of an error as one line, without the node's log that it may quote.
-func firstLine(err error) string { return run.FirstLine(run.Summary(err)) }
+// oneLineMessage returns the message of an error as one line, without the node's log that it may quote.
+func oneLineMessage(err error) string { return run.FirstLine(run.Summary(err)) }

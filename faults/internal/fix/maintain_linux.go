@@ -12,14 +12,14 @@ import (
 )
 
 // runMaintenance runs a snapshot, compaction or defragmentation on one node at a time.
-func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func runMaintenance(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	if f.Commands != nil {
-		return execute(ctx, b, nodes, f)
+		return execOnEachNode(ctx, b, nodes, f)
 	}
 	values := map[string]any{}
 	changes := []string{}
-	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
-		before, after, err := maintainOne(ctx, n, cluster.Maintenance(f.Kind))
+	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		before, after, err := runMaintenanceOnNode(ctx, n, cluster.Maintenance(f.Kind))
 		values[n.Name()+"."+after.Name] = after.Value
 		name := strings.ReplaceAll(after.Name, "_", " ")
 		changes = append(changes, fmt.Sprintf("%s %d → %d on %s", name, before.Value, after.Value, n.Name()))
@@ -28,13 +28,13 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	if err != nil {
 		return nil, err
 	}
-	return verified(values, "%s", strings.Join(changes, ", "))
+	return alreadyVerified(values, "%s", strings.Join(changes, ", "))
 }
 
 // runMaintenanceOnNode runs the operation on one node. It returns the node's marker, which is a value that the
 // operation must change, as it was before and after the operation. It starts over if the node restarts, since that may
 // change the marker too. It gives up on a node that has crashed.
-func maintainOne(
+func runMaintenanceOnNode(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {
 	t, ok := n.Target().(cluster.Maintained)

@@ -18,7 +18,7 @@ import (
 
 // reconfigurerFor returns the implementation of membership changes: the action's commands if it has any, and otherwise
 // the node's target.
-func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
+func reconfigurerFor(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
 	if f.Commands != nil {
 		return &commandRunner{b: b, Commands: f.Commands}
 	}
@@ -28,7 +28,7 @@ func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigu
 
 // findCoordinator returns the node that a membership change is sent to. That is the leader or, in a store without
 // roles, a running member other than subject.
-func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
+func findCoordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
 	st := subject.PeerStatuses(ctx)
 	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
 		return leaderOf(b, st, 0)
@@ -49,7 +49,7 @@ func changeMembership(
 	var via *cluster.Node
 	sent := 0
 	err = retry(ctx, "the outcome is unknown", func() (err error) {
-		if via, err = coordinator(ctx, b, n); err != nil {
+		if via, err = findCoordinator(ctx, b, n); err != nil {
 			return err
 		}
 		sent++
@@ -60,7 +60,7 @@ func changeMembership(
 		return nil, sent == 0 || (sent == 1 && cluster.Rejected(err) && f.Commands == nil), err
 	}
 	if f.Commands != nil {
-		if other, err := coordinator(ctx, b, n); err == nil {
+		if other, err := findCoordinator(ctx, b, n); err == nil {
 			via = other
 		}
 		if peers := slices.DeleteFunc(n.Peers(), func(o *cluster.Node) bool { return o == n }); via == n {
@@ -91,7 +91,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	case cluster.Joining, cluster.Leaving: // the store may still rely on this node's data
 		return nil, fmt.Errorf("the outcome of an earlier change of %s is unknown, so its data are kept", n.Name())
 	case cluster.Removed:
-		if err := wipe(ctx, n); err != nil {
+		if err := wipeData(ctx, n); err != nil {
 			return nil, fmt.Errorf("wipe %s: %w", n.Name(), err)
 		}
 	case cluster.Spare:
@@ -110,7 +110,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		}
 		return admin.Launch(ctx, b, n)
 	}
-	t := reconfigurer(b, n, f)
+	t := reconfigurerFor(b, n, f)
 	members, unchanged, err := changeMembership(ctx, b, n, f, true, func(via *cluster.Node) error {
 		return t.AddMember(ctx, via, n, start)
 	})
@@ -132,7 +132,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 }
 
 // wipeData stops a removed node and deletes its data.
-func wipe(ctx context.Context, n *cluster.Node) error {
+func wipeData(ctx context.Context, n *cluster.Node) error {
 	if err := n.Stop(ctx); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func wipe(ctx context.Context, n *cluster.Node) error {
 func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	var members []string
 	b.Cluster.Reconcile(ctx)
-	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		was := n.Membership()
 		switch {
 		case was == cluster.Spare || was == cluster.Removed:
@@ -157,7 +157,7 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 		}
 		stepDown(ctx, b, n)
 		n.ChangeMembership(cluster.Leaving)
-		t := reconfigurer(b, n, f)
+		t := reconfigurerFor(b, n, f)
 		names, unchanged, err := changeMembership(ctx, b, n, f, false, func(via *cluster.Node) error {
 			return t.RemoveMember(ctx, via, n)
 		})
@@ -172,16 +172,16 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	if err != nil {
 		return nil, err
 	}
-	return verifiedMembership(b, members, namesOf(nodes)+" left")
+	return verifiedMembership(b, members, joinNames(nodes)+" left")
 }
 
 // verifiedMembership returns a [fault.Look] that reports success, for a membership change that is already verified.
 // reported is the store's member list, or nil if a user's command did the verification.
 func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
 	if reported == nil {
-		names := namesOf(b.Cluster.Nodes())
-		return verified(map[string]any{"members": names}, "%s; the members are %s", what, names)
+		names := joinNames(b.Cluster.Nodes())
+		return alreadyVerified(map[string]any{"members": names}, "%s; the members are %s", what, names)
 	}
 	names := strings.Join(reported, ", ")
-	return verified(map[string]any{"members": names}, "%s; the store reports the members %s", what, names)
+	return alreadyVerified(map[string]any{"members": names}, "%s; the store reports the members %s", what, names)
 }

@@ -21,15 +21,15 @@ import (
 )
 
 // defaultStopGracePeriod is how long a node may take to exit before it is killed, unless the action sets "grace".
-const defaultGrace = 10 * time.Second
+const defaultStopGracePeriod = 10 * time.Second
 
 // restartNodes restarts nodes one at a time, and verifies each before the next.
-func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
-	grace := cmp.Or(f.Params.Duration("grace"), defaultGrace)
+func restartNodes(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	grace := cmp.Or(f.Params.Duration("grace"), defaultStopGracePeriod)
 	f.For = max(f.For, nodeTimeout+grace)
 	var killed []*cluster.Node
-	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
-		forced, err := restartOne(ctx, b, n, f, grace)
+	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		forced, err := restartNode(ctx, b, n, f, grace)
 		if forced {
 			killed = append(killed, n)
 		}
@@ -39,7 +39,7 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 		return nil, err
 	}
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
-		values, why := map[string]any{"restarted": len(nodes)}, namesOf(nodes)+" restarted and caught up"
+		values, why := map[string]any{"restarted": len(nodes)}, joinNames(nodes)+" restarted and caught up"
 		if f.Params.Has("gogc") || f.Params.Has("memory_bytes") {
 			r, answer, err := verifyGCSettings(ctx, nodes, f)
 			if err != nil || !answer.Yes {
@@ -57,8 +57,8 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 			why += "; " + answer.Why
 		}
 		if killed != nil {
-			values["killed"] = namesOf(killed)
-			why += fmt.Sprintf("; %s needed SIGKILL after %v", namesOf(killed), grace)
+			values["killed"] = joinNames(killed)
+			why += fmt.Sprintf("; %s needed SIGKILL after %v", joinNames(killed), grace)
 		}
 		return fault.Yes(values, "%s", why)
 	}, nil
@@ -66,14 +66,14 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 
 // restartNode restarts one node, and reports whether the node ignored its stop signal. If the node does not start with
 // its new settings, it gets the old ones back. That counts as a rejection of the settings, not as a crash.
-func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
+func restartNode(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
 	if n.Membership() != cluster.Member {
 		return false, errors.New("the node is not a member")
 	}
 	if err := retry(ctx, "wait for it to run", func() error { return checkRunning(n) }); err != nil {
 		return false, err
 	}
-	undo, err := reconfigure(ctx, b, n, f)
+	undo, err := configureNextStart(ctx, b, n, f)
 	if err != nil {
 		return false, err
 	}
@@ -93,7 +93,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 		defer cancel()
 		if _, rollbackErr := stopAndStart(rollbackCtx, b, n, grace); rollbackErr != nil {
 			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err,
-				firstLine(rollbackErr))
+				oneLineMessage(rollbackErr))
 		}
 		return forced, fmt.Errorf("%w; it runs with its earlier settings again", err)
 	}
@@ -110,7 +110,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 // exitReason returns why n exited with its new settings. If the last line of its log only introduces a usage text, the
 // reason is taken from the first line.
 func exitReason(n *cluster.Node, exit error) string {
-	why := strings.TrimPrefix(firstLine(exit), n.Name()+" ")
+	why := strings.TrimPrefix(oneLineMessage(exit), n.Name()+" ")
 	log, err := os.Open(filepath.Join(n.Dir(), "stderr.log"))
 	if err != nil {
 		return why
@@ -134,7 +134,7 @@ func checkRunning(n *cluster.Node) error {
 
 // configureNextStart changes the settings, command line and environment that n's next start uses. undo is nil if
 // nothing changes.
-func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) (undo func(), err error) {
+func configureNextStart(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) (undo func(), err error) {
 	saveGCSettings(b, n, f)
 	if len(f.Config) == 0 {
 		return overrideCommand(n, f.Commands), nil
