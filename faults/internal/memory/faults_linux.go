@@ -20,50 +20,50 @@ type Bench struct {
 // At returns the state of the memory faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	b.requests.Apply = fault.PerNode(at, b.setMemory)
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.requests.Apply = fault.PerNode(base, b.applyMemoryRequests)
 	return b
 }
 
 // Faults is the table of memory faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "memory.limit", Meter: meterLimit,
-		Sources: fault.ViaCgroup(probeLimit("memory.limit"), (*Bench).injectLimit, fault.Valid(limitOf)),
+		Kind: "memory.limit", Meter: newLimitMeter,
+		Sources: fault.ViaCgroup(newLimitProbe("memory.limit"), (*Bench).injectLimit, fault.Valid(limitRequestOf)),
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
-			Busy: KeepHungry, Print: printLimit,
+			Busy: KeepHungry, Print: printLimitRow,
 		},
 	},
 	{
-		Kind: "memory.pressure", Meter: meterPressure,
-		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomOf)),
+		Kind: "memory.pressure", Meter: newPressureMeter,
+		Sources: fault.ViaCgroup(newLimitProbe("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomRequestOf)),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96),
-			Print: printLimit,
+			Print: printLimitRow,
 		},
 	},
 	{
-		Kind: "memory.oom", Meter: meterOOM,
-		Sources: fault.ViaCgroup(probeLimit("memory.oom"), (*Bench).injectOOM, nil),
+		Kind: "memory.oom", Meter: newOOMMeter,
+		Sources: fault.ViaCgroup(newLimitProbe("memory.oom"), (*Bench).injectOOM, nil),
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "memory.stall", Meter: meterStall,
+		Kind: "memory.stall", Meter: newStallMeter,
 		Sources: []fault.Source[Bench]{
-			fault.By("cgroup1", newStall(1)),
-			fault.By("cgroup2", newStall(2)),
+			fault.By("cgroup1", newStallProvider(1)),
+			fault.By("cgroup2", newStallProvider(2)),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
 			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
 				"cgroup2": {
-					Hold: 3 * memoryHighSleep,
+					Hold: 3 * memoryHighSleepTime,
 					Doses: []fault.Dose{
-						{"length_ns": int64(memoryHighSleep)},
-						{"length_ns": int64(2 * memoryHighSleep)},
+						{"length_ns": int64(memoryHighSleepTime)},
+						{"length_ns": int64(2 * memoryHighSleepTime)},
 					}, Busy: KeepGrowing,
 				},
 			},
@@ -122,4 +122,4 @@ func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	}
 }
 
-var printLimit = fault.Prints("limit_bytes", "bytes", fault.Unit("MiB", 1<<20))
+var printLimitRow = fault.Prints("limit_bytes", "bytes", fault.Unit("MiB", 1<<20))

@@ -27,9 +27,9 @@ import (
 
 // A memoryRequest is one fault's requested change to a node's memory cgroup.
 type memoryRequest struct {
-	limit    int64 // the absolute limit in bytes; 0 means no limit
-	headroom int64 // the limit in bytes above the node's unreclaimable memory; 0 means no such limit
-	stall    bool  // whether to block every allocation in the cgroup until the request is removed
+	limitBytes    int64 // the absolute limit in bytes; 0 means no limit
+	headroomBytes int64 // the limit in bytes above the node's unreclaimable memory; 0 means no such limit
+	stall         bool  // whether to block every allocation in the cgroup until the request is removed
 	// the limit in bytes that should trigger an OOM kill; it is raised to the node's usage if that is higher
 	oomKillLimit int64
 }
@@ -48,15 +48,15 @@ func (b *Bench) probeMemoryController(kind string, version int, try func(*cgroup
 
 // unreclaimableBytes returns the bytes that the kernel cannot reclaim from a cgroup: all of its usage except page
 // cache.
-func unreclaimable(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
+func unreclaimableBytes(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
 
 // limitSlackBytes is the memory that a cgroup needs above its unreclaimable usage to make progress, because the kernel
 // precharges some pages for each CPU.
-const limitSlack = 2 << 20
+const limitSlackBytes = 2 << 20
 
 // applyMemoryRequests applies the lowest of the requested limits to a node. An OOM kill takes precedence over a stall,
 // and a stall over all limits.
-func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
+func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
 	g := n.Group()
 	lowest := cgroup.NoLimit
 	stall := false
@@ -64,13 +64,13 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memo
 	for _, a := range requested {
 		stall = stall || a.stall
 		kill = max(kill, a.oomKillLimit)
-		limit := a.limit
-		if a.headroom > 0 {
+		limit := a.limitBytes
+		if a.headroomBytes > 0 {
 			m, err := g.Memory()
 			if err != nil {
 				return err
 			}
-			limit = unreclaimable(m) + a.headroom
+			limit = unreclaimableBytes(m) + a.headroomBytes
 		}
 		if limit > 0 && (lowest == cgroup.NoLimit || limit < lowest) {
 			lowest = limit
@@ -81,10 +81,10 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memo
 		return err
 	}
 	if (kill > 0 || stall) && version == 1 {
-		writeBack(n.Dir(), kill > 0)
+		flushDirtyPages(n.Dir(), kill > 0)
 	}
 	if kill > 0 {
-		_, err := limitToUsage(ctx, g, kill)
+		_, err := setLimitNearUsage(ctx, g, kill)
 		return err
 	}
 	if stall {
@@ -100,10 +100,10 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memo
 		if err != nil {
 			return err
 		}
-		if minLimit := unreclaimable(m) + limitSlack; lowest < minLimit {
+		if minLimit := unreclaimableBytes(m) + limitSlackBytes; lowest < minLimit {
 			return fault.Refuse(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
 				"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
-				lowest>>20, n.Name(), float64(unreclaimable(m))/(1<<20))
+				lowest>>20, n.Name(), float64(unreclaimableBytes(m))/(1<<20))
 		}
 	}
 	if err := g.SetMemoryLimit(lowest); err != nil {
@@ -125,7 +125,7 @@ const writeBackTimeout = 30 * time.Millisecond
 // flushed pages are also evicted, so that reclaim has nothing to scan.
 //
 // flushDirtyPages waits for at most writeBackTimeout and ignores errors, because a failure only makes the fault slower.
-func writeBack(dir string, drop bool) {
+func flushDirtyPages(dir string, drop bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -158,7 +158,7 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	if err := g.SetOOMPause(true); err != nil {
 		return err
 	}
-	limit, err := limitToUsage(ctx, g, 0)
+	limit, err := setLimitNearUsage(ctx, g, 0)
 	// Keep lowering the limit for a moment: memory that one process frees now would let others allocate.
 	for until := time.Now().Add(stallOnsetTimeout); err == nil && time.Now().Before(until) &&
 		fault.Sleep(ctx, time.Millisecond); {
@@ -167,7 +167,7 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 			return readErr
 		}
 		// The kernel refuses the lower limit if the usage has grown since it was read.
-		if low := unreclaimable(m) + minSlack; low < limit && g.SetMemoryLimit(low) == nil {
+		if low := unreclaimableBytes(m) + minSlackBytes; low < limit && g.SetMemoryLimit(low) == nil {
 			limit = low
 		}
 	}
@@ -175,18 +175,18 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 }
 
 const (
-	minSlack = 128 << 10
+	minSlackBytes = 128 << 10
 	// a process that needs memory starts to wait for it within this time after a stall begins
 	stallOnsetTimeout = 10 * time.Millisecond
 )
 
-// limitToUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
+// setLimitNearUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
 // The usage may grow meanwhile, and cgroup v1 refuses a limit below it, so it retries with more slack.
-func limitToUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
-	for slack := int64(minSlack); ; slack *= 2 {
+func setLimitNearUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
+	for slack := int64(minSlackBytes); ; slack *= 2 {
 		m, err := g.Memory()
 		if err == nil {
-			limit = max(unreclaimable(m)+slack, floor)
+			limit = max(unreclaimableBytes(m)+slack, floor)
 			err = g.SetMemoryLimit(limit)
 		}
 		if err == nil || !errors.Is(err, syscall.EBUSY) || slack > 64<<20 || ctx.Err() != nil {
@@ -197,13 +197,13 @@ func limitToUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int6
 
 // newLimitProbe returns a function that checks whether this host can set a memory limit with a given cgroup version.
 // kind names the fault in its errors.
-func probeLimit(kind string) func(*Bench, int) error {
+func newLimitProbe(kind string) func(*Bench, int) error {
 	return func(b *Bench, version int) error {
 		return b.probeMemoryController(kind, version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
 	}
 }
 
-func limitOf(d fault.Dose) (memoryRequest, error) {
+func limitRequestOf(d fault.Dose) (memoryRequest, error) {
 	limit := int64(d.Float("limit_bytes"))
 	m, err := proc.ReadMemInfo()
 	if err != nil {
@@ -213,20 +213,20 @@ func limitOf(d fault.Dose) (memoryRequest, error) {
 		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, "+
 			"so a higher limit would have no effect", limit>>20, m.Total>>20)
 	}
-	return memoryRequest{limit: limit}, nil
+	return memoryRequest{limitBytes: limit}, nil
 }
 
 func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.requests.Inject(ctx, site.Nodes, d, limitOf)
+	return b.requests.Inject(ctx, site.Nodes, d, limitRequestOf)
 }
 
-func headroomOf(d fault.Dose) (memoryRequest, error) {
+func headroomRequestOf(d fault.Dose) (memoryRequest, error) {
 	headroom := int64(d.Float("limit_bytes"))
 	if headroom < 1<<20 {
 		return memoryRequest{}, fault.Refuse("use 1MiB or more", "limit of %d bytes is too low", headroom)
 	}
-	_, err := limitOf(d) // checks that the value does not exceed the host's memory
-	return memoryRequest{headroom: max(headroom, limitSlack)}, err
+	_, err := limitRequestOf(d) // checks that the value does not exceed the host's memory
+	return memoryRequest{headroomBytes: max(headroom, limitSlackBytes)}, err
 }
 
 // limitUpdateInterval is how often memory.pressure adjusts the limit to the node's usage. The node's heap grows and
@@ -239,8 +239,8 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 	if err != nil {
 		return nil, err
 	}
-	p := &pressure{b: b, nodes: nodes}
-	if p.limit, err = b.requests.Inject(ctx, site.Nodes, d, headroomOf); err != nil {
+	p := &pressureInjection{b: b, nodes: nodes}
+	if p.limit, err = b.requests.Inject(ctx, site.Nodes, d, headroomRequestOf); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -251,29 +251,29 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 	if err := p.startLoad(d); err != nil {
 		return nil, err
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	adjustCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
 	p.dose = d
-	p.wg.Go(func() { p.maintain(own) })
+	p.wg.Go(func() { p.keepAdjustingLimits(adjustCtx) })
 	return p, nil
 }
 
 // A pressureInjection is an active memory.pressure fault. It runs a process in each node's cgroup that dirties pages.
-type pressure struct {
+type pressureInjection struct {
 	b      *Bench
 	nodes  []*cluster.Node
 	limit  fault.Injection
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex
-	dose    fault.Dose
-	tenants []*tenant.Tenant // one load process for each node
-	files   []*os.File
+	mu            sync.Mutex
+	dose          fault.Dose
+	loadProcesses []*tenant.Tenant // one load process for each node
+	files         []*os.File
 }
 
 // startLoad starts a load process in each node's cgroup.
-func (p *pressure) startLoad(d fault.Dose) error {
+func (p *pressureInjection) startLoad(d fault.Dose) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	size := 2 * int64(d.Float("limit_bytes"))
@@ -288,7 +288,7 @@ func (p *pressure) startLoad(d fault.Dose) error {
 		if err != nil {
 			return err
 		}
-		p.tenants = append(p.tenants, t)
+		p.loadProcesses = append(p.loadProcesses, t)
 		if err := t.Begin(); err != nil {
 			return err
 		}
@@ -297,25 +297,25 @@ func (p *pressure) startLoad(d fault.Dose) error {
 }
 
 // stopLoad kills the load processes and closes their files.
-func (p *pressure) stopLoad() {
+func (p *pressureInjection) stopLoad() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	tenant.EndAll(p.tenants)
+	tenant.EndAll(p.loadProcesses)
 	for _, f := range p.files {
 		go f.Close() // closing the unlinked file drops its pages, which can take 60 ms
 	}
-	p.tenants = nil
+	p.loadProcesses = nil
 	p.files = nil
 }
 
 // keepAdjustingLimits keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts
 // the load processes if one of them was killed.
-func (p *pressure) maintain(ctx context.Context) {
+func (p *pressureInjection) keepAdjustingLimits(ctx context.Context) {
 	for fault.Sleep(ctx, limitUpdateInterval) {
 		p.mu.Lock()
 		d := p.dose
 		ended := false
-		for _, t := range p.tenants {
+		for _, t := range p.loadProcesses {
 			ended = ended || !t.Alive()
 		}
 		p.mu.Unlock()
@@ -327,7 +327,7 @@ func (p *pressure) maintain(ctx context.Context) {
 	}
 }
 
-func (p *pressure) Set(ctx context.Context, d fault.Dose) error {
+func (p *pressureInjection) Set(ctx context.Context, d fault.Dose) error {
 	if err := p.limit.Set(ctx, d); err != nil {
 		return err
 	}
@@ -338,7 +338,7 @@ func (p *pressure) Set(ctx context.Context, d fault.Dose) error {
 	return p.startLoad(d)
 }
 
-func (p *pressure) Heal(ctx context.Context) error {
+func (p *pressureInjection) Heal(ctx context.Context) error {
 	if p.cancel != nil {
 		p.cancel()
 	}
@@ -352,9 +352,9 @@ const (
 	// minOOMLimitBytes is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory,
 	// and oom_score_adj 1000 adds the limit to that amount. So with a limit above the resident set of the allocating
 	// helper process, the kernel selects the node.
-	oomLimit       = 64 << 20
-	oomAttempts    = 3 // each attempt doubles the memory limit
-	oomKillTimeout = 5 * time.Second
+	minOOMLimitBytes = 64 << 20
+	maxOOMAttempts   = 3 // each attempt doubles the memory limit
+	oomKillTimeout   = 5 * time.Second
 )
 
 // injectOOM makes the kernel's OOM killer kill the nodes.
@@ -425,8 +425,8 @@ func (b *Bench) oomKill(ctx context.Context, n *cluster.Node) (died time.Time, e
 	if err != nil {
 		return died, err
 	}
-	for try := range oomAttempts {
-		if died, err = b.exhaustMemory(ctx, n, oomLimit<<try, ended); !errors.Is(err, errHelperKilled) {
+	for try := range maxOOMAttempts {
+		if died, err = b.exhaustMemory(ctx, n, minOOMLimitBytes<<try, ended); !errors.Is(err, errHelperKilled) {
 			break
 		}
 	}
@@ -444,7 +444,7 @@ func (b *Bench) exhaustMemory(
 		return died, err
 	}
 	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: unreclaimable(m) + 2*limit, Remain: true}, nil)
+	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: unreclaimableBytes(m) + 2*limit, Remain: true}, nil)
 	if err != nil {
 		return died, err
 	}
@@ -473,29 +473,29 @@ func (b *Bench) exhaustMemory(
 }
 
 // A stallProvider injects memory.stall, which blocks nodes whenever they need new memory.
-type stallFault struct {
-	b       *Bench
-	version int
+type stallProvider struct {
+	b             *Bench
+	cgroupVersion int
 }
 
-func newStall(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &stallFault{b, version} }
+func newStallProvider(version int) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &stallProvider{b, version} }
 }
 
-func (f *stallFault) Probe(context.Context) error {
-	return f.b.probeMemoryController("memory.stall", f.version, func(g *cgroup.Group) error {
-		if f.version == 1 {
+func (f *stallProvider) Probe(context.Context) error {
+	return f.b.probeMemoryController("memory.stall", f.cgroupVersion, func(g *cgroup.Group) error {
+		if f.cgroupVersion == 1 {
 			return errors.Join(g.SetOOMPause(true), g.SetOOMPause(false))
 		}
 		return errors.Join(g.SetMemoryHigh(1<<20), g.SetMemoryHigh(cgroup.NoLimit))
 	})
 }
 
-const memoryHighSleep = plan.HighSleep
+const memoryHighSleepTime = plan.HighSleep
 
 // memoryHighLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a
 // few ticks short, and a process that wakes up before the stall ends would sleep again.
-const highLiftMargin = 50 * time.Millisecond
+const memoryHighLiftMargin = 50 * time.Millisecond
 
 // checkStallLength returns an error if the cgroup version cannot produce a stall of this length.
 func checkStallLength(version int, length time.Duration) error {
@@ -503,29 +503,29 @@ func checkStallLength(version int, length time.Duration) error {
 		return nil
 	}
 	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
-		fault.Short(memoryHighSleep)),
-		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(memoryHighSleep))
+		fault.Short(memoryHighSleepTime)),
+		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(memoryHighSleepTime))
 }
 
-func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	validate := func(d fault.Dose) error { return checkStallLength(f.version, d.Duration("length")) }
+func (f *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	validate := func(d fault.Dose) error { return checkStallLength(f.cgroupVersion, d.Duration("length")) }
 	l := &f.b.requests
 	hold := l.Post(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
 	lengths := process.At(f.b.Bench).PauseLengths(site.Nodes)
-	if f.version == 2 {
+	if f.cgroupVersion == 2 {
 		fullLength := lengths
-		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - highLiftMargin }
+		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - memoryHighLiftMargin }
 	}
 	return process.StartPulses(ctx, d, validate, lengths, hold.Heal, hold.Pulse)
 }
 
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,
 // since those are replaced. It checks nothing while a node is paused, since a pause also stops the load process.
-func (p *pressure) Undone(context.Context, fault.Dose) string {
+func (p *pressureInjection) Undone(context.Context, fault.Dose) string {
 	if slices.ContainsFunc(p.nodes, func(n *cluster.Node) bool { return process.At(p.b.Bench).Paused(n.Name()) }) {
 		return ""
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return tenant.Idle(slices.DeleteFunc(slices.Clone(p.tenants), func(t *tenant.Tenant) bool { return !t.Alive() }))
+	return tenant.Idle(slices.DeleteFunc(slices.Clone(p.loadProcesses), func(t *tenant.Tenant) bool { return !t.Alive() }))
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/faults/internal/process"
 )
 
-func TestCheckStallLength(t *testing.T) {
+func TestCgroupV2MemoryStallMustBeAMultipleOfTwoSeconds(t *testing.T) {
 	for _, tt := range []struct {
 		version int
 		length  time.Duration
@@ -34,9 +34,9 @@ func TestCheckStallLength(t *testing.T) {
 
 // Neither a gradual change of intensity nor "brownout fault" may change an active stall to a length that cgroup v2
 // cannot produce.
-func TestStallSetRejectsUnsupportedLengths(t *testing.T) {
+func TestActiveMemoryStallCannotBeChangedToAnUnsupportedLength(t *testing.T) {
 	p := &process.Pulses{May: func(d fault.Dose) error { return checkStallLength(2, d.Duration("length")) }}
-	good := fault.Dose{"length_ns": int64(2 * memoryHighSleep)}
+	good := fault.Dose{"length_ns": int64(2 * memoryHighSleepTime)}
 	if err := p.Set(t.Context(), good); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestStallSetRejectsUnsupportedLengths(t *testing.T) {
 			t.Errorf("a length of %v was taken", length)
 		}
 	}
-	if got := p.Dose.Duration("length"); got != 2*memoryHighSleep {
-		t.Errorf("the length is %v after what was refused, want %v", got, 2*memoryHighSleep)
+	if got := p.Dose.Duration("length"); got != 2*memoryHighSleepTime {
+		t.Errorf("the length is %v after what was refused, want %v", got, 2*memoryHighSleepTime)
 	}
 }

@@ -20,17 +20,17 @@ import (
 // These are the tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit
 // exactly. The kernel also lets charges that must not fail exceed the limit.
 const (
-	relTolerance = 0.05
-	minTolerance = 1 << 20
+	limitToleranceFraction = 0.05
+	minToleranceBytes      = 1 << 20
 )
 
 // A memoryMeter reads the kernel's memory counters of the nodes. It is the common part of the limit and pressure
 // meters.
 type memoryMeter struct {
-	b           *Bench
-	nodes       []*cluster.Node
-	baseline    []memorySample
-	otherFaults map[string]int // maps each node to the number of other memory faults that were active on it at baseline
+	b                *Bench
+	nodes            []*cluster.Node
+	baseline         []memorySample
+	otherFaultCounts map[string]int // maps each node to the number of other memory faults that were active on it at baseline
 
 	members membership.Members // used by Undone to detect processes that left the cgroup
 }
@@ -39,7 +39,7 @@ type memoryMeter struct {
 type memorySample struct {
 	when time.Time
 	cgroup.Memory
-	stalled time.Duration // the total "some" stall time of memory PSI; 0 if the kernel does not count it
+	stallTime time.Duration // the total "some" stall time of memory PSI; 0 if the kernel does not count it
 }
 
 func sampleMemory(n *cluster.Node) (memorySample, error) {
@@ -49,7 +49,7 @@ func sampleMemory(n *cluster.Node) (memorySample, error) {
 		return l, err
 	}
 	st, err := n.Group().Stat()
-	l.stalled = st.Memory.Some.Total
+	l.stallTime = st.Memory.Some.Total
 	return l, err
 }
 
@@ -60,9 +60,9 @@ func newMemoryMeter(b *Bench, site fault.Site) (memoryMeter, error) {
 
 func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
 	m.baseline = nil
-	m.otherFaults = map[string]int{}
+	m.otherFaultCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherFaults[n.Name()] = m.b.requests.Asks(n.Name())
+		m.otherFaultCounts[n.Name()] = m.b.requests.Asks(n.Name())
 		l, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, err
@@ -85,13 +85,13 @@ type limitMeter struct {
 	settings membership.Settings // used by Undone to detect changes to the limit
 }
 
-func meterLimit(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	request, err := limitOf(d)
+func newLimitMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	request, err := limitRequestOf(d)
 	if err != nil {
 		return nil, err
 	}
 	m, err := newMemoryMeter(b, site)
-	return &limitMeter{memoryMeter: m, limit: request.limit}, err
+	return &limitMeter{memoryMeter: m, limit: request.limitBytes}, err
 }
 
 const (
@@ -101,7 +101,9 @@ const (
 )
 
 // limitTolerance returns how many bytes a cgroup's peak usage may differ from its limit.
-func limitTolerance(limit int64) int64 { return max(int64(relTolerance*float64(limit)), minTolerance) }
+func limitTolerance(limit int64) int64 {
+	return max(int64(limitToleranceFraction*float64(limit)), minToleranceBytes)
+}
 
 // fillTimeoutFor returns the timeout for filling a node's cgroup with page cache. It is longer for a node with a CPU
 // limit, which the probe shares. While the usage is below the memory limit, the timeout restarts whenever the usage
@@ -173,7 +175,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	<-ctx.Done()
 	values := map[string]any{"n": len(m.nodes)}
 	var found fault.Findings
-	var whys []string
+	var summaries []string
 	for i, n := range m.nodes {
 		now, err := sampleMemory(n)
 		if err != nil {
@@ -184,7 +186,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["bytes"] = peak
 		values["used_bytes"] = now.Usage
 		values["hits"] = int64(hits)
-		whys = append(whys, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
+		summaries = append(summaries, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
 			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
 			float64(m.baseline[i].Usage)/(1<<20), hits))
 		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
@@ -196,10 +198,10 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			found.NoEffect(run.NotReached, "%s: the node itself never reached the limit", n.Name())
 		}
 		if now.OOMKills > m.baseline[i].OOMKills {
-			whys = append(whys, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
+			summaries = append(summaries, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
 		}
 	}
-	return found.Answer(values, strings.Join(whys, "; "))
+	return found.Answer(values, strings.Join(summaries, "; "))
 }
 
 // Healed fills the cgroup again, and requires its usage to exceed the old limit.
@@ -229,8 +231,8 @@ type pressureMeter struct {
 // A headroomSample holds the peak of a cgroup's reclaimable memory, in bytes, and the number of polls.
 type headroomSample struct{ peak, n int64 }
 
-func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := headroomOf(d); err != nil {
+func newPressureMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if _, err := headroomRequestOf(d); err != nil {
 		return nil, err
 	}
 	m, err := newMemoryMeter(b, site)
@@ -263,14 +265,14 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if time.Now().After(settled) {
-				m.headrooms[i].peak = max(m.headrooms[i].peak, now.Usage-unreclaimable(now))
+				m.headrooms[i].peak = max(m.headrooms[i].peak, now.Usage-unreclaimableBytes(now))
 				m.headrooms[i].n++
 			}
 		}
 	}
 	headroom := d.Float("limit_bytes")
 	values := map[string]any{}
-	var bad, whys []string
+	var deviations, summaries []string
 	for i, n := range m.nodes {
 		now, err := sampleMemory(n)
 		if err != nil {
@@ -278,25 +280,25 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		}
 		took := now.when.Sub(m.firstSamples[i].when).Seconds()
 		rate := float64(now.Hits-m.firstSamples[i].Hits) / took
-		stalled := 100 * (now.stalled - m.firstSamples[i].stalled).Seconds() / took
+		stalled := 100 * (now.stallTime - m.firstSamples[i].stallTime).Seconds() / took
 		got := float64(m.headrooms[i].peak)
 		values["hits_per_s"] = fault.Round1(rate)
 		values["stalled_percent"] = fault.Round1(stalled)
 		values["bytes"] = int64(got)
 		values["n"] = int(m.headrooms[i].n)
 		values["oom_kills"] = int64(now.OOMKills - m.baseline[i].OOMKills)
-		whys = append(whys, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
+		summaries = append(summaries, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
 			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n,
 			rate, stalled))
 		if rate < minPressureHitRate {
-			bad = append(bad, n.Name()+": too few limit hits for memory pressure")
+			deviations = append(deviations, n.Name()+": too few limit hits for memory pressure")
 		}
-		if tol := max(headroomToleranceFraction*headroom, 2*minTolerance); got > headroom+tol || got < headroom-tol {
-			bad = append(bad, fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
+		if tol := max(headroomToleranceFraction*headroom, 2*minToleranceBytes); got > headroom+tol || got < headroom-tol {
+			deviations = append(deviations, fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
 				tol/(1<<20)))
 		}
 	}
-	return fault.Judge(values, strings.Join(whys, "; "), bad)
+	return fault.Judge(values, strings.Join(summaries, "; "), deviations)
 }
 
 func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -319,7 +321,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
-		if b.Hits != a.Hits || (limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaults[n.Name()])) {
+		if b.Hits != a.Hits || (limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaultCounts[n.Name()])) {
 			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
 				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}
@@ -333,7 +335,7 @@ type oomMeter struct {
 	baselineKills []uint64
 }
 
-func meterOOM(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newOOMMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := process.MeterKill(process.At(b.Bench), site, d)
 	if err != nil {
 		return nil, err

@@ -21,15 +21,15 @@ import (
 // watches whether the nodes stall too. It pings the nodes if they support pings, and otherwise reads the state of their
 // threads.
 type stallMeter struct {
-	b     *Bench
-	names []string
+	b         *Bench
+	nodeNames []string
 
 	length, interval time.Duration
 	liveness.Monitors
-	probes      []*stallProbe
-	baseline    []memorySample
-	baselineEnd time.Time
-	idle        bool // whether the latest Measure failed only because some node allocated no memory
+	probes             []*stallProbe
+	baseline           []memorySample
+	baselineEnd        time.Time
+	nodeDidNotAllocate bool // whether the latest Measure failed only because some node allocated no memory
 
 	watchPeriod fault.WatchPeriod // tracks for how long the fault has been active, for Undone
 }
@@ -40,12 +40,12 @@ type stallProbe struct {
 	wg      sync.WaitGroup
 	started chan struct{} // closed when the process has started to allocate, or has exited
 
-	mu   sync.Mutex
-	gaps []tenant.MemoryGap
+	mu     sync.Mutex
+	stalls []tenant.MemoryGap
 }
 
-func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), interval: d.Duration("every")}
+func newStallMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m := &stallMeter{b: b, nodeNames: site.Nodes, length: d.Duration("length"), interval: d.Duration("every")}
 	nodes, err := b.Nodes(site.Nodes)
 	m.Signal = liveness.Pings
 	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.Answers(n) }) {
@@ -70,14 +70,14 @@ func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
 			}
 			markStarted()
 			p.mu.Lock()
-			p.gaps = append(p.gaps, g)
+			p.stalls = append(p.stalls, g)
 			p.mu.Unlock()
 		}
 	})
 	return p, t.Begin()
 }
 
-func (p *stallProbe) end() {
+func (p *stallProbe) stop() {
 	p.process.End()
 	p.wg.Wait()
 }
@@ -86,7 +86,7 @@ func (p *stallProbe) end() {
 func (p *stallProbe) stallsSince(from int64, minLength time.Duration) (out []time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, g := range p.gaps {
+	for _, g := range p.stalls {
 		if d := time.Duration(g.To - g.From); g.To > from && d >= minLength {
 			out = append(out, d)
 		}
@@ -98,7 +98,7 @@ func (p *stallProbe) stallsSince(from int64, minLength time.Duration) (out []tim
 func (p *stallProbe) lastStallEnd(minLength time.Duration) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, g := range slices.Backward(p.gaps) {
+	for _, g := range slices.Backward(p.stalls) {
 		if time.Duration(g.To-g.From) >= minLength {
 			return time.Now().Add(-time.Duration(fault.Monotonic() - g.To))
 		}
@@ -120,7 +120,7 @@ func (p *stallProbe) awaitStalls(ctx context.Context, from int64, minLength time
 
 func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	interval := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.names, interval, max(m.length/4, 2*interval)); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, interval, max(m.length/4, 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -153,15 +153,15 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	<-ctx.Done()
 	end := time.Now()
 	var all []time.Duration
-	var bad, whys []string
+	var deviations, summaries []string
 	idle := 0
 	values := map[string]any{}
 	for i, n := range m.Nodes {
 		gaps := m.probes[i].awaitStalls(context.WithoutCancel(ctx), begun, m.length/2)
 		all = append(all, gaps...)
 		m.Of[i].Settled(context.WithoutCancel(ctx), end)
-		pings, usual, last := m.Of[i].State(m.baselineEnd)
-		longest := max(0, liveness.Longest(pings)-usual, end.Sub(last)-usual)
+		pings, typical, last := m.Of[i].State(m.baselineEnd)
+		longest := max(0, liveness.Longest(pings)-typical, end.Sub(last)-typical)
 		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -169,36 +169,36 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		values["ping_gap_max_ns"] = int64(longest)
 		values["hits"] = int64(now.Hits - m.baseline[i].Hits)
 		if !m.probes[i].process.Alive() {
-			whys = append(whys, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
-			bad = append(bad, n.Name()+": the probe process exited")
+			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
+			deviations = append(deviations, n.Name()+": the probe process exited")
 			continue
 		}
 		got := stats.Quantile(gaps, 0.5)
-		whys = append(whys, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
+		summaries = append(summaries, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
 			"longest %s was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
 			m.Signal.Gap, fault.Short(longest)))
 		early := fault.Tolerance(m.length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast)
 		late := fault.Tolerance(m.length, liveness.PauseLateShare, liveness.PauseLateLeast)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
-			bad = append(bad, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
+			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
 		case longest < m.length/4:
 			idle++
-			bad = append(bad, n.Name()+": the node never stalled, because it allocated no memory")
+			deviations = append(deviations, n.Name()+": the node never stalled, because it allocated no memory")
 		}
 	}
 	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all,
 		1)), len(all)
-	why := strings.Join(whys, "; ")
-	m.idle = idle > 0 && idle == len(bad)
-	if m.idle {
+	why := strings.Join(summaries, "; ")
+	m.nodeDidNotAllocate = idle > 0 && idle == len(deviations)
+	if m.nodeDidNotAllocate {
 		values = run.NotCalled.Mark(values)
 	}
-	return fault.Judge(values, why, bad)
+	return fault.Judge(values, why, deviations)
 }
 
 // Spared reports whether the fault was active but did not affect a node, because the node allocated no memory.
-func (m *stallMeter) Spared() bool { return m.idle }
+func (m *stallMeter) Spared() bool { return m.nodeDidNotAllocate }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := fault.Monotonic()
@@ -222,7 +222,7 @@ func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m
 
 func (m *stallMeter) Close() error {
 	for _, p := range m.probes {
-		p.end()
+		p.stop()
 	}
 	m.probes = nil
 	m.Stop()
@@ -255,7 +255,7 @@ func (m *stallMeter) Shown() (at time.Time, ok bool) {
 	now := time.Now()
 	for _, p := range m.probes {
 		p.mu.Lock()
-		for _, g := range p.gaps {
+		for _, g := range p.stalls {
 			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun &&
 				time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
 				at = from
