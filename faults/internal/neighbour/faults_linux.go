@@ -23,10 +23,10 @@ func At(b *fault.Bench) *Bench {
 // Faults is the table of noisy-neighbour faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "neighbour.noisy", Meter: meterNeighbour,
-		Sources: fault.ViaCgroup((*Bench).probe, (*Bench).inject, fault.Valid(loadOf)),
+		Kind: "neighbour.noisy", Meter: newNeighbourMeter,
+		Sources: fault.ViaCgroup((*Bench).probeCPUController, (*Bench).inject, fault.Valid(loadRequestOf)),
 		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Print: printNoisy,
+			Hold: 2 * time.Second, Print: printNoisyNeighbour,
 			Doses: []fault.Dose{
 				{"cpu": 20.0},
 				{"cpu": 50.0},
@@ -44,7 +44,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 
 // printNoisyNeighbour fills in a calibration row with the requested and the measured usage of each resource. The row's
 // error is the largest relative error among them.
-func printNoisy(r *fault.Row, d, v fault.Dose) {
+func printNoisyNeighbour(r *fault.Row, d, v fault.Dose) {
 	for _, x := range []struct {
 		name      string
 		want, got float64

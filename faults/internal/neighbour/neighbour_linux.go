@@ -24,7 +24,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func (b *Bench) probe(version int) error {
+func (b *Bench) probeCPUController(version int) error {
 	try := func(g *cgroup.Group) error { return g.SetCPUQuota(50, cpuQuotaPeriod) }
 	return tenant.ProbeController(b.Bench, "neighbour.noisy", "cpu", version, try)
 }
@@ -38,28 +38,28 @@ const (
 
 // A loadRequest is the resource usage that a fault requests from a noisy neighbour.
 type loadRequest struct {
-	cpu    float64 // the CPU usage, in percent of one CPU
-	disk   int64   // the bytes written to disk per second
-	bits   int64   // the bits per second sent to each node
-	memory int64
+	cpuPercent      float64 // the CPU usage, in percent of one CPU
+	diskBytesPerSec int64   // the bytes written to disk per second
+	netBitsPerSec   int64   // the bits per second sent to each node
+	memoryBytes     int64
 }
 
-func loadOf(d fault.Dose) (loadRequest, error) {
+func loadRequestOf(d fault.Dose) (loadRequest, error) {
 	param := func(key string) int64 { return int64(d.Float(key)) }
 	w := loadRequest{d.Float("cpu"), param("disk_bytes_per_s"), param("net_bits_per_s"), param("memory_bytes")}
 	if w == (loadRequest{}) {
 		return w, errors.New("neighbour.noisy: set at least one of cpu, disk, net and memory")
 	}
-	if limit := 100 * float64(cpu.Usable()); w.cpu > limit {
-		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpu, limit)
+	if limit := 100 * float64(cpu.Usable()); w.cpuPercent > limit {
+		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpuPercent, limit)
 	}
 	m, err := proc.ReadMemInfo()
 	if err != nil {
 		return w, err
 	}
-	if limit := int64(m.Available / 2); w.memory > limit {
+	if limit := int64(m.Available / 2); w.memoryBytes > limit {
 		return w, fmt.Errorf("memory of %d MiB: the maximum is %d MiB, half of this host's available memory",
-			w.memory>>20, limit>>20)
+			w.memoryBytes>>20, limit>>20)
 	}
 	return w, nil
 }
@@ -88,16 +88,16 @@ type neighbour struct {
 	cpuLoads    []*tenant.Tenant
 	diskLoad    *tenant.Tenant
 	otherLoads  []*tenant.Tenant
-	file        *os.File
-	port        int // the neighbour's port on the switch; 0 means none, since port 0 belongs to a node
-	ns          *os.File
+	scratchFile *os.File
+	switchPort  int // the neighbour's port on the switch; 0 means none, since port 0 belongs to a node
+	netNS       *os.File
 
 	settings membership.Settings // used by Undone to detect changes to the cgroups' limits
 }
 
 // Set stops the current load processes and starts new ones for d.
 func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
-	w, err := loadOf(d)
+	w, err := loadRequestOf(d)
 	if err != nil {
 		return err
 	}
@@ -120,50 +120,50 @@ func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if w.cpu > 0 {
+	if w.cpuPercent > 0 {
 		if n.cpuGroup, err = tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
 			return err
 		}
-		if err := n.cpuGroup.SetCPUQuota(w.cpu, cpuQuotaPeriod); err != nil {
+		if err := n.cpuGroup.SetCPUQuota(w.cpuPercent, cpuQuotaPeriod); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.cpuGroup, tenant.Load{Burn: cpu.SpinThreads(w.cpu)}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.cpuGroup, tenant.Load{Burn: cpu.SpinThreads(w.cpuPercent)}, nil)
 		if err != nil {
 			return err
 		}
 		n.cpuLoads = append(n.cpuLoads, t)
 	}
-	if w.disk+w.bits > 0 {
+	if w.diskBytesPerSec+w.netBitsPerSec > 0 {
 		if n.ioGroup, err = n.newMemoryLimitedGroup(2 * scratchFileBytes); err != nil {
 			return err
 		}
 	}
-	if w.memory > 0 {
-		if n.memoryGroup, err = n.newMemoryLimitedGroup(w.memory + scratchFileBytes); err != nil {
+	if w.memoryBytes > 0 {
+		if n.memoryGroup, err = n.newMemoryLimitedGroup(w.memoryBytes + scratchFileBytes); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.memoryGroup, tenant.Load{Hold: w.memory}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.memoryGroup, tenant.Load{Hold: w.memoryBytes}, nil)
 		if err != nil {
 			return err
 		}
 		n.otherLoads = append(n.otherLoads, t)
 	}
-	if w.disk > 0 {
-		if n.file, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], scratchFileBytes); err != nil {
+	if w.diskBytesPerSec > 0 {
+		if n.scratchFile, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], scratchFileBytes); err != nil {
 			return err
 		}
 		if n.diskLoad, err = tenant.StartTenant(n.b.Bench, n.ioGroup,
-			tenant.Load{Churn: scratchFileBytes, Dirty: true, Sync: true, Pace: w.disk}, nil, n.file); err != nil {
+			tenant.Load{Churn: scratchFileBytes, Dirty: true, Sync: true, Pace: w.diskBytesPerSec}, nil, n.scratchFile); err != nil {
 			return err
 		}
 	}
-	if w.bits > 0 {
+	if w.netBitsPerSec > 0 {
 		if err := n.attachToSwitch(ctx); err != nil {
 			return err
 		}
 		for _, node := range n.nodes {
 			to := net.JoinHostPort(node.ReservedAddrs()[0].String(), strconv.Itoa(discardPort))
-			t, err := tenant.StartTenant(n.b.Bench, n.ioGroup, tenant.Load{UDP: to, Bits: w.bits}, n.ns)
+			t, err := tenant.StartTenant(n.b.Bench, n.ioGroup, tenant.Load{UDP: to, Bits: w.netBitsPerSec}, n.netNS)
 			if err != nil {
 				return err
 			}
@@ -201,7 +201,7 @@ func (n *neighbour) allLoads() []*tenant.Tenant {
 
 // attachToSwitch creates a network namespace for the neighbour and connects it to a free switch port.
 func (n *neighbour) attachToSwitch(ctx context.Context) (err error) {
-	if n.ns, err = netns.New(); err != nil {
+	if n.netNS, err = netns.New(); err != nil {
 		return err
 	}
 	sw := n.b.Cluster.Switch()
@@ -214,10 +214,10 @@ func (n *neighbour) attachToSwitch(ctx context.Context) (err error) {
 		if taken[i] {
 			continue
 		}
-		if _, err := sw.Plug(ctx, i, "tenant", n.ns); err != nil {
+		if _, err := sw.Plug(ctx, i, "tenant", n.netNS); err != nil {
 			return err
 		}
-		n.port = i
+		n.switchPort = i
 		return nil
 	}
 	return errors.New("the switch has no port left for the neighbour")
@@ -232,9 +232,9 @@ func (n *neighbour) Heal(ctx context.Context) error {
 	n.cpuLoads = nil
 	n.otherLoads = nil
 	n.diskLoad = nil
-	if n.file != nil {
-		n.file.Close()
-		n.file = nil
+	if n.scratchFile != nil {
+		n.scratchFile.Close()
+		n.scratchFile = nil
 	}
 	var errs []error
 	groups := []**cgroup.Group{&n.cpuGroup, &n.memoryGroup, &n.ioGroup}
@@ -251,13 +251,13 @@ func (n *neighbour) Heal(ctx context.Context) error {
 			}
 		})
 	}
-	if n.port > 0 {
-		errs = append(errs, n.b.Cluster.Switch().Unplug(ctx, n.port))
-		n.port = 0
+	if n.switchPort > 0 {
+		errs = append(errs, n.b.Cluster.Switch().Unplug(ctx, n.switchPort))
+		n.switchPort = 0
 	}
-	if n.ns != nil {
-		n.ns.Close()
-		n.ns = nil
+	if n.netNS != nil {
+		n.netNS.Close()
+		n.netNS = nil
 	}
 	wg.Wait()
 	errs = append(errs, failed...)
@@ -297,49 +297,49 @@ func (ns *activeNeighbours) find(nodes []*cluster.Node) *neighbour {
 // A neighbourMeter reads a neighbour's resource usage from the counters of the kernel and the switch. It does not rely
 // on reports from the load processes.
 type neighbourMeter struct {
-	b     *Bench
-	names []string
+	b         *Bench
+	nodeNames []string
 
 	liveness.Monitors
-	startUsage *consumption
+	startUsage *resourceUsage
 	startWaits []cpu.SchedWait // the nodes' run-queue waits when the measurement began
 }
 
 // A resourceUsage is the neighbour's cumulative resource usage at one time.
-type consumption struct {
-	when     time.Time
-	cpu      time.Duration
-	disk     int64
-	netBytes int64 // the bytes sent to the nodes, as counted by the switch
-	memory   int64
+type resourceUsage struct {
+	when        time.Time
+	cpuTime     time.Duration
+	diskBytes   int64
+	netBytes    int64 // the bytes sent to the nodes, as counted by the switch
+	memoryBytes int64
 }
 
-func meterNeighbour(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	_, err := loadOf(d)
-	return &neighbourMeter{b: b, names: site.Nodes}, err
+func newNeighbourMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	_, err := loadRequestOf(d)
+	return &neighbourMeter{b: b, nodeNames: site.Nodes}, err
 }
 
 func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	nodes, err := m.b.Nodes(m.names)
+	nodes, err := m.b.Nodes(m.nodeNames)
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	before, err := waitsOf(nodes)
+	before, err := readRunQueueWaits(nodes)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	m.Signal = liveness.Threads
-	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
-	after, err := waitsOf(nodes)
+	after, err := readRunQueueWaits(nodes)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(meanWaitPercent(before, after))}}, nil
 }
 
-func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
+func readRunQueueWaits(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
 	waits = make([]cpu.SchedWait, len(nodes))
 	for i := 0; i < len(nodes) && err == nil; i++ {
 		waits[i], err = cpu.WaitOf(nodes[i])
@@ -357,23 +357,23 @@ func meanWaitPercent(from, to []cpu.SchedWait) (mean float64) {
 }
 
 // readUsage reads the counters of the active neighbour. It returns nil if there is none.
-func (m *neighbourMeter) readConsumption() (*consumption, error) {
+func (m *neighbourMeter) readUsage() (*resourceUsage, error) {
 	n := m.b.active.find(m.Nodes)
 	if n == nil {
 		return nil, nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	a := &consumption{when: time.Now()}
+	a := &resourceUsage{when: time.Now()}
 	var err error
 	if n.cpuGroup != nil {
-		if a.cpu, err = n.cpuGroup.CPUUsage(); err != nil {
+		if a.cpuTime, err = n.cpuGroup.CPUUsage(); err != nil {
 			return nil, err
 		}
 	}
 	if n.memoryGroup != nil {
 		if mem, err := n.memoryGroup.Memory(); err == nil {
-			a.memory = mem.Anon
+			a.memoryBytes = mem.Anon
 		}
 	}
 	if n.diskLoad != nil {
@@ -381,11 +381,11 @@ func (m *neighbourMeter) readConsumption() (*consumption, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.disk = int64(io.WriteBytes)
+		a.diskBytes = int64(io.WriteBytes)
 	}
-	if n.port > 0 {
+	if n.switchPort > 0 {
 		for _, node := range m.Nodes {
-			c, err := m.b.Cluster.Switch().Counters(n.port, node.Index())
+			c, err := m.b.Cluster.Switch().Counters(n.switchPort, node.Index())
 			if err != nil {
 				return nil, err
 			}
@@ -399,21 +399,21 @@ func (m *neighbourMeter) readConsumption() (*consumption, error) {
 const neighbourStartupTime = 100 * time.Millisecond
 
 func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	w, err := loadOf(d)
+	w, err := loadRequestOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	if m.startUsage == nil {
 		fault.Sleep(ctx, neighbourStartupTime)
-		if m.startUsage, err = m.readConsumption(); err != nil {
+		if m.startUsage, err = m.readUsage(); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if m.startWaits, err = waitsOf(m.Nodes); err != nil {
+		if m.startWaits, err = readRunQueueWaits(m.Nodes); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 	}
 	<-ctx.Done()
-	last, err := m.readConsumption()
+	last, err := m.readUsage()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -423,32 +423,32 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	case last == nil: // the host was so busy that the fault was healed before this sample
 		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have exited")
 	}
-	now, err := waitsOf(m.Nodes)
+	now, err := readRunQueueWaits(m.Nodes)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := last.when.Sub(m.startUsage.when).Seconds()
 	values := map[string]any{"n": 1, "node_wait_percent": fault.Round1(meanWaitPercent(m.startWaits, now))}
-	var whys, bad []string
+	var summaries, deviations []string
 	compare := func(what, key string, want, got, share, minTolerance float64, unit string, scale float64) {
 		if want == 0 {
 			return
 		}
 		values[key] = fault.Round1(got)
-		whys = append(whys, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit, want/scale, unit))
+		summaries = append(summaries, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit, want/scale, unit))
 		if tol := max(share*want, minTolerance); math.Abs(got-want) > tol {
-			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g%s", what, tol/scale, unit))
+			deviations = append(deviations, fmt.Sprintf("%s: tolerance %.3g%s", what, tol/scale, unit))
 		}
 	}
-	compare("cpu", "percent", w.cpu, 100*(last.cpu-m.startUsage.cpu).Seconds()/took, 0.1, 3, "%", 1)
-	compare("memory", "memory_bytes", float64(w.memory), float64(last.memory), 0.1, 4<<20, " MiB", 1<<20)
-	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.startUsage.disk)/took, 0.2, 1<<20,
+	compare("cpu", "percent", w.cpuPercent, 100*(last.cpuTime-m.startUsage.cpuTime).Seconds()/took, 0.1, 3, "%", 1)
+	compare("memory", "memory_bytes", float64(w.memoryBytes), float64(last.memoryBytes), 0.1, 4<<20, " MiB", 1<<20)
+	compare("disk", "bytes_per_s", float64(w.diskBytesPerSec), float64(last.diskBytes-m.startUsage.diskBytes)/took, 0.2, 1<<20,
 		" MiB/s", 1<<20)
-	compare("net", "bits_per_s", float64(w.bits),
+	compare("net", "bits_per_s", float64(w.netBitsPerSec),
 		8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
-	why := "the neighbour used " + strings.Join(whys, ", ") +
+	why := "the neighbour used " + strings.Join(summaries, ", ") +
 		fmt.Sprintf("; the node's run-queue wait was %.1f%%", meanWaitPercent(m.startWaits, now))
-	return fault.Judge(values, why, bad)
+	return fault.Judge(values, why, deviations)
 }
 
 func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
