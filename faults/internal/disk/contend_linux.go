@@ -158,7 +158,8 @@ func (h *writerRegistry) pidsOf(node string) []int {
 	return append([]int(nil), h.pids[node]...)
 }
 
-// A diskContendMeter reads how much the load processes wrote, and measures fsync latency on the same device.
+// A diskContendMeter verifies disk.contend. It reads how much the load processes wrote, and measures fsync latency on
+// the same device.
 type diskContendMeter struct {
 	b           *Bench
 	nodes       []*cluster.Node
@@ -167,7 +168,7 @@ type diskContendMeter struct {
 	probers     diskProbers
 	baselineP50 []time.Duration
 	windows     fault.Spans
-	written     float64 // bytes that the load processes wrote during the measurement windows
+	written     float64 // the bytes that the load processes wrote while the fault was measured
 	measured    time.Duration
 }
 
@@ -256,7 +257,7 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
 	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.measured.Seconds():
-		// the second term allows for a write cut off at each end of the window
+		// The second term of the tolerance allows for a write that is cut off at each end of the measurement.
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendTolerance)}, nil
 	case len(all) < minDelaySamples:
 		var found fault.Findings

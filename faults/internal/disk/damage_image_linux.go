@@ -18,25 +18,25 @@ import (
 
 const (
 	damageBlockBytes = 4096
-	maxImageBytes    = 512 << 20 // limit on the size of an image, not counting blocks of zeros
+	maxImageBytes    = 512 << 20 // the limit on the size of a fileSnapshot, not counting blocks of zeros
 )
 
-// An image is an in-memory copy of some files, keyed by path.
+// A fileSnapshot is an in-memory copy of some files, keyed by path.
 type image map[string]*fileContent
 
 // A fileContent is a file without its blocks of zeros. Stores preallocate such blocks, and damage there would be
 // harmless.
 type fileContent struct {
 	size   int64
-	blocks map[int64][]byte // keyed by file offset
+	blocks map[int64][]byte // the blocks that are not all zeros, keyed by file offset
 }
 
-// readImage reads the regular files of a node that match a glob.
+// readSnapshot reads the regular files of a node that match a glob.
 func readImage(data fs.FS, glob string) (image, error) {
 	im := image{}
 	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
-		// this directory mostly holds files of the container image
+		// Skip the writable layer of a container, which mostly holds files of the container image.
 		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") {
 			return fs.SkipDir
 		}
@@ -83,24 +83,24 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// block returns n bytes from the start of a block, with zeros where the file has none.
+// block returns the first n bytes of the block at a file offset, with zeros where the file has no data.
 func (c *fileContent) block(at int64, n int) []byte {
 	b := make([]byte, n)
 	copy(b, c.blocks[at])
 	return b
 }
 
-// An edit is the damage to one file.
+// A fileEdit is the damage to one file.
 type edit struct {
 	file   string
 	size   int64
-	blocks map[int64][]byte // new contents of the changed blocks, keyed by file offset
+	blocks map[int64][]byte // the new contents of the changed blocks, keyed by file offset
 }
 
-// chooseEdits randomly chooses the damage that a dose requests. older holds the files at an earlier time, for "how:
-// stale".
+// chooseEdits randomly chooses the damage that the fault parameters d request. older holds the files at an earlier
+// time, which are needed for "how: stale".
 func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
-	// Uint64 is the only method of rand.Rand whose values are guaranteed to stay the same
+	// Uint64 is the only method of rand.Rand whose values are guaranteed to stay the same in other Go versions.
 	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) }
 	candidates := map[string][]int64{}
 	for name, c := range now {
@@ -163,7 +163,7 @@ func bitsToFlip(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
 type damageRecord struct{ older, before, after image }
 
 // verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
-// what a dose requests.
+// what the fault parameters d request.
 func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
 		was := g.before[name]

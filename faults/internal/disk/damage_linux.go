@@ -57,7 +57,8 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 	return inj, nil
 }
 
-// imageOf reads the files of a node that a dose selects. It does not follow symlinks out of the node's data directory.
+// snapshotOf reads the files of a node that the fault parameters d select. It does not follow symlinks out of the
+// node's data directory.
 func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
 	root, err := os.OpenRoot(n.Data())
 	if err != nil {
@@ -109,7 +110,8 @@ type damageInjection struct {
 	nodes []*cluster.Node
 }
 
-// Heal starts the nodes. The run continues without those that refuse their data, as long as a majority is left.
+// Heal starts the nodes. If a node refuses to start on its damaged data, the run continues without it, as long as a
+// majority is left.
 func (d *damageInjection) Heal(ctx context.Context) error {
 	err := d.Injection.Heal(ctx)
 	if !cluster.OnlyNotReady(err) {
@@ -130,7 +132,7 @@ func refusalMessage(n *cluster.Node) string {
 	return n.Name() + " refused to start on its damaged data, and the run continues without it"
 }
 
-// A damageMeter compares the nodes' files as they read before and after the damage.
+// A damageMeter verifies disk.damage. It compares the contents of the nodes' files before and after the damage.
 type damageMeter struct {
 	*process.KillMeter
 	b       *Bench
@@ -151,7 +153,7 @@ func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	// no expected downtime, because applying the damage adds to it
+	// Pass no expected downtime, because the time to apply the damage adds to the downtime.
 	kill, err := process.MeterKill(process.At(b.Bench), site, nil)
 	if err != nil {
 		return nil, err

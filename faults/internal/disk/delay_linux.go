@@ -13,35 +13,39 @@ import (
 	"brownout/internal/stats"
 )
 
-// Tolerances and timing of the disk probes; see [diskMeter.tolerance].
+// These are the tolerances and the timing of the disk probes; see [delayMeter.tolerance].
 const (
 	delayToleranceFraction = 0.05
 	minDelayTolerance      = 500 * time.Microsecond
 	baselineLength         = 350 * time.Millisecond
-	maxBaselineLength      = 4 * time.Second // longest wait for each prober to complete minBaselineOps operations
+	maxBaselineLength      = 4 * time.Second // the longest wait for each prober to complete minBaselineOps operations
 	minBaselineOps         = 10
-	fastProbeInterval      = 10 * time.Millisecond // time between two probes during the baseline
-	slowProbeInterval      = 50 * time.Millisecond // time between two probes after the baseline
-	maxKeptProbes          = 1 << 17               // most results that a prober keeps
+	fastProbeInterval      = 10 * time.Millisecond // the time between two probes during the baseline
+	slowProbeInterval      = 50 * time.Millisecond // the time between two probes after the baseline
+	maxKeptProbes          = 1 << 17               // the maximum number of results that a prober keeps
 	judgedQuantile         = 0.1                   // the latency quantile that is compared with the requested delay
 
-	minDelaySamples = 3 // fewest samples that can verify a delay
-	// from this delay on, one sample is enough: noise is unlikely to match it within 5 %
-	longDelay    = 250 * time.Millisecond
-	maxWindowGap = 100 * time.Millisecond // two calls of Measure that are at most this far apart count as one window
+	minDelaySamples = 3 // the smallest number of samples that can verify a delay
+	// longDelay is the shortest delay that a single sample can verify, because noise is unlikely to match such a delay
+	// within 5 %.
+	longDelay = 250 * time.Millisecond
+	// two calls of Measure that are at most this far apart count as one continuous measurement
+	maxWindowGap = 100 * time.Millisecond
 )
 
-// A diskMeter times file operations on the node's own file system. It judges by p10: a delay shifts all latencies,
-// while host noise only raises some. It adds up to 20 small writes and fsyncs per second, and five times as many during
-// its baseline of a third of a second.
+// A delayMeter verifies a disk delay by timing file operations on the node's own file system. It compares the 10th
+// percentile (p10) of the latency, because a delay shifts all latencies, while host noise only raises some. The meter
+// causes up to 20 small writes and fsyncs per second, and five times as many during its baseline of a third of a
+// second.
 type diskMeter struct {
-	op              faultfs.Op
-	delay           faultfs.Delay
-	delayP10        time.Duration // the requested delay at p10
-	probers         diskProbers
-	baselineP50     []time.Duration // for each prober: its median latency at baseline
-	baselineP10     []time.Duration // for each prober: its p10 latency at baseline
-	baselineSpread  []time.Duration // for each prober: its median minus its p10 at baseline
+	op             faultfs.Op
+	delay          faultfs.Delay
+	delayP10       time.Duration // the 10th percentile of the requested delay
+	probers        diskProbers
+	baselineP50    []time.Duration // for each prober: its median latency at baseline
+	baselineP10    []time.Duration // for each prober: its p10 latency at baseline
+	baselineSpread []time.Duration // for each prober: its median minus its p10 at baseline
+	// windows are the time ranges in which Measure ran. Only operations in these ranges count.
 	windows         fault.Spans
 	wakeupLatencies []time.Duration // the host's wake-up latencies during the measurement
 }
@@ -62,7 +66,8 @@ func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay)
 	m := &diskMeter{op: op, delay: delay, delayP10: delay.Quantile(judgedQuantile)}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
-		p.skipSetup = op == faultfs.All && m.isLongDelay() // the write before each fsync would halve the samples
+		// the preparatory write before each fsync would be delayed too, which would halve the number of samples
+		p.skipSetup = op == faultfs.All && m.isLongDelay()
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
@@ -76,7 +81,7 @@ func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, _ := p.latencies(w)
-		if !m.varies() { // a varying delay needs many samples, so its probers stay fast
+		if !m.varies() { // a varying delay needs many samples, so its probers keep their short interval
 			p.slowDown()
 		}
 		m.baselineP50 = append(m.baselineP50, stats.Quantile(took, 0.5))
@@ -122,9 +127,9 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		fault.Short(slices.Max(m.baselineP50))))
 }
 
-// samples returns the latencies of prober i's operations during the fault. With a long delay, an operation may start
-// just before the measurement window, and there may be no time for another. That operation counts only if it shows the
-// delay; otherwise it may have started before the injection.
+// latenciesDuringFault returns the latencies of prober i's operations during the fault. With a long delay, an operation
+// may start just before the measurement, and there may be no time for another. That operation counts only if it shows
+// the delay; otherwise it may have started before the injection.
 func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
@@ -135,9 +140,10 @@ func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	return took
 }
 
-// forReplayedPrefix returns the meter to judge prober i by. A fault may end before its trace does, and the start of a
-// trace may differ from the whole. If the latencies match a prefix of the trace that is at least as long as they are,
-// the returned meter expects only that prefix. Otherwise it is m.
+// forReplayedPrefix returns the meter with which the latencies of prober i should be compared. A fault that replays a
+// trace of delays may end before its trace does, and the start of a trace may differ from the whole. If the latencies
+// match a prefix of the trace that has at least as many entries, the returned meter expects only that prefix. Otherwise
+// it is m.
 func (m *diskMeter) forReplayedPrefix(i int, took []time.Duration) *diskMeter {
 	for n := len(m.delay.Trace); n >= max(len(took), minDelaySamples); n = n * 4 / 5 {
 		part := *m
@@ -207,7 +213,7 @@ func (m *diskMeter) tolerance(i int) time.Duration {
 		min(late, delayP90/3))
 }
 
-// varies reports whether not all delays are the same.
+// delayVaries reports whether the requested delay differs from one operation to the next.
 func (m *diskMeter) varies() bool { return m.delay.Jitter > 0 || m.delay.Trace != nil }
 
 // judgeDistribution compares the median, the p90 and the mean of the added latency with those of a varying delay.
@@ -238,7 +244,8 @@ func (m *diskMeter) judgeDistribution(i int, took []time.Duration) (bad []string
 	return bad
 }
 
-// samplingError returns how far the q-quantile of n random delays may be off, at three standard deviations of its rank.
+// samplingError returns how far the q-quantile of n random delays may be from the true quantile. It allows for three
+// standard deviations of the quantile's rank.
 func (m *diskMeter) samplingError(q float64, n int) time.Duration {
 	if !m.varies() {
 		return 0
@@ -295,7 +302,8 @@ func maxHealedLatency(baseline, add time.Duration) time.Duration {
 
 func (m *diskMeter) Close() error { m.probers.close(); return nil }
 
-// Again discards the measurement windows and starts over, with more frequent probes than for one long fault.
+// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and probes more
+// frequently than for one long fault.
 func (m *diskMeter) Again() {
 	m.windows = nil
 	m.wakeupLatencies = nil

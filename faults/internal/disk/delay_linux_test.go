@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A delay of seconds leaves time for few operations. Either they verify it, or the meter reports how much time it
-// needs.
+// A delay of several seconds leaves time for only a few operations. Either those verify the delay, or the meter reports
+// how much time it needs.
 func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	type op struct{ begins, takes time.Duration } // begins is relative to the start of the measurement
@@ -36,7 +36,7 @@ func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
 			delay: faultfs.Delay{Add: tt.add}, delayP10: tt.add, probers: diskProbers{{node: "n1"}},
 			baselineP50: []time.Duration{0}, baselineP10: []time.Duration{0}, baselineSpread: []time.Duration{0},
 		}
-		m.windows.Extend(from, from.Add(s), maxWindowGap) // simulates two calls of Measure
+		m.windows.Extend(from, from.Add(s), maxWindowGap) // the two ranges simulate two calls of Measure
 		m.windows.Extend(from.Add(s+ms), from.Add(4*s), maxWindowGap)
 		var seen []diskProbe
 		for _, o := range tt.ops {
@@ -79,7 +79,7 @@ func TestFailureRateMeterNeedsEnoughOperations(t *testing.T) {
 	}
 }
 
-// A fault that ends early in a long trace is compared with the part that it replayed.
+// A fault that ends early in a long trace of delays is compared only with the part of the trace that it replayed.
 func TestDiskMeterAcceptsAPartlyReplayedTrace(t *testing.T) {
 	const ms = time.Millisecond
 	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// diskDelayOf returns the delay that a dose requests.
+// diskDelayOf returns the delay that the fault parameters d request.
 func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	delay := faultfs.Delay{Add: d.Duration("add"), Jitter: d.Duration("jitter")}
 	if delay.Jitter > 0 {
@@ -33,7 +33,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	return delay, nil
 }
 
-// diskOp returns the operation, or class of operations, that a dose selects. The default is fsync.
+// diskOp returns the operation, or class of operations, that the fault parameters d select. The default is fsync.
 func diskOp(d fault.Dose) faultfs.Op {
 	if op := d.String("op"); op != "" {
 		return faultfs.Op(op)
@@ -113,7 +113,7 @@ func combineRules(requested []faultfs.Rules) faultfs.Rules {
 	return r
 }
 
-// A slowfsFault provides a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
+// A slowfsProvider injects a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
 type slowfsFault struct {
 	b    *Bench
 	kind string
@@ -128,7 +128,7 @@ func (f *slowfsFault) Probe(ctx context.Context) error {
 		return err
 	}
 	for _, n := range f.b.Cluster.Nodes() {
-		if _, err := n.DiskStats(ctx); err != nil { // fails if the node has no slowfs
+		if _, err := n.DiskStats(ctx); err != nil { // this call fails if the node's data is not on slowfs
 			return err
 		}
 	}
@@ -147,7 +147,8 @@ func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultf
 	return n.SetDisk(ctx, r)
 }
 
-// A trapFault provides a disk fault by intercepting the target's system calls with seccomp, so it works on any disk.
+// A seccompProvider injects a disk fault by intercepting the target's system calls with seccomp, so it works on any
+// disk.
 type trapFault struct {
 	b    *Bench
 	kind string

@@ -22,12 +22,13 @@ type Bench struct {
 	blocks    fault.Ledger[string, cluster.BlockFault]
 	throttles fault.Ledger[string, cgroup.IOLimit]
 	writers   writerRegistry // the load processes of disk.contend
-	losses    sync.Map       // by node: the [faultfs.Loss] of its latest loss of power
-	damages   sync.Map       // by node: its latest [damageRecord], until the meter has read it
-	canaries  sync.Map       // by node: an *atomic.Int64 that counts the canaries on its own file system
+	losses    sync.Map       // maps each node to the [faultfs.Loss] that describes its latest power loss
+	damages   sync.Map       // maps each node to its latest [damageRecord], until the meter has read it
+	// maps each node with a dedicated file system to an *atomic.Int64 that counts the canaries created on it
+	canaries sync.Map
 }
 
-// At returns the state of storage faults for a bench, and creates it on first use.
+// At returns the state of the storage faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -39,7 +40,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// The disk setups that the providers require.
+// These are the disk setups that the providers require.
 var (
 	onSlowFS    = fault.Need{Disk: cluster.DiskSlowFS}
 	withSeccomp = fault.Need{Disk: cluster.DiskPlain, Trap: true}
@@ -157,7 +158,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// integerDoses returns one dose for each value of the parameter called name, each for all operations.
+// integerDoses returns one set of fault parameters for each value in ns. Each set gives that value to the parameter
+// called name, and applies to all operations.
 func integerDoses(name string, ns ...int64) (out []fault.Dose) {
 	for _, n := range ns {
 		out = append(out, fault.Dose{name: n, "op": "all"})
@@ -181,7 +183,8 @@ func tornDoses(ps ...float64) (out []fault.Dose) {
 	return out
 }
 
-// flipDoses returns doses that damage [calibrationFile], because calibration must leave the node's own data intact.
+// flipDoses returns fault parameters that flip each number of bits in [calibrationFile], because calibration must leave
+// the node's own data intact.
 func flipDoses(bits ...int64) (out []fault.Dose) {
 	for _, n := range bits {
 		out = append(out, fault.Dose{"how": "flip", "file": calibrationFile, "bits": n})
@@ -216,8 +219,9 @@ func printTorn(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
 }
 
-const idleProbesPerSecond = 1500.0 // probes per second that an idle host with two CPUs reliably completes
+const idleProbesPerSecond = 1500.0 // the number of probes per second that an idle host with two CPUs reliably completes
 
+// operationSampling is the [fault.Trial.Share] of faults that affect a percentage of the disk operations.
 func shareOfOperations(d fault.Dose) (share, stretch, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleProbesPerSecond
 }

@@ -36,14 +36,14 @@ func (p *diskProber) moveToOwnDir(glob string) {
 	}
 }
 
-// A filterMeter verifies a fault with the "file" parameter on a probe file that matches, and checks that a control file
-// is not affected.
+// A filterMeter verifies a fault that affects only the files that match its "file" parameter. It measures the fault on
+// a probe file that matches, and checks that a control file that does not match is unaffected.
 type filterMeter struct {
 	fault.Meter
 	b               *Bench
 	glob            string
 	controls        diskProbers
-	minAddedLatency time.Duration // minimum latency of an affected operation; 0 if the fault adds none
+	minAddedLatency time.Duration // the minimum latency that the fault adds to an affected operation; 0 if it adds none
 	baselineP10     []time.Duration
 }
 
@@ -54,7 +54,7 @@ func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.
 	for _, p := range probers {
 		p.moveToOwnDir(glob)
 	}
-	// the glob matches any name, so there can be no control file
+	// If the glob matches any name, there can be no control file.
 	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") {
 		return m, nil
 	}
@@ -75,7 +75,8 @@ func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.
 	return f, err
 }
 
-// minDelayOf returns the latency that a dose adds to nearly all operations that it affects, or 0 if it has no delay.
+// minDelayOf returns the latency that a fault with the parameters d adds to nearly all operations that it affects, or 0
+// if it adds no delay.
 func minDelayOf(d fault.Dose) time.Duration {
 	delay, _ := diskDelayOf(d)
 	return max(d.Duration("each"), delay.Quantile(0.02))
@@ -104,7 +105,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	window := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for i, p := range m.controls {
-		if !m.b.disks.Alone(p.node) { // another fault may affect the control
+		if !m.b.disks.Alone(p.node) { // another fault may affect the control file
 			continue
 		}
 		seen, inFlight, err := p.probes(window)
@@ -146,20 +147,21 @@ func (m *filterMeter) Fires() {
 func (m *filterMeter) Close() error { m.controls.close(); return m.Meter.Close() }
 
 // partialProbersPerNode is the number of probers that a partialMeter runs on each node. It needs several, because a
-// hang blocks a prober for good at its first hit.
+// hang blocks a prober from its first affected operation until the heal.
 const partialProbersPerNode = 8
 
-// A partialMeter measures the fraction of operations that a delay or a hang with the "percent" parameter affects.
+// A partialMeter verifies a delay or a hang that has the "percent" parameter. It measures the fraction of operations
+// that the fault affects.
 type partialMeter struct {
 	probers       diskProbers
 	wantFraction  float64
-	slowThreshold time.Duration // latency from which an operation counts as affected
-	noise         float64       // fraction of operations that were that slow at baseline
+	slowThreshold time.Duration // an operation with at least this latency counts as affected
+	noise         float64       // the fraction of operations that reached slowThreshold at baseline
 	from          time.Time
 }
 
-// withPartialMeter wraps a meter constructor. The result returns a partialMeter if the dose has a percentage below 100,
-// and calls fullMeter otherwise.
+// withPartialMeter wraps a meter constructor. The result returns a partialMeter if the fault has a percentage below
+// 100, and calls fullMeter otherwise.
 func withPartialMeter(fullMeter meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("percent") || d.Float("percent") >= 100 {
@@ -201,8 +203,9 @@ func (m *partialMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *partialMeter) Fires() { m.from = time.Now() }
 
-// count counts the operations since m.from. hits is the number of slow ones, n the number that have finished or are
-// already slow, and open the number of others that are still running.
+// countOps counts the operations since m.startTime. hits is the number of slow operations. n is the number of
+// operations that have finished or are already slow. running is the number of other operations that are still in
+// progress.
 func (m *partialMeter) count() (hits, n, open int, err error) {
 	for _, p := range m.probers {
 		took, inFlight, err := p.latencies(fault.Spans{{From: m.from, To: time.Now()}})

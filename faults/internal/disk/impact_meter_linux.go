@@ -15,20 +15,21 @@ import (
 )
 
 // An impactMeter wraps a disk meter and also requires that the fault affected the node itself. A probe may see a fault
-// that the node never runs into. So the meter counts the affected operations of the node's own processes, and the fault
-// is not verified if there are none.
+// that the node never encounters. So the meter counts the affected operations of the node's own processes, and the
+// fault is not verified if there are none.
 type impactMeter struct {
 	*mountMeter
 	kind        string
 	op          faultfs.Op
 	before      map[string]nodeOps
-	allAffected bool // the fault has affected every node so far
+	allAffected bool // whether the latest Measure found that the fault has affected every node
 }
 
-// nodeOps are the counters of the operations that a node's own processes did on its disk, by class.
+// A nodeOpCounts holds the counters of the operations that a node's own processes did on its disk, by class of
+// operation.
 type nodeOps map[faultfs.Op]faultfs.Own
 
-// readNodeOps reads a node's counters from slowfs and from its seccomp filter, and adds them up.
+// readNodeOps reads a node's operation counters from slowfs and from its seccomp filter, and adds them up.
 func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOps, error) {
 	out := nodeOps{}
 	st, err := n.DiskStats(ctx)
@@ -124,9 +125,9 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 // UnmetYet reports whether the fault has not yet affected some node.
 func (m *impactMeter) UnmetYet() bool { return !m.allAffected }
 
-// countSince returns how many operations that the fault selects a node did since the reading before, and how many of
-// them the fault affected. If the node has its own block device, the fault may act below slowfs, so every operation
-// that reaches the device counts as affected.
+// countSince compares the counters with the earlier counters before. ops is the number of new operations of the classes
+// that the fault selects, and hits is how many of them the fault affected. If the node has its own block device, the
+// fault may act below slowfs, so every operation that reaches the device counts as affected.
 func (now nodeOps) countSince(before nodeOps, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
 	for _, class := range faultfs.Ops {
 		if kind != "disk.full" && op != class && op != faultfs.All {
@@ -154,7 +155,8 @@ func (now nodeOps) countSince(before nodeOps, kind string, op faultfs.Op, device
 	return ops, hits
 }
 
-// classesSince returns the classes of operations that a node did since the reading before, spelled as values of "op".
+// classesSince returns the classes of operations that a node did since the earlier counters before were read. The
+// classes are spelled as values of the parameter "op".
 func (now nodeOps) classesSince(before nodeOps) []string {
 	var out []string
 	for _, class := range faultfs.Ops {
@@ -217,6 +219,7 @@ func (b *Bench) withImpact(kind string, d fault.Dose, m *mountMeter) fault.Meter
 	return &impactMeter{mountMeter: m, kind: kind, op: op}
 }
 
+// A meterConstructor creates the meter of a disk fault.
 type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // withDiskChecks wraps a meter constructor. The resulting meter also checks that the node's disk stays mounted, and
@@ -232,7 +235,7 @@ func withDiskChecks(kind string, meter meterFunc) meterFunc {
 		}
 		nodes, err := b.Nodes(site.Nodes)
 		wrapped := &mountMeter{Meter: m, nodes: nodes}
-		_, byStatfs := m.(*spaceMeter) // low space affects a store even if no operation fails
+		_, byStatfs := m.(*spaceMeter) // low free space affects a store even if no operation fails
 		if err != nil || !b.Played || byStatfs {
 			return wrapped, err
 		}
@@ -240,7 +243,7 @@ func withDiskChecks(kind string, meter meterFunc) meterFunc {
 	}
 }
 
-// Again restarts the count of the nodes' affected operations.
+// Again prepares the meter for a repetition of its fault, by restarting the count of the nodes' affected operations.
 func (m *impactMeter) Again() {
 	if now, err := m.readAllNodeOps(context.Background()); err == nil {
 		m.before = now

@@ -14,23 +14,24 @@ import (
 	"brownout/internal/run"
 )
 
-// A limitMeter measures bytes or operations per second with bursts of back-to-back operations. The rate is taken from
-// the end of a burst's first operation to the end of its last. The probe uses a fifth of the limit, and less once it
-// has enough samples.
+// A limitMeter verifies a limit on bytes or operations per second, with bursts of back-to-back operations. The rate is
+// taken from the end of a burst's first operation to the end of its last. The probe uses a fifth of the limit, and less
+// once it has enough samples.
 //
 // A node that uses much of the limit leaves less for the probe. The file system's own counters during the bursts then
-// show whether both together reached the limit.
+// show whether the node and the probe together reached the limit.
 type limitMeter struct {
 	diskLimit
-	opSize float64 // size of one operation: its bytes, or 1 if unit is "ops"
+	opSize float64 // the size of one operation: its bytes, or 1 if unit is "ops"
 }
 
-// A diskLimit is the state that the meters of throughput and IOPS limits share.
+// A limitMeterState is the state that the meters of throughput and IOPS limits share.
 type diskLimit struct {
-	nodes           []*cluster.Node
-	probers         diskProbers
-	limit, baseline float64 // requested and baseline rates, in unit per second
-	unit            string  // "bytes" or "ops"
+	nodes   []*cluster.Node
+	probers diskProbers
+	// the requested limit and the rate at baseline, in bytes or operations per second, according to unit
+	limit, baseline float64
+	unit            string // "bytes" or "ops"
 	op              faultfs.Op
 	windows         fault.Spans
 }
@@ -38,8 +39,8 @@ type diskLimit struct {
 const (
 	limitTolerance = 0.08
 	burstLength    = 120 * time.Millisecond
-	enoughBursts   = 12              // bursts after which the probe slows down
-	maxBurstPause  = 2 * time.Second // longest pause between two bursts
+	enoughBursts   = 12              // the number of bursts after which the probe runs less often
+	maxBurstPause  = 2 * time.Second // the longest pause between two bursts
 )
 
 func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -129,10 +130,12 @@ func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, in
 	return own, all, inFlight, err
 }
 
-// availableRate returns a quantile of the rate that node i's disk allows. A volume's limit is shared with the node.
+// availableRate returns the q-quantile of the rate that node i's disk allows, from the probe's own rates. If the disk
+// has a permanent limit, which the probe shares with the node, it returns the median of their combined rates instead.
 func (m *limitMeter) availableRate(i int, own, all []float64, q float64) float64 {
 	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && all != nil {
-		return all[len(all)/2] // the counters are read late at times, which inflates single values
+		// use the median, because the counters are sometimes read late, which inflates single values
+		return all[len(all)/2]
 	}
 	return own[min(int(q*float64(len(own))), len(own)-1)]
 }
@@ -210,7 +213,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	return found.Answer(values, m.summary(typical, details))
 }
 
-// summary returns the evidence for a measured rate, which is infinite if there is none.
+// summary describes the measured rate, the requested limit and the baseline. rate is infinite or NaN if nothing was
+// measured.
 func (m *diskLimit) summary(rate float64, details []string) string {
 	measured := "rate not measured"
 	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
@@ -221,7 +225,7 @@ func (m *diskLimit) summary(rate float64, details []string) string {
 	return strings.Join(slices.Concat([]string{head}, details), "; ")
 }
 
-// judgeBaseline records a limit that the disk does not reach even without the fault.
+// judgeBaseline records a finding if the disk does not clearly exceed the limit even without the fault.
 func (m *diskLimit) judgeBaseline(found *fault.Findings) {
 	if m.baseline < m.limit*(1+limitTolerance) {
 		found.NoEffect(run.NotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
@@ -270,7 +274,8 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return m.judgeHealed(minRate)
 }
 
-// healedRate is the rate that shows that the limit is gone. It is far below the baseline, which varies with the host.
+// minHealedRate returns the lowest rate that shows that the limit is gone. It is far below the baseline, which varies
+// with the load on the host.
 func (m *diskLimit) healedRate() float64 { return min(m.limit*2, m.limit+(m.baseline-m.limit)/4) }
 
 func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
@@ -283,7 +288,8 @@ func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, erro
 
 func (m *diskLimit) Close() error { m.probers.close(); return nil }
 
-// Again discards the measurement windows, so that only later bursts count.
+// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
+// bursts count.
 func (m *limitMeter) Again() { m.windows = nil }
 
 // raisedPollInterval is how often the rate is checked after a limit was raised.

@@ -8,16 +8,16 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// blockTargets maps each provider to the device-mapper target that injects its fault.
+// deviceMapperTargets maps each provider to the device-mapper target that injects its fault.
 var blockTargets = map[string]string{"dm-delay": "delay", "dm-flakey": "flakey"}
 
 const blockProviders = "dm-delay and dm-flakey"
 
-// blockKinds maps each provider to the file system that it needs on the device.
+// blockFileSystems maps each device-mapper provider to the file system that it needs on the device.
 var blockKinds = map[string]string{"dm-delay": cluster.BlockExt4, "dm-flakey": cluster.BlockBare}
 
-// A blockFault injects a fault into the block device below a node's data. It is never selected automatically, because
-// nodes have such devices only if a scenario names the provider.
+// A deviceMapperProvider injects a fault into the block device below a node's data. It is never selected automatically,
+// because nodes have such devices only if a scenario names the provider.
 type blockFault struct {
 	b        *Bench
 	provider string
@@ -54,8 +54,8 @@ func (f *blockFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	return f.b.blocks.Inject(ctx, site.Nodes, d, f.faultOf)
 }
 
-// blockDelayOf returns the dm-delay settings for a disk.delay dose. dm-delay counts in whole milliseconds, and is late
-// by up to one kernel tick.
+// blockDelayOf returns the dm-delay settings for a disk.delay fault with the parameters d. dm-delay counts in whole
+// milliseconds, and is late by up to one kernel tick.
 func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 	delay, err := diskDelayOf(d)
 	if err != nil {
@@ -70,7 +70,7 @@ func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 	return cluster.BlockFault{Flush: delay.Add}, nil // with a journal, each fsync flushes the device's cache once
 }
 
-// blockErrorOf returns the dm-flakey settings for a disk.error dose.
+// blockErrorOf returns the dm-flakey settings for a disk.error fault with the parameters d.
 func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 	if err := fault.Cannot("disk.error", "dm-flakey", d); err != nil {
 		return cluster.BlockFault{}, err
@@ -78,7 +78,8 @@ func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 	return cluster.BlockFault{FailWrites: true}, nil
 }
 
-// setBlock applies all requested faults to a node's device. Delays add up, and cannot be combined with failing writes.
+// applyBlockFaults applies all requested faults to a node's device. Delays add up, and cannot be combined with failing
+// writes.
 func (b *Bench) setBlock(_ context.Context, n *cluster.Node, requested []cluster.BlockFault) error {
 	var all cluster.BlockFault
 	for _, a := range requested {

@@ -20,14 +20,15 @@ import (
 	"brownout/internal/stats"
 )
 
-// A hangMeter runs two probes on each node: one must block, and a control must complete. The control uses another class
-// of operations or, if all classes hang, the underlying disk.
+// A hangMeter verifies disk.hang. It runs two probes on each node: one must block, and a control must complete. The
+// control uses another class of operations or, if all classes hang, the underlying disk.
 type hangMeter struct {
-	blocked, controls diskProbers // one prober of each kind for each node
+	blocked, controls diskProbers // for each node: the prober that must block, and the prober that must not
 	windows           fault.Spans
 }
 
-// meterHang returns the meter of disk.hang. Hangs that end by themselves ("each") are measured as delays.
+// newHangMeter returns the meter of disk.hang. A hang with the parameter "each" ends by itself, and is measured as a
+// delay.
 func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	op := diskOp(d)
 	if each := d.Duration("each"); each > 0 {
@@ -168,18 +169,18 @@ func formatOpCount(n int, op faultfs.Op) string { return fault.Plural(n, opName(
 // A failureRateMeter measures the fraction of operations that fail or return corrupt data.
 type failureRateMeter struct {
 	probers       diskProbers
-	wantFraction  float64 // fraction of operations that should be affected; 1 if allAfterOnset is set
-	allAfterOnset bool    // all operations fail from some point on
+	wantFraction  float64 // the fraction of operations that should be affected; 1 if allAfterOnset is set
+	allAfterOnset bool    // whether all operations fail once the first one has failed
 	interval      time.Duration
 	effect        string
 	windows       fault.Spans
 }
 
-// failureProbeInterval limits the probe to 500 operations per second; measuring a fraction needs many. On a cluster
-// without load there is no limit.
+// failureProbeInterval limits the probe to 500 operations per second. Measuring a fraction needs many operations, so
+// there is no limit on a cluster without load.
 const failureProbeInterval = 2 * time.Millisecond
 
-// An unexpectedResult notes an operation that neither succeeded nor failed in the way that the fault requests.
+// An unexpectedResult describes an operation that neither succeeded nor failed in the way that the fault requests.
 type unexpectedResult struct{ why string }
 
 func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -195,7 +196,8 @@ func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 	return m.addProbers(b, site, diskOp(d), failsWith(want))
 }
 
-// failsWith returns a judge of operations that expects success or this error.
+// expectErrno returns a function that classifies the result of a probe operation. That function returns nil for
+// success, the name of the error if it is want, and an unexpectedResult otherwise.
 func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
 	return func(_, _ []byte, err error) any {
 		switch {
@@ -240,7 +242,8 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	})
 }
 
-// addProbers creates a prober for each node, whose results judge classifies, and returns m.
+// addProbers creates a prober for each node, and returns m. The probers call classify with the result of each
+// operation.
 func (m *failureRateMeter) addProbers(
 	b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any,
 ) (fault.Meter, error) {
@@ -339,18 +342,20 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	return found.Answer(values.Values, m.summary(share, n, m.probers[0].op))
 }
 
-// mayBeHalf reports whether a slow host left the probe so few operations that half of the requested fraction is within
-// the tolerance, and the hits are nearer to that half.
+// mayBeHalfRate reports whether a slow host left the probe too few operations to rule out half of the requested failure
+// rate. That is the case if the half rate is within the tolerance, and the number of affected operations, hits, is
+// nearer to it than to the full rate.
 func (m *failureRateMeter) mayBeHalf(hits, n int) bool {
 	got := float64(hits) / float64(n)
 	return 4*time.Duration(n)*m.interval < m.windows.Length() &&
 		got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
 }
 
-// minRateSamples is the fewest operations from which a fraction is computed.
+// minRateSamples is the smallest number of operations from which a failure rate is computed.
 const minRateSamples = 5
 
-// samplesForOneHit returns the number of operations of which the fault affects at least one in 999 of 1000 cases.
+// samplesForOneHit returns how many operations are needed for the fault to affect at least one of them with a
+// probability of 99.9 %.
 func (m *failureRateMeter) samplesForOneHit() int {
 	if m.wantFraction >= 1 || m.wantFraction <= 0 {
 		return minRateSamples
@@ -364,8 +369,8 @@ func (m *failureRateMeter) summary(share float64, n int, op faultfs.Op) string {
 		100*m.wantFraction)
 }
 
-// judge returns why hits out of n does not match the requested fraction, or "" if it does. The tolerance is 5 % of that
-// fraction or 3.5 standard errors, whichever is larger.
+// describeMismatch returns why hits affected operations out of n do not match the requested fraction, or "" if they do.
+// The tolerance is 5 % of that fraction or 3.5 standard errors, whichever is larger.
 func (m *failureRateMeter) judge(hits, n int) string {
 	got := float64(hits) / float64(n)
 	tol := max(0.05*m.wantFraction, 3.5*math.Sqrt(m.wantFraction*(1-m.wantFraction)/float64(n)))
@@ -388,5 +393,6 @@ func (m *failureRateMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 
 func (m *failureRateMeter) Close() error { m.probers.close(); return nil }
 
-// Again discards the measurement windows, so that only later operations count.
+// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
+// operations count.
 func (m *failureRateMeter) Again() { m.windows = nil }

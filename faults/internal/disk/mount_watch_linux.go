@@ -16,13 +16,13 @@ import (
 type mountMeter struct {
 	fault.Meter
 	nodes       []*cluster.Node
-	knownMounts map[string]mountState // by node: the mount that Undone saw first, or first after a remount
+	knownMounts map[string]mountState // maps each node to the mount that Undone saw first, or first after a remount
 }
 
 // A mountState is the topmost mount at a node's data directory, and the node's remount count at that time.
 type mountState struct {
 	mount    string
-	remounts int64 // value of [cluster.Node.Remounts]
+	remounts int64 // the value of [cluster.Node.Remounts]
 }
 
 // Undone returns a reason if the mount at a node's data directory has changed. It reads the kernel's mount table,
@@ -37,11 +37,12 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 		}
 		remounts := n.Remounts()
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", n.InitPid()))
-		if err != nil || remounts%2 == 1 || remounts != n.Remounts() { // a power loss is under way
+		// skip the node while a power loss is remounting its disk
+		if err != nil || remounts%2 == 1 || remounts != n.Remounts() {
 			continue
 		}
 		top, below := mountedAt("/data", string(b))
-		if below != "" { // that mount may predate the fault, which cannot reach it
+		if below != "" { // a mount inside the data directory may predate the fault, but the fault cannot reach it
 			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
 		now := mountState{top, remounts}
@@ -64,8 +65,8 @@ func (m *mountMeter) Fires() {
 	}
 }
 
-// mountedAt parses the contents of /proc/PID/mountinfo. top is the type and device of the last mount at place, which
-// hides the earlier ones. below describes the last mount in a subdirectory of place, or is "" if there is none.
+// findMountsAt parses the contents of /proc/PID/mountinfo. top is the type and device of the last mount at dir, which
+// hides the earlier ones. below describes the last mount in a subdirectory of dir, or is "" if there is none.
 func mountedAt(place, mountinfo string) (top, below string) {
 	top = "no mount"
 	for line := range strings.Lines(mountinfo) {

@@ -18,7 +18,8 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// Limits of [DiskCost], which measures the overhead of disk fault injection while no fault is active.
+// These constants limit the work of [DiskCost], which measures the overhead of disk fault injection while no fault is
+// active.
 const (
 	maxOverheadRounds  = 60
 	overheadTimeout    = 400 * time.Millisecond
@@ -26,8 +27,9 @@ const (
 	overheadSyscalls   = 200
 )
 
-// DiskCost measures and describes the overhead of disk fault injection: an append with fdatasync on slowfs against one
-// on the backing file system, or the cost of an intercepted system call. It returns "" for plain disks.
+// DiskCost measures and describes the overhead of disk fault injection. With slowfs, it compares an append with
+// fdatasync on slowfs with one on the backing file system. With seccomp, it measures the cost of an intercepted system
+// call. It returns "" for plain disks.
 func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	n := c.Nodes()[0]
 	if len(n.Trapped()) > 0 {

@@ -26,12 +26,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A powerLoss kills a node and discards the data on its disk that is not durable. If torn is set, all data survives
-// except the end of each file's last write.
+// A powerLossProvider kills a node and discards the data on its disk that is not durable. If torn is set, all data
+// survives except the end of each file's last write.
 type powerLoss struct {
 	b    *Bench
 	torn bool
-	ext4 bool // the node has its own ext4 file system, which is shut down
+	ext4 bool // whether the node has its own ext4 file system, which the fault shuts down
 }
 
 func newPowerLoss(torn bool) func(*Bench) fault.Provider {
@@ -40,8 +40,9 @@ func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 
 func newExt4Shutdown(b *Bench) fault.Provider { return &powerLoss{b: b, ext4: true} }
 
-// Probe starts the journals of disks that did not begin with one (see [KeepFor]); everything on such a disk by then
-// counts as durable. For the other disks it ends provisioning.
+// Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
+// it from the start (see [KeepFor]), everything that is already on it counts as durable. For the other disks, Probe
+// ends the provisioning phase; see [cluster.Node.ArmDisk].
 func (f *powerLoss) Probe(ctx context.Context) error {
 	if f.ext4 {
 		return f.probeExt4()
@@ -73,7 +74,7 @@ func (f *powerLoss) probeExt4() error {
 	return nil
 }
 
-// Bound rejects doses that ask ext4 to lose data that it keeps.
+// Bound rejects fault parameters that ask ext4 to lose data that ext4 keeps.
 func (f *powerLoss) Bound(d fault.Dose) error {
 	if f.ext4 && losesUnsyncedNames(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
@@ -84,11 +85,11 @@ func (f *powerLoss) Bound(d fault.Dose) error {
 	return nil
 }
 
-// losesUnsyncedNames reports whether a dose discards file names whose directory was not synced.
+// losesUnsyncedNames reports whether a fault with the parameters d discards file names whose directory was not synced.
 func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced" }
 
-// KeepFor returns what slowfs must journal from the nodes' first start on for these faults;
-// nil if none of them cuts the power.
+// KeepFor returns which unsynced changes slowfs must track for these faults, from the first start of the nodes. It
+// returns nil if none of the faults cuts the power.
 func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 	for _, f := range fs {
 		if f.Kind == "disk.torn" || (f.Kind == "power.loss" && f.Provider != "ext4") {
@@ -100,7 +101,7 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 	return k
 }
 
-// Prepare makes the disks journal file names too, if the dose needs that.
+// Prepare makes the disks track unsynced file names too, if the fault parameters d need that.
 func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 	if f.ext4 || !losesUnsyncedNames(d) {
 		return nil
@@ -134,12 +135,12 @@ func (f *powerLoss) loseData(ctx context.Context, n *cluster.Node, d fault.Dose)
 	return err
 }
 
-// midWriteTimeout is how long holdMidWrite waits for a write to tear. A node that writes at all does so within this
-// time.
+// midWriteTimeout is how long blockUntilMidWrite waits for a write that can be torn. A node that writes at all does so
+// within this time.
 const midWriteTimeout = 500 * time.Millisecond
 
-// holdMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable. Otherwise the
-// power would mostly fail between two writes, when there is nothing to tear.
+// blockUntilMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable.
+// Otherwise the power would mostly fail between two writes, when there is no write to tear.
 func (f *powerLoss) holdMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
 	hold, err := f.b.disks.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
@@ -183,7 +184,8 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	for _, name := range site.Nodes {
 		n, err := f.b.Node(name)
 		if err == nil {
-			err = f.loseData(context.WithoutCancel(ctx), n, d) // not cancellable, so the loss is never left half applied
+			// ignore cancellation, so that the loss is never left half applied
+			err = f.loseData(context.WithoutCancel(ctx), n, d)
 		}
 		if err == nil {
 			err = process.At(f.b.Bench).Readdress(ctx, name, d)
@@ -198,10 +200,10 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
-// A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One is
-// a log of fsynced records, all of which must survive. The other is an fsynced block that is overwritten repeatedly
-// without an fsync, and none of those writes may survive. After a torn write, the block must hold the last version up
-// to the cut, and the previous version after it.
+// A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One
+// file is a log of fsynced records, all of which must survive. The other is an fsynced block that is overwritten
+// repeatedly without an fsync, and none of those writes may survive. After a torn write, the block must hold the last
+// version up to the offset of the tear, and the previous version after it.
 type powerMeter struct {
 	*process.KillMeter
 	torn           bool
@@ -209,28 +211,31 @@ type powerMeter struct {
 	canaries       []*canary
 }
 
-// A canary is a pair of files of known content on a node's disk. It must not make the node's data durable, so it syncs
-// no directory and only overwrites, which commits no file system journal.
+// A canary is a pair of files with known content on a node's disk, which show what survived a power loss. Writing them
+// must not make the node's data durable. So a canary syncs no directory and only overwrites existing data, which
+// commits no file system journal.
 type canary struct {
 	n          *cluster.Node
-	log, block string // paths of the two files; the log is a ring buffer
-	tail       string // path of a third file, used only with "tail: zeros"
+	log, block string // the paths of the two files; the log is a ring buffer
+	tail       string // the path of a third file, which is used only with "tail: zeros"
 	base       []byte // the durable contents of the block file
 
 	mu          sync.Mutex
-	synced      int64 // number of records whose fsync has returned
-	written     int64 // number of records written; the last may not be synced
-	blockWrites int64 // number of block writes; the last may be incomplete
+	synced      int64 // the number of records whose fsync has returned
+	written     int64 // the number of records written; the last may not be synced
+	blockWrites int64 // the number of writes to the block file; the last may be incomplete
 	failed      error
 
-	resumes atomic.Bool // continue after a power loss, because the measured fault still waits for its trigger
+	// whether to continue after a power loss; true while the measured fault still waits for its trigger
+	resumes atomic.Bool
 	stop    context.CancelFunc
 	done    chan struct{}
 }
 
 const (
 	canaryRecordBytes = 256
-	// records in the ring; one more slot is used to check the disk after the heal
+	// canaryRingRecords is the number of records in the log's ring buffer. One more slot is used to check the disk
+	// after the heal.
 	canaryRingRecords   = cluster.ProbeFileBytes/canaryRecordBytes - 1
 	canaryBlockBytes    = 32 << 10
 	canaryWriteInterval = 20 * time.Millisecond
@@ -313,7 +318,7 @@ func (w *canary) start() error {
 			}
 			log.Close()
 			block.Close()
-			// the canary was stopped, the power has failed, or the disk has an error
+			// The writes have ended because the canary was stopped, the power has failed, or the disk has an error.
 			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount {
 				w.mu.Lock()
 				w.failed = err
@@ -331,7 +336,7 @@ func (w *canary) start() error {
 	return nil
 }
 
-// open opens both files, and durably writes start to the log and the base contents to the block file.
+// openFiles opens both files. It durably writes initialLog to the log, and the base contents to the block file.
 func (w *canary) open(start []byte) (log, block *os.File, err error) {
 	if err := w.writeTail(); err != nil {
 		return nil, nil, err
@@ -401,15 +406,17 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 
 // A canaryResult describes which of a canary's data survived a power loss.
 type canaryResult struct {
-	syncedLost   int64 // bytes that were fsynced but are missing
-	unsyncedKept int64 // bytes that were not fsynced but survived
-	prefix       int64 // bytes of the last block write that survived
-	cut          int64 // offset at which the last block write should have been cut
-	torn         bool  // the block holds exactly the last version up to prefix, and the previous one after it
-	synced       int64
+	syncedLost   int64 // the number of bytes that were fsynced but are missing
+	unsyncedKept int64 // the number of bytes that were not fsynced but survived
+	prefix       int64 // the number of bytes of the last block write that survived
+	cut          int64 // the offset at which the last block write should have been torn
+	// whether the block holds exactly the last version up to keptPrefixBytes, and the previous version after it
+	torn   bool
+	synced int64
 }
 
-// inspect reads the canary's files after a power loss. share is the fraction of a torn write that should survive.
+// inspect reads the canary's files after a power loss. keptFraction is the fraction of a torn write that should
+// survive.
 func (w *canary) inspect(share float64) (r canaryResult, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -485,7 +492,8 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
 }
 
-// Fires stops the canaries from resuming after a power loss, because the next one is the measured fault.
+// Fires is called just before the injection. It stops the canaries from resuming after a power loss, because the next
+// power loss is the measured fault.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
 		w.resumes.Store(false)
@@ -555,7 +563,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
 }
 
-// firstFew joins the first three names, and adds the number of the remaining ones.
+// joinFirstFew joins the first three names, and adds the number of the remaining ones.
 func firstFew(names []string) string {
 	const few = 3
 	if len(names) <= few {
@@ -622,7 +630,7 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
 				r.cut))
 		case !m.torn && r.unsyncedKept > 0 && !w.n.OwnDisk():
-			// the kernel may write unsynced data back at any time, but slowfs does not
+			// On ext4, the kernel may write unsynced data back at any time, but slowfs does not.
 			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKept))
 		}
 	}
@@ -687,7 +695,7 @@ func (m *powerMeter) Close() error {
 					_ = os.Remove(name) // a leftover file is removed with the node's data after the run
 				}
 			}
-		case <-time.After(closeTimeout): // the canary is blocked in an operation
+		case <-time.After(closeTimeout): // the canary is blocked in a file operation
 		}
 	}
 	return m.KillMeter.Close()

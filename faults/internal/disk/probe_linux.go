@@ -24,26 +24,26 @@ import (
 // A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
 	node      string
-	path      string // path of the probe's file, which the node never uses
+	path      string // the path of the probe's file, which the node never uses
 	dir       string // the prober's own directory, or ""; see moveToOwnDir
 	op        faultfs.Op
-	skipSetup bool   // skip the preparatory I/O before each operation
-	direct    bool   // use O_DIRECT; size must then be a multiple of the page size
-	size      int    // bytes of each operation
-	burstOps  int    // number of back-to-back operations in one probe
+	skipSetup bool   // whether to skip the preparatory I/O before each operation
+	direct    bool   // whether to use O_DIRECT; opBytes must then be a multiple of the page size
+	size      int    // the size of each read or write
+	burstOps  int    // the number of back-to-back operations in one probe
 	block     []byte // the data to write
 
-	// judge, if not nil, receives the data read and the error of each operation, and returns the note to store with it.
-	// An error then does not stop the prober.
+	// classify, if not nil, receives the data read and the error of each operation, and returns the outcome to store
+	// with the operation. An error then does not stop the prober.
 	judge func(data []byte, err error) (note any)
 
 	// readCounter, if not nil, is called at the start and the end of a burst. The difference is stored as the burst's
-	// note.
+	// outcome.
 	readCounter func() float64
 
 	beforeOp  func()       // called before each operation, if not nil
 	remounts  func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
-	openMount int64        // value of remounts when the file was opened
+	openMount int64        // the value of remounts when the file was opened
 	remote    *remoteProbe // the helper process that runs the probe; nil if this process does
 
 	cancel context.CancelFunc
@@ -53,14 +53,17 @@ type diskProber struct {
 	interval  time.Duration
 	results   []diskProbe
 	ioSamples []ioSample // the cgroup's I/O counters, as reported by a helper that probes a throttle
-	opStart   time.Time  // start of the operation in progress; zero if there is none
+	opStart   time.Time  // when the operation in progress started; zero if there is none
 	err       error
 }
 
-// A diskProbe is the timing of one operation, or of a burst from the end of its first operation to the end of its last.
+// A probeResult is the timing of one operation, or of a burst from the end of its first operation to the end of its
+// last.
 type diskProbe struct {
 	from, to time.Time
-	note     any
+	// outcome is the result of the prober's classify function, or the change of its readCounter. It is nil if the
+	// prober has neither.
+	note any
 }
 
 // newDiskProber returns a prober for the node's disk. If seccomp intercepts the target's system calls, the probe runs
@@ -83,7 +86,8 @@ func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	}
 }
 
-// selectVolumeParts selects the parts of the node's volume that apply to the probe. Call it before start.
+// selectVolumeParts selects which of the permanent limits of the node's disk (latency, IOPS and bandwidth) apply to the
+// probe. It encodes them in the name of the probe's file. Call it before start.
 func (p *diskProber) selectVolumeParts(parts faultfs.Parts) {
 	dir, name := filepath.Split(p.path)
 	name, _, _ = strings.Cut(name, "+")
@@ -125,7 +129,7 @@ func (p *diskProber) start() {
 	}()
 }
 
-// remounted reports whether a power loss has remounted the disk since the probe's file was opened.
+// wasRemounted reports whether a power loss has remounted the disk since the probe's file was opened.
 func (p *diskProber) remounted() bool { return p.remounts != nil && p.remounts() != p.openMount }
 
 // renamedSuffix is alternately added to and removed from the name of a probe's file.
@@ -150,7 +154,7 @@ func waitForRemount(ctx context.Context, mounts func() int64) (mount int64) {
 	return mount
 }
 
-// closeTimeout bounds the wait for an operation in progress.
+// closeTimeout bounds the wait for a file operation that is still in progress when a probe is closed.
 const closeTimeout = 2 * time.Second
 
 // close stops the prober. A prober that is blocked in an operation removes its file and exits once the operation
@@ -169,8 +173,8 @@ func (p *diskProber) close() {
 	}
 }
 
-// create opens the probe's file. After a power loss, a fault that fails opens may already be active. Each attempt then
-// counts as a probe.
+// createFile creates and opens the probe's file. After a power loss, a fault that makes opens fail may already be
+// active. Each attempt then counts as a probe.
 func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 	if p.dir != "" {
 		_ = os.Mkdir(p.dir, 0o700) // if this fails, the open reports the error
@@ -263,7 +267,9 @@ func (p *diskProber) run(ctx context.Context) error {
 			}
 			return err
 		}
-	default: // a metadata operation, or else fsync, which also stands in for "all" as the most important class
+	// the operation is a metadata operation or fsync; for "all", the probe uses fsync, which is the most important
+	// class
+	default:
 		op = p.metaOp(fd)
 		if op == nil {
 			before = write
@@ -288,7 +294,8 @@ func (p *diskProber) run(ctx context.Context) error {
 	return nil
 }
 
-// metaOp returns the prober's operation if that changes a name or a size, and otherwise nil.
+// metadataOp returns a function that performs the prober's operation if that operation changes a file's name or size,
+// and otherwise nil.
 func (p *diskProber) metaOp(fd int) func() error {
 	name := p.path + renamedSuffix
 	create, unlink := func() error { return unix.Mknod(name, 0o600, 0) }, func() error { return unix.Unlink(name) }
@@ -422,7 +429,7 @@ func (p *diskProber) latencies(w fault.Spans) (took []time.Duration, inFlight ti
 	return took, inFlight, err
 }
 
-// probes is like latencies, but returns the full records of the operations.
+// resultsIn is like latencies, but returns the full records of the operations.
 func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, inFlight time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -456,7 +463,7 @@ func (p *diskProber) waitInterval(ctx context.Context) {
 // diskProbers are the probers of one meter.
 type diskProbers []*diskProber
 
-// baseline starts the probers and returns the time span of their baseline. It waits until each has completed
+// measureBaseline starts the probers and returns the time span of their baseline. It waits until each has completed
 // minBaselineOps operations. If that takes too long, one operation is enough.
 func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	var w fault.Spans
@@ -486,7 +493,7 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	return w, ctx.Err()
 }
 
-// completed reports whether each prober that has not failed has completed n operations since the given time.
+// allCompleted reports whether each prober that has not failed has completed n operations since the given time.
 func (ps diskProbers) completed(since time.Time, n int) bool {
 	for _, p := range ps {
 		if took, _, err := p.latencies(fault.Spans{{From: since, To: time.Now()}}); err == nil && len(took) < n {

@@ -13,14 +13,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// Reach finds data files that a disk fault cannot affect because they are outside the node's disk. A probe's file
-// proves only that the fault acts on that disk.
+// A Reach finds data files that a disk fault cannot affect because they are outside the node's disk. The meter cannot
+// find them, since its probe proves only that the fault acts on that disk.
 type Reach struct{ Bench *fault.Bench }
 
-// WatchReach is called once a fault is injected. After the heal, missed lists the files that it could not reach.
+// WatchReach is called once a fault is injected. Call the returned function after the heal: it lists the data files
+// that the fault could not affect.
 func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) {
 	nodes, err := r.Bench.Nodes(site.Nodes)
-	// if the fault names files, the meter verifies them
+	// If the fault names files, its meter verifies that it reached them.
 	if err != nil || !f.ActsOnFiles() || f.Params.String("file") != "" {
 		return func() string { return "" }
 	}
@@ -50,7 +51,7 @@ func likelyDataFiles(before, after []cluster.OutsideFile, crashed bool, began ti
 	if crashed {
 		for _, f := range before {
 			survived[f.Path] = true
-			if roleOf(f) == holdsData { // recovery may rewrite or remove it
+			if roleOf(f) == holdsData { // recovery after the crash may rewrite or remove the file
 				paths = append(paths, f.Path)
 			}
 		}
@@ -65,15 +66,17 @@ func likelyDataFiles(before, after []cluster.OutsideFile, crashed bool, began ti
 	return slices.Compact(paths)
 }
 
-// A fileRole says whether a store can depend on a file.
+// A fileRole classifies a file by whether it may hold a store's data.
 type fileRole int
 
 const (
 	holdsNoData     fileRole = iota
-	holdsDataIfRead          // counts as data only if the node reads it after a crash
+	holdsDataIfRead          // the file counts as data only if the node reads it after a crash
 	holdsData
 )
 
+// newLazyMatcher returns a function that reports whether a string matches pattern. The pattern is compiled on first
+// use.
 func lazyMatch(pattern string) func(string) bool {
 	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return func(s string) bool { return re().MatchString(s) }
@@ -83,7 +86,7 @@ var (
 	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
 	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
 	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
-	// glog puts a host name and a user name before this suffix
+	// The logging library glog puts a host name and a user name before this suffix.
 	isGlogName   = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`)
 	isDataName   = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
 	hasTimeOfDay = lazyMatch(`\d\d:\d\d:\d\d`)

@@ -10,8 +10,9 @@ import (
 func TestLikelyDataFiles(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
-		path, head   string
-		unread, read bool // whether the file counts as data if the restarted node did not, or did, read it
+		path, head string
+		// whether the file counts as data if the restarted node did not read it, and if the node did read it
+		unread, read bool
 	}{
 		{"/tmp/appendonly.aof", "*2", true, true},
 		{"/tmp/keys/k1", "v", true, true},

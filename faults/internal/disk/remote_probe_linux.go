@@ -18,21 +18,22 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A fileEvent is one record in the log of a probe helper: the start of an operation, its result, or the cgroup's I/O
-// counter for the device. At is in nanoseconds of CLOCK_MONOTONIC.
+// A fileEvent is one record in the log of a probe's helper process. It records the start of an operation, the result of
+// an operation, or the cgroup's I/O counter for the device. What is the type of the event, and At is its time in
+// nanoseconds of CLOCK_MONOTONIC.
 type fileEvent struct{ What, At, Value int64 }
 
-// Values of fileEvent.What, followed by the encoded size of an event.
+// These are the values of fileEvent.What, followed by the encoded size of an event.
 const (
 	fileBegan   = iota
-	fileEnded   // Value is the errno, or 0
-	fileCounted // Value is a count of operations or bytes
+	fileEnded   // the event's Value is the errno, or 0
+	fileCounted // the event's Value is a count of operations or bytes
 
 	fileEventBytes = 24
 )
 
-// FileProbeMain is "brownout _fileprobe": a disk probe in a separate process, for faults that apply to processes
-// (seccomp, cgroups) instead of a file system. It exits with its sandbox.
+// FileProbeMain is the main function of "brownout _fileprobe". That is a disk probe in a separate process, for faults
+// that apply to processes (seccomp, cgroups) instead of a file system. The process exits with its sandbox.
 func FileProbeMain(args []string) int {
 	fs := flag.NewFlagSet("_fileprobe", flag.ContinueOnError)
 	op := fs.String("op", "fsync", "operation class")
@@ -89,12 +90,13 @@ func FileProbeMain(args []string) int {
 // A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
 // or in the node's cgroup.
 type remoteProbe struct {
-	n           *cluster.Node
-	name        string
-	pid         int
-	logOffset   int64        // bytes of the helper's log that have been read
-	cgroupBench *fault.Bench // set only for a helper in the node's cgroup, which does direct I/O in busy phases
-	counter     ioCounter    // the I/O counter that such a helper reports
+	n         *cluster.Node
+	name      string
+	pid       int
+	logOffset int64 // the number of bytes of the helper's log that have been read
+	// set only if the helper runs in the node's cgroup, where it alternates between direct I/O and rests
+	cgroupBench *fault.Bench
+	counter     ioCounter // the I/O counter that a helper in the node's cgroup reports
 	busyLength  time.Duration
 	helper      *tenant.Tenant
 }

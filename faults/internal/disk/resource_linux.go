@@ -10,7 +10,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// Resources returns the latency and the limits that a node's disk has without a fault.
+// Resources returns the latency and the limits that a node's disk has even without a fault, with the meters that verify
+// them.
 func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	site, r := fault.Site{Nodes: []string{n.Name()}}, n.Resources()
 	type newMeter = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
@@ -32,8 +33,9 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	return all
 }
 
-// A volumeMeter verifies one part of a volume, which is always active. The fault's meter takes its baseline on a file
-// that is exempt from the volume, and then measures on one that is subject to this part only.
+// A volumeMeter verifies one permanent property of a node's disk: its latency, IOPS or bandwidth. It wraps the meter of
+// the corresponding fault. Since the property is always active, that meter takes its baseline on a file that is exempt
+// from all of them, and then measures on a file that is subject to this property only.
 type volumeMeter struct {
 	fault.Meter
 	node *cluster.Node
@@ -73,7 +75,8 @@ func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	ctx, cancel := context.WithTimeout(ctx, volumeMeasureLength+4*d.Duration("add"))
 	defer cancel()
 	r, answer, err := m.Meter.Measure(ctx, d)
-	if answer.Yes && m.part == faultfs.Latency { // the meter judges p10; the probes of other nodes shift the median
+	// report the p10, which the meter compares, because the probes of other nodes shift the median
+	if answer.Yes && m.part == faultfs.Latency {
 		added := fault.Dose(r.Values).Duration("p10")
 		answer.Why = fmt.Sprintf("fsync %s at p10 (requested %s); n=%v", fault.Signed(added),
 			fault.Signed(d.Duration("add")), r.Values["n"])

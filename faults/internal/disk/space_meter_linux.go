@@ -19,7 +19,7 @@ const maxProbeFillBytes = 32 << 10
 // A spaceMeter verifies a nearly full disk by the free space that statfs reports, as a store's disk alarm reads it.
 type spaceMeter struct {
 	nodes         []*cluster.Node
-	requestedFree int64 // requested free space in bytes
+	requestedFree int64 // the requested free space in bytes
 	baselineFree  int64 // the lowest free space of any node at baseline
 }
 
@@ -43,7 +43,7 @@ func (m *spaceMeter) Baseline(context.Context) (_ fault.Reading, err error) {
 	return fault.Reading{Values: map[string]any{"free_bytes": m.baselineFree}}, err
 }
 
-// Measure accepts less than the requested space, since the store goes on writing.
+// Measure checks that no node has more than the requested free space. It accepts less, since the store goes on writing.
 func (m *spaceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	_, maxFree, err := m.freeSpaceRange()
 	<-ctx.Done()

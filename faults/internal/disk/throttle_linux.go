@@ -16,7 +16,7 @@ import (
 	"brownout/internal/sys/dm"
 )
 
-// A throttleFault limits the I/O of a node's cgroup on the block device below its data. It is never selected
+// A throttleProvider limits the I/O of a node's cgroup on the block device below its data. It is never selected
 // automatically, because nodes have such devices only if a scenario names the provider.
 type throttleFault struct {
 	b              *Bench
@@ -81,8 +81,8 @@ func (f *throttleFault) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	return f.b.throttles.Inject(ctx, site.Nodes, d, f.limitOf)
 }
 
-// limitOf returns the I/O limit that a dose requests. A device has one limit for reads and one for writes, and none for
-// other operations.
+// limitOf returns the I/O limit that the fault parameters d request. A device has one limit for reads and one for
+// writes, and none for other operations.
 func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	op, bytes, ops := diskOp(d), int64(d.Float("limit_bytes_per_s")), int64(d.Float("limit"))
 	if err := fault.Cannot(f.kind, f.provider, d); err != nil {
@@ -103,7 +103,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	return l, nil
 }
 
-// setThrottle applies the lowest of the requested limits to a node's cgroup.
+// applyIOLimits applies the lowest of the requested limits to a node's cgroup.
 func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, requested []cgroup.IOLimit) error {
 	dev, err := DeviceOf(n)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A counter of submitted I/O includes a megabyte of the node's that is still queued. The completed amount follows from
-// the probe's own place in the queue instead.
+// The kernel's counter of submitted I/O includes a megabyte of the node's I/O that is still queued. The completed
+// amount must therefore be derived from the probe's own position in the queue.
 func TestIOCounterExcludesQueuedIO(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "account")
 	if err := os.WriteFile(file, []byte("7:0 Write 2000000\n"), 0o600); err != nil {
@@ -27,7 +27,8 @@ func TestIOCounterExcludesQueuedIO(t *testing.T) {
 	}
 }
 
-// The rate leaves out the probe's rests, in which the cgroup may request less than the limit.
+// The rate must leave out the times in which the probe is idle, because the cgroup may then request less than the
+// limit.
 func TestCgroupRateExcludesTheProbesRests(t *testing.T) {
 	begin := time.Now()
 	at := func(ms int, n int64) ioSample {

@@ -22,23 +22,26 @@ import (
 type throttleMeter struct {
 	diskLimit
 	busyLength  time.Duration
-	opSize      float64                // size of one operation: its bytes, or 1 if unit is "ops"
+	opSize      float64                // the size of one operation: its bytes, or 1 if unit is "ops"
 	confinement membership.Confinement // used by Undone to detect changes to the cgroup
 }
 
-// Tolerance and timing of the throttle probe, which alternates between busy phases and rests.
+// These are the tolerance and the timing of the probe for cgroup I/O limits, which alternates between busy phases and
+// rests.
 const (
 	throttleTolerance  = 0.08
 	minBusyLength      = time.Second
 	restFactor         = 2 // a rest is this many times as long as a busy phase
 	minOpsPerBusyPhase = 5 // a busy phase lasts for at least this many operations at the limit
-	// concurrent operations, so that one is queued whenever the kernel allows the next
+	// throttleQueueDepth is the number of concurrent operations of the probe. There are several, so that one is queued
+	// whenever the kernel allows the next.
 	throttleQueueDepth = 4
 	batchGap           = 10 * time.Millisecond // a longer gap between two completions starts a new batch
-	minThrottleOpBytes = 4096                  // minimum size of an operation in bytes
-	// size of an operation as a fraction of the limit per second; small, so that little of a batch goes unused
+	minThrottleOpBytes = 4096                  // the minimum size of an operation, in bytes
+	// throttleOpFraction is the size of an operation, as a fraction of the bytes that the limit allows per second. It
+	// is small, so that little of each batch of I/O that the kernel releases goes unused.
 	throttleOpFraction = 0.002
-	minOpsForRate      = 3 // fewest operations of a busy phase that yield a rate
+	minOpsForRate      = 3 // the smallest number of operations in a busy phase from which a rate is computed
 )
 
 func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fault.Meter, error) {
@@ -106,7 +109,7 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 	for len(seen) > 0 {
 		n := 1
-		var batchStarts []int // index of the first operation of each batch
+		var batchStarts []int // the index of the first operation of each batch
 		for ; n < len(seen); n++ {
 			gap := seen[n].to.Sub(seen[n-1].to)
 			if gap > restFactor*m.busyLength/2 {
@@ -119,7 +122,7 @@ func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 		phase := seen[:n]
 		seen = seen[n:]
 		first, last := 0, n-1
-		if len(batchStarts) > 2 { // otherwise the I/O flows evenly, and the whole phase counts
+		if len(batchStarts) > 2 { // with fewer batches the I/O flows evenly, and the whole phase counts
 			first, last = batchStarts[0], batchStarts[len(batchStarts)-1]
 		}
 		if length := phase[last].to.Sub(phase[first].to); last-first >= minOpsForRate-1 && length > 0 {
@@ -151,8 +154,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			continue
 		}
 		slices.Sort(rs)
-		// Use the lower median: when a limit changes, the kernel at once grants the budget that was left of the old
-		// limit while the probe rested.
+		// Use the lower median. When a limit changes, the kernel immediately grants the budget that the probe left
+		// unused under the old limit while it rested.
 		got := m.opSize * rs[(len(rs)-1)/2]
 		all := m.cgroupRate(p)
 		reported := got
@@ -163,7 +166,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 				m.formatRate(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
 		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleQueueDepth*m.opSize/(m.limit*m.busyLength.Seconds()):
-			// each concurrent operation may be counted in the next batch
+			// The tolerance is wider, because each concurrent operation may be counted in the next batch.
 			reported = all
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))
 		default:
@@ -183,7 +186,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	got := 0.0
-	for time.Since(from) < (restFactor+1)*m.busyLength { // long enough for the probe's next busy phase to begin
+	for time.Since(from) < (restFactor+1)*m.busyLength { // wait long enough for the probe's next busy phase to begin
 		if !fault.Sleep(ctx, baselineLength) {
 			break
 		}

@@ -19,11 +19,11 @@ import (
 // An ioSample is a cgroup's cumulative I/O on a device at one time, from the kernel's counters.
 type ioSample struct {
 	at time.Time
-	n  int64 // operations or bytes, or [restMarker]
+	n  int64 // the count of operations or bytes, or [restMarker]
 }
 
-// restMarker replaces the count at the start of a busy phase. During the rest before it, the cgroup may have requested
-// less than the limit.
+// restMarker is stored instead of an I/O count when the probe starts a busy phase after a rest. During that rest, the
+// cgroup may have requested less than the limit.
 const restMarker = -1
 
 // An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
@@ -32,7 +32,7 @@ type ioCounter struct {
 	dev             uint64
 	op              faultfs.Op
 	bytes           bool
-	countsSubmitted bool // the counter counts submitted I/O, not completed I/O
+	countsSubmitted bool // whether the counter counts submitted I/O instead of completed I/O
 }
 
 func (a ioCounter) read() (int64, error) {
@@ -55,8 +55,8 @@ func (a ioCounter) read() (int64, error) {
 	return cgroup.Account(string(b), a.dev, word, key)
 }
 
-// completed returns the cgroup's completed I/O just after a probe operation of size own has finished. before is the
-// value of the counter when that operation was submitted.
+// readCompleted returns the cgroup's completed I/O just after a probe operation of size opSize has finished.
+// countAtSubmit is the value of the counter when that operation was submitted.
 func (a ioCounter) completed(before, own int64) (int64, error) {
 	if a.countsSubmitted {
 		return before + own, nil
@@ -101,7 +101,7 @@ func runThrottleProbe(
 				emit(fileEvent{fileCounted, fault.Monotonic(), restMarker})
 			}
 			if counter.countsSubmitted {
-				before, _ = counter.read() // the counter was readable when the helper started
+				before, _ = counter.read() // ignore the error, since the counter was readable when the helper started
 			}
 		}
 		p.judge = func(_ []byte, err error) any {

@@ -9,10 +9,12 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// zeroesTail reports whether a dose has "tail: zeros": files keep their size, and their lost end reads as zeros.
+// zeroesTail reports whether the fault parameters d have "tail: zeros". Files then keep their size after a power loss,
+// and their lost end reads as zeros.
 func zeroesTail(d fault.Dose) bool { return d.String("tail") == "zeros" }
 
-// tailStart is a multiple of the page size, because FUSE splits a write that begins inside a page.
+// tailStartOffset is the offset at which the unsynced append to a canary's third file begins. It is a multiple of the
+// page size, because FUSE splits a write that begins inside a page.
 const tailStart = 64 << 10
 
 // tailContent returns the contents of a canary's third file: an fsynced start, and a block that is appended without an
@@ -32,7 +34,8 @@ func (w *canary) writeTail() error {
 	return errors.Join(err, f.Close())
 }
 
-// checkTail returns an error unless the third file holds the first kept bytes of its append, followed by zeros.
+// checkTail returns an error unless the appended part of the canary's third file consists of keptBytes bytes of the
+// written data, followed by zeros.
 func (w *canary) checkTail(kept int64) error {
 	if w.tail == "" {
 		return nil
