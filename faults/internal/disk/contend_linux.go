@@ -47,9 +47,9 @@ type contendInjection struct {
 	b     *Bench
 	nodes []string
 
-	mu      sync.Mutex
-	group   *cgroup.Group
-	tenants []*tenant.Tenant
+	mu            sync.Mutex
+	group         *cgroup.Group
+	loadProcesses []*tenant.Tenant
 }
 
 // Set replaces the load processes with new ones for d.
@@ -72,7 +72,7 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 	defer func() {
 		if err != nil {
 			tenant.EndAll(started)
-			if c.tenants == nil {
+			if c.loadProcesses == nil {
 				err = errors.Join(err, c.deleteGroup(ctx))
 			}
 		}
@@ -100,16 +100,16 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 		}
 	}
 	c.stopLoad()
-	c.tenants = started
+	c.loadProcesses = started
 	return nil
 }
 
 func (c *contendInjection) stopLoad() {
-	for i, t := range c.tenants {
+	for i, t := range c.loadProcesses {
 		c.b.writers.remove(c.nodes[i], t.Pid())
 	}
-	tenant.EndAll(c.tenants)
-	c.tenants = nil
+	tenant.EndAll(c.loadProcesses)
+	c.loadProcesses = nil
 }
 
 func (c *contendInjection) deleteGroup(ctx context.Context) error {
@@ -161,23 +161,23 @@ func (h *writerRegistry) pidsOf(node string) []int {
 // A diskContendMeter verifies disk.contend. It reads how much the load processes wrote, and measures fsync latency on
 // the same device.
 type diskContendMeter struct {
-	b           *Bench
-	nodes       []*cluster.Node
-	rate        float64
-	blockBytes  float64
-	probers     diskProbers
-	baselineP50 []time.Duration
-	windows     fault.Spans
-	written     float64 // the bytes that the load processes wrote while the fault was measured
-	measured    time.Duration
+	b               *Bench
+	nodes           []*cluster.Node
+	writesPerSecond float64
+	blockBytes      float64
+	probers         diskProbers
+	baselineP50     []time.Duration
+	windows         fault.Spans
+	writtenBytes    float64 // the bytes that the load processes wrote while the fault was measured
+	measuredTime    time.Duration
 }
 
-func meterDiskContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDiskContendMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	m := &diskContendMeter{b: b, nodes: nodes, rate: d.Float("rate"), blockBytes: d.Float("size_bytes")}
+	m := &diskContendMeter{b: b, nodes: nodes, writesPerSecond: d.Float("rate"), blockBytes: d.Float("size_bytes")}
 	if m.blockBytes == 0 {
 		m.blockBytes = 64 << 10
 	}
@@ -188,7 +188,7 @@ func meterDiskContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 }
 
 func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
@@ -202,8 +202,8 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 		0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
 }
 
-// contendTolerance is the relative tolerance of the load processes' write rate.
-const contendTolerance = 0.1
+// contendToleranceFraction is the relative tolerance of the load processes' write rate.
+const contendToleranceFraction = 0.1
 
 // bytesWritten returns the total bytes that the load processes have written, and the number of those processes.
 func (m *diskContendMeter) bytesWritten() (sum float64, pids int, err error) {
@@ -233,9 +233,9 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	m.windows.Add(from, now)
-	m.written = m.written + after - before
-	m.measured += now.Sub(from)
-	rate := m.written / m.blockBytes / m.measured.Seconds() / float64(len(m.nodes))
+	m.writtenBytes = m.writtenBytes + after - before
+	m.measuredTime += now.Sub(from)
+	rate := m.writtenBytes / m.blockBytes / m.measuredTime.Seconds() / float64(len(m.nodes))
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, err := p.latencies(m.windows)
@@ -251,17 +251,17 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
 	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
-		m.rate, m.blockBytes/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
+		m.writesPerSecond, m.blockBytes/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
 		fault.Short(stats.Quantile(all, 0.99)), len(all))
 	switch {
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
-	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.measured.Seconds():
+	case math.Abs(rate-m.writesPerSecond) > contendToleranceFraction*m.writesPerSecond+2/m.measuredTime.Seconds():
 		// The second term of the tolerance allows for a write that is cut off at each end of the measurement.
-		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendTolerance)}, nil
+		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendToleranceFraction)}, nil
 	case len(all) < minDelaySamples:
 		var found fault.Findings
-		found.TooFew(fault.LongEnough(m.measured, float64(len(all)), minDelaySamples), "too few fsyncs")
+		found.TooFew(fault.LongEnough(m.measuredTime, float64(len(all)), minDelaySamples), "too few fsyncs")
 		return found.Answer(values.Values, why)
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
@@ -287,5 +287,5 @@ func (m *diskContendMeter) Close() error { m.probers.close(); return nil }
 func (c *contendInjection) Undone(context.Context, fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return tenant.Idle(c.tenants)
+	return tenant.Idle(c.loadProcesses)
 }

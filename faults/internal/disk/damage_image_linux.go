@@ -18,11 +18,11 @@ import (
 
 const (
 	damageBlockBytes = 4096
-	maxImageBytes    = 512 << 20 // the limit on the size of a fileSnapshot, not counting blocks of zeros
+	maxSnapshotBytes = 512 << 20 // the limit on the size of a fileSnapshot, not counting blocks of zeros
 )
 
 // A fileSnapshot is an in-memory copy of some files, keyed by path.
-type image map[string]*fileContent
+type fileSnapshot map[string]*fileContent
 
 // A fileContent is a file without its blocks of zeros. Stores preallocate such blocks, and damage there would be
 // harmless.
@@ -32,8 +32,8 @@ type fileContent struct {
 }
 
 // readSnapshot reads the regular files of a node that match a glob.
-func readImage(data fs.FS, glob string) (image, error) {
-	im := image{}
+func readSnapshot(data fs.FS, glob string) (fileSnapshot, error) {
+	im := fileSnapshot{}
 	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
 		// Skip the writable layer of a container, which mostly holds files of the container image.
@@ -62,9 +62,9 @@ func readImage(data fs.FS, glob string) (image, error) {
 				}
 				c.size += int64(len(block))
 			}
-			if total > maxImageBytes {
+			if total > maxSnapshotBytes {
 				return fault.Refuse("select fewer", "the files that match %s hold more than %d MiB", glob,
-					maxImageBytes>>20)
+					maxSnapshotBytes>>20)
 			}
 		}
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -91,7 +91,7 @@ func (c *fileContent) block(at int64, n int) []byte {
 }
 
 // A fileEdit is the damage to one file.
-type edit struct {
+type fileEdit struct {
 	file   string
 	size   int64
 	blocks map[int64][]byte // the new contents of the changed blocks, keyed by file offset
@@ -99,9 +99,9 @@ type edit struct {
 
 // chooseEdits randomly chooses the damage that the fault parameters d request. older holds the files at an earlier
 // time, which are needed for "how: stale".
-func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
+func chooseEdits(now, older fileSnapshot, d fault.Dose, rng *rand.Rand) (edits []fileEdit, err error) {
 	// Uint64 is the only method of rand.Rand whose values are guaranteed to stay the same in other Go versions.
-	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) }
+	randomBelow := func(n int) int { return int(rng.Uint64() % uint64(n)) }
 	candidates := map[string][]int64{}
 	for name, c := range now {
 		for _, at := range slices.Sorted(maps.Keys(c.blocks)) {
@@ -122,31 +122,31 @@ func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, 
 		return nil, fmt.Errorf("no file with data matches %s", d.String("file"))
 	}
 	for range min(max(int(d.Float("files")), 1), len(names)) {
-		i := draw(len(names))
+		i := randomBelow(len(names))
 		c := now[names[i]]
 		offsets := candidates[names[i]]
-		e := edit{file: names[i], size: c.size, blocks: map[int64][]byte{}}
+		e := fileEdit{file: names[i], size: c.size, blocks: map[int64][]byte{}}
 		names = slices.Delete(names, i, i+1)
 		used := func(at int64) int { return len(bytes.TrimRight(c.blocks[at], "\x00")) }
-		switch at := offsets[draw(len(offsets))]; d.String("how") {
+		switch at := offsets[randomBelow(len(offsets))]; d.String("how") {
 		case "stale":
 			e.blocks[at] = older[e.file].block(at, len(c.blocks[at]))
 		case "truncate":
 			if last := offsets[len(offsets)-1]; d.Has("size_bytes") {
 				e.size = max(last+int64(used(last))-int64(d.Float("size_bytes")), 0)
 			} else {
-				e.size = at + int64(draw(used(at)))
+				e.size = at + int64(randomBelow(used(at)))
 			}
 		default:
 			flippableBits := 0
 			for _, at := range offsets {
 				flippableBits += 8 * used(at)
 			}
-			for left := min(bitsToFlip(d), flippableBits); left > 0; at = offsets[draw(len(offsets))] {
+			for left := min(bitsToFlip(d), flippableBits); left > 0; at = offsets[randomBelow(len(offsets))] {
 				if e.blocks[at] == nil {
 					e.blocks[at] = bytes.Clone(c.blocks[at])
 				}
-				if bit := draw(8 * used(at)); (e.blocks[at][bit/8]^c.blocks[at][bit/8])>>(bit%8)&1 == 0 {
+				if bit := randomBelow(8 * used(at)); (e.blocks[at][bit/8]^c.blocks[at][bit/8])>>(bit%8)&1 == 0 {
 					e.blocks[at][bit/8] ^= 1 << (bit % 8)
 					left--
 				}
@@ -160,7 +160,7 @@ func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, 
 func bitsToFlip(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
 
 // A damageRecord holds a node's files before and after the damage, and at an earlier time for "how: stale".
-type damageRecord struct{ older, before, after image }
+type damageRecord struct{ older, before, after fileSnapshot }
 
 // verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
 // what the fault parameters d request.

@@ -11,10 +11,10 @@ import (
 	"brownout/internal/seed"
 )
 
-func TestDamageIsSeededAndVerified(t *testing.T) {
+func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 	const used = 2*damageBlockBytes + 100
-	read := func(log []byte) image {
-		im, err := readImage(fstest.MapFS{"a/0.wal": {Data: log}, "db": {Data: log}, "empty.wal": {}}, "*.wal")
+	read := func(log []byte) fileSnapshot {
+		im, err := readSnapshot(fstest.MapFS{"a/0.wal": {Data: log}, "db": {Data: log}, "empty.wal": {}}, "*.wal")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -25,10 +25,10 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 	if err != nil {
 		return nil, err
 	}
-	older := make([]image, len(nodes))
+	older := make([]fileSnapshot, len(nodes))
 	if d.String("how") == "stale" {
 		for i, n := range nodes {
-			if older[i], err = imageOf(n, d); err != nil {
+			if older[i], err = snapshotOf(n, d); err != nil {
 				return nil, err
 			}
 		}
@@ -59,18 +59,18 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 
 // snapshotOf reads the files of a node that the fault parameters d select. It does not follow symlinks out of the
 // node's data directory.
-func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
+func snapshotOf(n *cluster.Node, d fault.Dose) (fileSnapshot, error) {
 	root, err := os.OpenRoot(n.Data())
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
-	return readImage(root.FS(), d.String("file"))
+	return readSnapshot(root.FS(), d.String("file"))
 }
 
 // applyDamage changes the files of a node that is down, and stores their contents before and after for the meter.
-func (b *Bench) applyDamage(ctx context.Context, n *cluster.Node, older image, d fault.Dose) error {
-	before, err := imageOf(n, d)
+func (b *Bench) applyDamage(ctx context.Context, n *cluster.Node, older fileSnapshot, d fault.Dose) error {
+	before, err := snapshotOf(n, d)
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func (b *Bench) applyDamage(ctx context.Context, n *cluster.Node, older image, d
 			return err
 		}
 	}
-	after, err := imageOf(n, d)
-	b.damages.Store(n.Name(), damageRecord{older, before, after})
+	after, err := snapshotOf(n, d)
+	b.damageRecords.Store(n.Name(), damageRecord{older, before, after})
 	return errors.Join(err, ctx.Err())
 }
 
@@ -121,14 +121,14 @@ func (d *damageInjection) Heal(ctx context.Context) error {
 		if !n.Running() && n.IsMember() && len(n.Peers())-1 > len(n.Replicas())/2 {
 			n.SetMembership(cluster.Removed)
 			if d.b.Played {
-				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refusalMessage(n)})
+				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refusedToStartMessage(n)})
 			}
 		}
 	}
 	return d.Injection.Heal(ctx)
 }
 
-func refusalMessage(n *cluster.Node) string {
+func refusedToStartMessage(n *cluster.Node) string {
 	return n.Name() + " refused to start on its damaged data, and the run continues without it"
 }
 
@@ -142,7 +142,7 @@ type damageMeter struct {
 // calibrationFile is the file that calibration damages instead of the node's own data.
 const calibrationFile = "bo-calibrate.data"
 
-func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDamageMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	for _, n := range nodes {
 		if !b.Played && d.String("file") == calibrationFile {
@@ -169,7 +169,7 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	var all []string
 	bits := 0
 	for _, n := range m.Nodes {
-		if g, ok := m.b.damages.LoadAndDelete(n.Name()); ok {
+		if g, ok := m.b.damageRecords.LoadAndDelete(n.Name()); ok {
 			m.records[n.Name()] = g.(damageRecord)
 		}
 		changes, flipped, err := m.records[n.Name()].verify(d)
@@ -185,7 +185,7 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if d.String("how") == "flip" {
 		r.Values["bits_n"] = bits
 	}
-	return fault.Yes(r.Values, "read back: %s; %s", firstFew(all), dead.Why)
+	return fault.Yes(r.Values, "read back: %s; %s", joinFirstFew(all), dead.Why)
 }
 
 func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -193,7 +193,7 @@ func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 	for _, n := range m.Nodes {
 		switch {
 		case n.Membership() == cluster.Removed:
-			states = append(states, refusalMessage(n))
+			states = append(states, refusedToStartMessage(n))
 		case n.Status(ctx).Ready || (!n.Serves() && n.Running()):
 			states = append(states, n.Name()+" is ready")
 		default:

@@ -17,27 +17,27 @@ import (
 const (
 	delayToleranceFraction = 0.05
 	minDelayTolerance      = 500 * time.Microsecond
-	baselineLength         = 350 * time.Millisecond
-	maxBaselineLength      = 4 * time.Second // the longest wait for each prober to complete minBaselineOps operations
+	baselineDuration       = 350 * time.Millisecond
+	maxBaselineDuration    = 4 * time.Second // the longest wait for each prober to complete minBaselineOps operations
 	minBaselineOps         = 10
 	fastProbeInterval      = 10 * time.Millisecond // the time between two probes during the baseline
 	slowProbeInterval      = 50 * time.Millisecond // the time between two probes after the baseline
 	maxKeptProbes          = 1 << 17               // the maximum number of results that a prober keeps
-	judgedQuantile         = 0.1                   // the latency quantile that is compared with the requested delay
+	comparedQuantile       = 0.1                   // the latency quantile that is compared with the requested delay
 
 	minDelaySamples = 3 // the smallest number of samples that can verify a delay
 	// longDelay is the shortest delay that a single sample can verify, because noise is unlikely to match such a delay
 	// within 5 %.
 	longDelay = 250 * time.Millisecond
 	// two calls of Measure that are at most this far apart count as one continuous measurement
-	maxWindowGap = 100 * time.Millisecond
+	maxMeasurementGap = 100 * time.Millisecond
 )
 
 // A delayMeter verifies a disk delay by timing file operations on the node's own file system. It compares the 10th
 // percentile (p10) of the latency, because a delay shifts all latencies, while host noise only raises some. The meter
 // causes up to 20 small writes and fsyncs per second, and five times as many during its baseline of a third of a
 // second.
-type diskMeter struct {
+type delayMeter struct {
 	op             faultfs.Op
 	delay          faultfs.Delay
 	delayP10       time.Duration // the 10th percentile of the requested delay
@@ -50,20 +50,20 @@ type diskMeter struct {
 	wakeupLatencies []time.Duration // the host's wake-up latencies during the measurement
 }
 
-func meterDisk(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDiskDelayMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	delay, err := diskDelayOf(d)
 	if err != nil {
 		return nil, err
 	}
-	return newDiskMeter(b, site, diskOp(d), delay)
+	return newDelayMeter(b, site, diskOp(d), delay)
 }
 
-func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay) (fault.Meter, error) {
+func newDelayMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	m := &diskMeter{op: op, delay: delay, delayP10: delay.Quantile(judgedQuantile)}
+	m := &delayMeter{op: op, delay: delay, delayP10: delay.Quantile(comparedQuantile)}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
 		// the preparatory write before each fsync would be delayed too, which would halve the number of samples
@@ -73,46 +73,46 @@ func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay)
 	return m, nil
 }
 
-func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, _ := p.latencies(w)
-		if !m.varies() { // a varying delay needs many samples, so its probers keep their short interval
+		if !m.delayVaries() { // a varying delay needs many samples, so its probers keep their short interval
 			p.slowDown()
 		}
 		m.baselineP50 = append(m.baselineP50, stats.Quantile(took, 0.5))
-		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, judgedQuantile))
-		m.baselineSpread = append(m.baselineSpread, stats.Quantile(took, 0.5)-stats.Quantile(took, judgedQuantile))
+		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, comparedQuantile))
+		m.baselineSpread = append(m.baselineSpread, stats.Quantile(took, 0.5)-stats.Quantile(took, comparedQuantile))
 		all = append(all, took...)
 	}
 	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
 }
 
-func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *delayMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	s := fault.StartWakeupProbe(false)
 	<-ctx.Done()
 	m.wakeupLatencies = append(m.wakeupLatencies, s.Stop()...)
-	m.windows.Extend(from, time.Now(), min(maxWindowGap, m.delay.Quantile(0.5)/4))
-	var all, floors []time.Duration
+	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.delay.Quantile(0.5)/4))
+	var all, addedP10s []time.Duration
 	var found fault.Findings
 	for i, p := range m.probers {
-		seen, inFlight, err := p.probes(fault.Spans{{To: time.Now()}})
+		seen, inFlight, err := p.resultsIn(fault.Spans{{To: time.Now()}})
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		took := m.samples(i, seen)
+		took := m.latenciesDuringFault(i, seen)
 		for _, t := range took {
 			all = append(all, t-m.baselineP50[i])
 		}
 		if len(took) > 0 {
-			floors = append(floors, stats.Quantile(took, judgedQuantile)-m.baselineP10[i])
+			addedP10s = append(addedP10s, stats.Quantile(took, comparedQuantile)-m.baselineP10[i])
 		}
-		m.forReplayedPrefix(i, took).judge(&found, i, took, inFlight)
+		m.forReplayedPrefix(i, took).judgeLatencies(&found, i, took, inFlight)
 	}
 	if len(all) == 0 {
 		return found.Answer(map[string]any{"n": 0},
@@ -120,7 +120,7 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	p50 := stats.Quantile(all, 0.5)
 	p99 := stats.Quantile(all, 0.99)
-	p10 := slices.Min(floors)
+	p10 := slices.Min(addedP10s)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
 		opName(m.op), fault.Signed(p50), m.describeRequest(), fault.Signed(p10), fault.Signed(p99), len(all),
@@ -130,7 +130,7 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 // latenciesDuringFault returns the latencies of prober i's operations during the fault. With a long delay, an operation
 // may start just before the measurement, and there may be no time for another. That operation counts only if it shows
 // the delay; otherwise it may have started before the injection.
-func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
+func (m *delayMeter) latenciesDuringFault(i int, seen []probeResult) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
 		if m.windows.Hold(x.from, x.to) || (m.windows.Hold(x.to, x.to) && m.isConclusiveAlone(i, t)) {
@@ -144,13 +144,13 @@ func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 // trace of delays may end before its trace does, and the start of a trace may differ from the whole. If the latencies
 // match a prefix of the trace that has at least as many entries, the returned meter expects only that prefix. Otherwise
 // it is m.
-func (m *diskMeter) forReplayedPrefix(i int, took []time.Duration) *diskMeter {
+func (m *delayMeter) forReplayedPrefix(i int, took []time.Duration) *delayMeter {
 	for n := len(m.delay.Trace); n >= max(len(took), minDelaySamples); n = n * 4 / 5 {
 		part := *m
 		part.delay.Trace = slices.Sorted(slices.Values(m.delay.Trace[:n]))
-		part.delayP10 = part.delay.Quantile(judgedQuantile)
+		part.delayP10 = part.delay.Quantile(comparedQuantile)
 		var found fault.Findings
-		part.judge(&found, i, took, 0)
+		part.judgeLatencies(&found, i, took, 0)
 		if found.None() {
 			return &part
 		}
@@ -159,10 +159,10 @@ func (m *diskMeter) forReplayedPrefix(i int, took []time.Duration) *diskMeter {
 }
 
 // isLongDelay reports whether even the shortest requested delay is at least longDelay.
-func (m *diskMeter) isLongDelay() bool { return m.delay.Quantile(0) >= longDelay }
+func (m *delayMeter) isLongDelay() bool { return m.delay.Quantile(0) >= longDelay }
 
 // isConclusiveAlone reports whether a single operation with this latency verifies a long delay.
-func (m *diskMeter) isConclusiveAlone(i int, took time.Duration) bool {
+func (m *delayMeter) isConclusiveAlone(i int, took time.Duration) bool {
 	minDelay := m.delay.Quantile(0)
 	maxDelay := m.delay.Quantile(1)
 	added := float64(took - m.baselineP50[i])
@@ -170,12 +170,12 @@ func (m *diskMeter) isConclusiveAlone(i int, took time.Duration) bool {
 		added <= (1+delayToleranceFraction)*float64(maxDelay)
 }
 
-// judge compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
+// judgeLatencies compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
 // been running.
-func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, inFlight time.Duration) {
+func (m *delayMeter) judgeLatencies(found *fault.Findings, i int, took []time.Duration, inFlight time.Duration) {
 	p := m.probers[i]
 	n := len(took)
-	got, tol := stats.Quantile(took, judgedQuantile)-m.baselineP10[i], m.tolerance(i)+m.samplingError(judgedQuantile, n)
+	got, tol := stats.Quantile(took, comparedQuantile)-m.baselineP10[i], m.tolerance(i)+m.samplingError(comparedQuantile, n)
 	switch {
 	case n == 0 && inFlight > 2*m.delay.Quantile(1)+time.Second:
 		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, opName(p.op),
@@ -192,7 +192,7 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, in
 	case (got - m.delayP10).Abs() > tol:
 		found.Wrong("%s: added latency is %s at p10 (tolerance %s, n=%d)",
 			p.node, fault.Short(got), fault.Short(tol), n)
-	case m.varies():
+	case m.delayVaries():
 		for _, why := range m.judgeDistribution(i, took) {
 			found.Wrong("%s", why)
 		}
@@ -205,7 +205,7 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, in
 //     median minus its p10, but at most half of the delay;
 //   - the host's lateness for two sleeps in a row, the file system's and the probe's, but at most a third of the delay,
 //     so that half of a delay never passes for the whole.
-func (m *diskMeter) tolerance(i int) time.Duration {
+func (m *delayMeter) tolerance(i int) time.Duration {
 	diskNoise := max(minDelayTolerance, m.baselineP10[i]/2, m.baselineSpread[i])
 	delayP90 := m.delay.Quantile(0.9)
 	late := 2 * fault.WakeupJitter(m.wakeupLatencies)(0.5)
@@ -214,10 +214,10 @@ func (m *diskMeter) tolerance(i int) time.Duration {
 }
 
 // delayVaries reports whether the requested delay differs from one operation to the next.
-func (m *diskMeter) varies() bool { return m.delay.Jitter > 0 || m.delay.Trace != nil }
+func (m *delayMeter) delayVaries() bool { return m.delay.Jitter > 0 || m.delay.Trace != nil }
 
 // judgeDistribution compares the median, the p90 and the mean of the added latency with those of a varying delay.
-func (m *diskMeter) judgeDistribution(i int, took []time.Duration) (bad []string) {
+func (m *delayMeter) judgeDistribution(i int, took []time.Duration) (deviations []string) {
 	diskNoise := max(minDelayTolerance, m.baselineP50[i]/2, m.baselineSpread[i])
 	for _, q := range []float64{0.5, 0.9} {
 		got, want := stats.Quantile(took, q)-m.baselineP50[i], m.delay.Quantile(q)
@@ -226,7 +226,7 @@ func (m *diskMeter) judgeDistribution(i int, took []time.Duration) (bad []string
 			tol += 2 * fault.DoubleWakeupJitter(m.wakeupLatencies)(q)
 		}
 		if (got - want).Abs() > tol {
-			bad = append(bad, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
+			deviations = append(deviations, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
 				m.probers[i].node, 100*q, fault.Short(got), fault.Short(want), fault.Short(tol), len(took)))
 		}
 	}
@@ -238,16 +238,16 @@ func (m *diskMeter) judgeDistribution(i int, took []time.Duration) (bad []string
 		want += m.delay.Quantile((float64(q) + 0.5) / 10)
 	}
 	if mean := sum / time.Duration(len(took)); mean < want/10/2 {
-		bad = append(bad, fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
+		deviations = append(deviations, fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
 			m.probers[i].node, fault.Short(mean), fault.Short(want/10), len(took)))
 	}
-	return bad
+	return deviations
 }
 
 // samplingError returns how far the q-quantile of n random delays may be from the true quantile. It allows for three
 // standard deviations of the quantile's rank.
-func (m *diskMeter) samplingError(q float64, n int) time.Duration {
-	if !m.varies() {
+func (m *delayMeter) samplingError(q float64, n int) time.Duration {
+	if !m.delayVaries() {
 		return 0
 	}
 	off := 3 * math.Sqrt(q*(1-q)/float64(max(n, 1)))
@@ -255,7 +255,7 @@ func (m *diskMeter) samplingError(q float64, n int) time.Duration {
 	return max(at-m.delay.Quantile(max(q-off, 0)), m.delay.Quantile(min(q+off, 0.999))-at)
 }
 
-func (m *diskMeter) describeRequest() string {
+func (m *delayMeter) describeRequest() string {
 	switch {
 	case m.delay.Trace != nil:
 		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.Short(m.delayP10),
@@ -266,16 +266,16 @@ func (m *diskMeter) describeRequest() string {
 	return fault.Signed(m.delayP10)
 }
 
-func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	fault.Sleep(ctx, baselineLength)
+	fault.Sleep(ctx, baselineDuration)
 	w := fault.Spans{{From: from, To: time.Now()}}
 	for i, p := range m.probers {
 		took, inFlight, err := p.latencies(w)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		got := stats.Quantile(took, judgedQuantile)
+		got := stats.Quantile(took, comparedQuantile)
 		maxLatency := maxHealedLatency(m.baselineP10[i], m.delayP10)
 		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.baselineP10[i]), "n": len(took)}}
 		if len(took) == 0 {
@@ -300,11 +300,11 @@ func maxHealedLatency(baseline, add time.Duration) time.Duration {
 	return baseline + max(minDelayTolerance, add/4, min(baseline, add*3/4))
 }
 
-func (m *diskMeter) Close() error { m.probers.close(); return nil }
+func (m *delayMeter) Close() error { m.probers.close(); return nil }
 
 // Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and probes more
 // frequently than for one long fault.
-func (m *diskMeter) Again() {
+func (m *delayMeter) Again() {
 	m.windows = nil
 	m.wakeupLatencies = nil
 	for _, p := range m.probers {

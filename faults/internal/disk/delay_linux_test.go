@@ -12,7 +12,7 @@ import (
 
 // A delay of several seconds leaves time for only a few operations. Either those verify the delay, or the meter reports
 // how much time it needs.
-func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
+func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	type op struct{ begins, takes time.Duration } // begins is relative to the start of the measurement
 	for _, tt := range []struct {
@@ -32,18 +32,18 @@ func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
 		{"one short delay may be noise", 20 * ms, []op{{0, 20 * ms}}, 0, "unsure"},
 	} {
 		from := time.Now()
-		m := &diskMeter{
+		m := &delayMeter{
 			delay: faultfs.Delay{Add: tt.add}, delayP10: tt.add, probers: diskProbers{{node: "n1"}},
 			baselineP50: []time.Duration{0}, baselineP10: []time.Duration{0}, baselineSpread: []time.Duration{0},
 		}
-		m.windows.Extend(from, from.Add(s), maxWindowGap) // the two ranges simulate two calls of Measure
-		m.windows.Extend(from.Add(s+ms), from.Add(4*s), maxWindowGap)
-		var seen []diskProbe
+		m.windows.Extend(from, from.Add(s), maxMeasurementGap) // the two ranges simulate two calls of Measure
+		m.windows.Extend(from.Add(s+ms), from.Add(4*s), maxMeasurementGap)
+		var seen []probeResult
 		for _, o := range tt.ops {
-			seen = append(seen, diskProbe{from: from.Add(o.begins), to: from.Add(o.begins + o.takes)})
+			seen = append(seen, probeResult{from: from.Add(o.begins), to: from.Add(o.begins + o.takes)})
 		}
 		var found fault.Findings
-		m.judge(&found, 0, m.samples(0, seen), tt.inFlight)
+		m.judgeLatencies(&found, 0, m.latenciesDuringFault(0, seen), tt.inFlight)
 		r, a, err := found.Answer(nil, "")
 		got := map[bool]string{true: "yes", false: "no"}[a.Yes]
 		if err != nil {
@@ -58,7 +58,7 @@ func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
 	}
 }
 
-func TestMaxHealedLatencyStaysBelowTheDelayedLatency(t *testing.T) {
+func TestLatencyThatStillIncludesTheDelayDoesNotCountAsHealed(t *testing.T) {
 	const add = 10 * time.Millisecond
 	for _, floor := range []time.Duration{add / 100, add, 5 * add} {
 		if limit := maxHealedLatency(floor, add); limit <= floor || limit >= floor+add {
@@ -67,11 +67,11 @@ func TestMaxHealedLatencyStaysBelowTheDelayedLatency(t *testing.T) {
 	}
 }
 
-func TestFailureRateMeterNeedsEnoughOperations(t *testing.T) {
+func TestVerifyingADiskFailureRateNeedsEnoughOperations(t *testing.T) {
 	m := &failureRateMeter{wantFraction: 0.4, interval: failureProbeInterval}
 	from := time.Now()
 	m.windows.Add(from, from.Add(800*time.Millisecond))
-	if !m.mayBeHalf(19, 70) || m.mayBeHalf(27, 70) {
+	if !m.mayBeHalfRate(19, 70) || m.mayBeHalfRate(27, 70) {
 		t.Error("of 70 operations, 19 hits are nearer to 20 % and 27 to 40 %")
 	}
 	if m.wantFraction = 0.01; m.samplesForOneHit() < 500 {
@@ -80,17 +80,17 @@ func TestFailureRateMeterNeedsEnoughOperations(t *testing.T) {
 }
 
 // A fault that ends early in a long trace of delays is compared only with the part of the trace that it replayed.
-func TestDiskMeterAcceptsAPartlyReplayedTrace(t *testing.T) {
+func TestPartlyReplayedTraceOfDiskDelaysIsVerified(t *testing.T) {
 	const ms = time.Millisecond
 	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }
-	m := &diskMeter{
+	m := &delayMeter{
 		delay: faultfs.Delay{Trace: slices.Concat(times(4*ms, 500), times(80*ms, 9500))}, delayP10: 80 * ms,
 		probers: diskProbers{{node: "n1"}}, baselineP50: times(0, 1), baselineP10: times(0,
 			1), baselineSpread: times(0, 1),
 	}
 	for took, want := range map[time.Duration]bool{4 * ms: true, 80 * ms: true, 2 * ms: false, 0: false} {
 		var found fault.Findings
-		if m.forReplayedPrefix(0, times(took, 100)).judge(&found, 0, times(took, 100), 0); found.None() != want {
+		if m.forReplayedPrefix(0, times(took, 100)).judgeLatencies(&found, 0, times(took, 100), 0); found.None() != want {
 			t.Errorf("100 operations of %s: %+v", took, found)
 		}
 	}

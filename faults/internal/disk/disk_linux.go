@@ -41,7 +41,7 @@ func diskOp(d fault.Dose) faultfs.Op {
 	return faultfs.Fsync
 }
 
-var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EROFS": syscall.EROFS}
+var errnoByName = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EROFS": syscall.EROFS}
 
 // rulesOfFault returns the faultfs rules of one fault. id distinguishes them from the rules of other faults.
 func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
@@ -65,7 +65,7 @@ func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error
 	case "disk.iops":
 		r.Limit = []faultfs.Limit{{ID: id, Op: op, Ops: d.Float("limit")}}
 	case "disk.error":
-		errno, ok := errnos[d.String("errno")]
+		errno, ok := errnoByName[d.String("errno")]
 		if !ok {
 			return r, fmt.Errorf("%s: errno %q is not EIO, ENOSPC or EROFS", kind, d.String("errno"))
 		}
@@ -114,16 +114,16 @@ func combineRules(requested []faultfs.Rules) faultfs.Rules {
 }
 
 // A slowfsProvider injects a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
-type slowfsFault struct {
+type slowfsProvider struct {
 	b    *Bench
 	kind string
 }
 
-func newSlowfsFault(kind string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &slowfsFault{b, kind} }
+func newSlowfsProvider(kind string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &slowfsProvider{b, kind} }
 }
 
-func (f *slowfsFault) Probe(ctx context.Context) error {
+func (f *slowfsProvider) Probe(ctx context.Context) error {
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -135,13 +135,13 @@ func (f *slowfsFault) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *slowfsFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.Probes.Add(1))
-	return f.b.disks.Inject(ctx, site.Nodes, d,
+	return f.b.slowfsRules.Inject(ctx, site.Nodes, d,
 		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
 }
 
-func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+func (b *Bench) applySlowfsRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
 	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetDisk(ctx, r)
@@ -149,18 +149,18 @@ func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultf
 
 // A seccompProvider injects a disk fault by intercepting the target's system calls with seccomp, so it works on any
 // disk.
-type trapFault struct {
+type seccompProvider struct {
 	b    *Bench
 	kind string
 }
 
-func newTrap(kind string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &trapFault{b, kind} }
+func newSeccompProvider(kind string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &seccompProvider{b, kind} }
 }
 
 // Probe checks that the host supports seccomp, and that the nodes were started with the filter, which cannot be added
 // later.
-func (f *trapFault) Probe(ctx context.Context) error {
+func (f *seccompProvider) Probe(ctx context.Context) error {
 	if err := seccomp.Probe(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -176,9 +176,9 @@ func (f *trapFault) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.Probes.Add(1))
-	return f.b.traps.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
+	return f.b.seccompRules.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
 		nodes, err := f.b.Nodes(site.Nodes)
 		if err != nil {
 			return faultfs.Rules{}, err
@@ -193,7 +193,7 @@ func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	})
 }
 
-func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+func (b *Bench) applySeccompRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
 	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetTrap(ctx, r)

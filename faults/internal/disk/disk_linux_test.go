@@ -8,7 +8,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-func TestCombineRulesAddsUpDelays(t *testing.T) {
+func TestDelaysOfConcurrentDiskFaultsAddUp(t *testing.T) {
 	const s = time.Millisecond
 	add := func(op faultfs.Op, d time.Duration) faultfs.Rules {
 		return faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{op: {{Add: d}}}}
@@ -38,7 +38,7 @@ func TestCombineRulesAddsUpDelays(t *testing.T) {
 }
 
 // The summary must read as a correct sentence for every class of operations.
-func TestFailureRateMeterSummary(t *testing.T) {
+func TestDiskFailureRateSummaryNamesTheOperationsAndTheirError(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
@@ -47,27 +47,27 @@ func TestFailureRateMeterSummary(t *testing.T) {
 		n     int
 		want  string
 	}{
-		{"disk.full", meterFull, fault.Dose{}, appendOp, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
+		{"disk.full", newDiskFullMeter, fault.Dose{}, appendOp, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
 		{
-			"disk.error", meterDiskErrors,
+			"disk.error", newDiskErrorMeter,
 			fault.Dose{"percent": 100.0},
 			faultfs.Fsync, 7,
 			"100% of 7 fsyncs failed with EIO (requested 100%)",
 		},
 		{
-			"disk.error", meterDiskErrors,
+			"disk.error", newDiskErrorMeter,
 			fault.Dose{"percent": 100.0},
 			faultfs.All, 7,
 			"100% of 7 operations failed with EIO (requested 100%)",
 		},
 		{
-			"disk.corrupt", meterBitFlips,
+			"disk.corrupt", newBitFlipMeter,
 			fault.Dose{"percent": 100.0, "bits": int64(1)},
 			faultfs.Read, 9,
 			"100% of 9 reads returned data with 1 bit flipped (requested 100%)",
 		},
 		{
-			"disk.corrupt", meterBitFlips,
+			"disk.corrupt", newBitFlipMeter,
 			fault.Dose{"percent": 100.0, "bits": int64(3)},
 			faultfs.Read, 9,
 			"100% of 9 reads returned data with 3 bits flipped (requested 100%)",

@@ -17,120 +17,120 @@ import (
 // A Bench holds the state of storage faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	disks     fault.Ledger[string, faultfs.Rules]
-	traps     fault.Ledger[string, faultfs.Rules]
-	blocks    fault.Ledger[string, cluster.BlockFault]
-	throttles fault.Ledger[string, cgroup.IOLimit]
-	writers   writerRegistry // the load processes of disk.contend
-	losses    sync.Map       // maps each node to the [faultfs.Loss] that describes its latest power loss
-	damages   sync.Map       // maps each node to its latest [damageRecord], until the meter has read it
+	slowfsRules   fault.Ledger[string, faultfs.Rules]
+	seccompRules  fault.Ledger[string, faultfs.Rules]
+	blockFaults   fault.Ledger[string, cluster.BlockFault]
+	ioLimits      fault.Ledger[string, cgroup.IOLimit]
+	writers       writerRegistry // the load processes of disk.contend
+	powerLosses   sync.Map       // maps each node to the [faultfs.Loss] that describes its latest power loss
+	damageRecords sync.Map       // maps each node to its latest [damageRecord], until the meter has read it
 	// maps each node with a dedicated file system to an *atomic.Int64 that counts the canaries created on it
-	canaries sync.Map
+	canaryCounts sync.Map
 }
 
 // At returns the state of the storage faults on the cluster of b, and creates that state on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	b.disks.Apply = fault.PerNode(at, b.setDisk)
-	b.traps.Apply = fault.PerNode(at, b.setTrap)
-	b.blocks.Apply = fault.PerNode(at, b.setBlock)
-	b.throttles.Apply = fault.PerNode(at, b.setThrottle)
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.slowfsRules.Apply = fault.PerNode(base, b.applySlowfsRules)
+	b.seccompRules.Apply = fault.PerNode(base, b.applySeccompRules)
+	b.blockFaults.Apply = fault.PerNode(base, b.applyBlockFaults)
+	b.ioLimits.Apply = fault.PerNode(base, b.applyIOLimits)
 	return b
 }
 
 // These are the disk setups that the providers require.
 var (
-	onSlowFS    = fault.Need{Disk: cluster.DiskSlowFS}
-	withSeccomp = fault.Need{Disk: cluster.DiskPlain, Trap: true}
-	onLoop      = fault.Need{Disk: cluster.DiskPlain, Loop: true}
+	needsSlowFS     = fault.Need{Disk: cluster.DiskSlowFS}
+	needsSeccomp    = fault.Need{Disk: cluster.DiskPlain, Trap: true}
+	needsLoopDevice = fault.Need{Disk: cluster.DiskPlain, Loop: true}
 )
 
 // Faults is the table of storage faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "disk.delay", Meter: withDiskChecks("disk.delay", withPartialMeter(meterDisk)),
+		Kind: "disk.delay", Meter: withDiskChecks("disk.delay", withPartialMeter(newDiskDelayMeter)),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsFault("disk.delay")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.delay")).On(withSeccomp),
-			fault.By("dm-delay", newBlockFault("dm-delay", blockDelayOf)).On(fault.Need{
+			fault.By("fuse", newSlowfsProvider("disk.delay")).On(needsSlowFS),
+			fault.By("seccomp", newSeccompProvider("disk.delay")).On(needsSeccomp),
+			fault.By("dm-delay", newDeviceMapperProvider("dm-delay", blockDelayOf)).On(fault.Need{
 				Disk:  cluster.DiskSlowFS,
-				Block: blockKinds["dm-delay"],
+				Block: blockFileSystems["dm-delay"],
 			}),
 		},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("add", 1, 2, 5, 20, 100)},
 	},
 	{
-		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(meterHang)),
+		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(newHangMeter)),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsFault("disk.hang")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.hang")).On(withSeccomp),
+			fault.By("fuse", newSlowfsProvider("disk.hang")).On(needsSlowFS),
+			fault.By("seccomp", newSeccompProvider("disk.hang")).On(needsSeccomp),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold:  time.Second,
 			Doses: []fault.Dose{{"op": "fsync"}, {"op": "write"}, {"op": "read"}, {"op": "open"}, {"op": "all"}},
-			Print: printHang,
+			Print: printHangRow,
 		},
 	},
 	{
-		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", meterDiskRate),
+		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", newDiskRateMeter),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsFault("disk.rate")).On(onSlowFS),
-			fault.By("io.max", newThrottle("disk.rate", "io.max")).On(onLoop),
-			fault.By("blkio.throttle", newThrottle("disk.rate", "blkio.throttle")).On(onLoop),
+			fault.By("fuse", newSlowfsProvider("disk.rate")).On(needsSlowFS),
+			fault.By("io.max", newThrottleProvider("disk.rate", "io.max")).On(needsLoopDevice),
+			fault.By("blkio.throttle", newThrottleProvider("disk.rate", "blkio.throttle")).On(needsLoopDevice),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold:  2 * time.Second,
-			Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRate,
+			Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRateRow,
 		},
 	},
 	{
-		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", meterIOPS),
+		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", newIOPSMeter),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsFault("disk.iops")).On(onSlowFS),
-			fault.By("io.max", newThrottle("disk.iops", "io.max")).On(onLoop),
-			fault.By("blkio.throttle", newThrottle("disk.iops", "blkio.throttle")).On(onLoop),
+			fault.By("fuse", newSlowfsProvider("disk.iops")).On(needsSlowFS),
+			fault.By("io.max", newThrottleProvider("disk.iops", "io.max")).On(needsLoopDevice),
+			fault.By("blkio.throttle", newThrottleProvider("disk.iops", "blkio.throttle")).On(needsLoopDevice),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000),
-			Print: printIOPS,
+			Print: printIOPSRow,
 		},
 	},
 	{
-		Kind: "disk.error", Meter: withDiskChecks("disk.error", meterDiskErrors),
+		Kind: "disk.error", Meter: withDiskChecks("disk.error", newDiskErrorMeter),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsFault("disk.error")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.error")).On(withSeccomp),
-			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{
+			fault.By("fuse", newSlowfsProvider("disk.error")).On(needsSlowFS),
+			fault.By("seccomp", newSeccompProvider("disk.error")).On(needsSeccomp),
+			fault.By("dm-flakey", newDeviceMapperProvider("dm-flakey", blockErrorOf)).On(fault.Need{
 				Disk:  cluster.DiskSlowFS,
-				Block: blockKinds["dm-flakey"],
+				Block: blockFileSystems["dm-flakey"],
 			}),
 		},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
-			100), Share: shareOfOperations, Print: fault.PrintPercent},
+			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
-		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", meterFull),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsFault("disk.full")).On(onSlowFS)},
+		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", newDiskFullMeter),
+		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsProvider("disk.full")).On(needsSlowFS)},
 		Trial: fault.Trial[Bench]{
 			Hold:  time.Second,
-			Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull,
+			Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printDiskFullRow,
 		},
 	},
 	{
-		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", meterPower),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newPowerLoss(true)).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: tornDoses(0, 25, 50, 75, 99), Print: printTorn},
+		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", newPowerMeter),
+		Sources: []fault.Source[Bench]{fault.By("fuse", newPowerLossProvider(true)).On(needsSlowFS)},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99), Print: printTornWriteRow},
 	},
 	{
-		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", meterBitFlips),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsFault("disk.corrupt")).On(onSlowFS)},
+		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", newBitFlipMeter),
+		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsProvider("disk.corrupt")).On(needsSlowFS)},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50,
-			100), Share: shareOfOperations, Print: fault.PrintPercent},
+			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
-		Kind: plan.DiskDamage, Meter: meterDamage,
+		Kind: plan.DiskDamage, Meter: newDamageMeter,
 		Sources: []fault.Source[Bench]{fault.Via("files", nil, (*Bench).injectDamage, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 500 * time.Millisecond, Doses: flipDoses(1, 2, 4, 8, 16),
@@ -138,22 +138,22 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "power.loss", Data: true, Meter: meterPower,
+		Kind: "power.loss", Data: true, Meter: newPowerMeter,
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newPowerLoss(false)).On(onSlowFS),
-			fault.By("ext4", newExt4Shutdown).On(onLoop),
+			fault.By("fuse", newPowerLossProvider(false)).On(needsSlowFS),
+			fault.By("ext4", newExt4ShutdownProvider).On(needsLoopDevice),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Doses: slices.Repeat(fault.Times("restart", 200), 5),
-			Print: printPowerLoss,
+			Print: printPowerLossRow,
 		},
 	},
 	{
-		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", meterDiskContend),
+		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", newDiskContendMeter),
 		Sources: []fault.Source[Bench]{fault.Via("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200),
-			Print: printDiskContend,
+			Print: printDiskContendRow,
 		},
 	},
 })
@@ -176,7 +176,7 @@ func diskErrorDoses(ps ...float64) []fault.Dose {
 	return out
 }
 
-func tornDoses(ps ...float64) (out []fault.Dose) {
+func tornWriteDoses(ps ...float64) (out []fault.Dose) {
 	for _, p := range ps {
 		out = append(out, fault.Dose{"prefix": p, "restart_ns": int64(200 * time.Millisecond)})
 	}
@@ -192,28 +192,28 @@ func flipDoses(bits ...int64) (out []fault.Dose) {
 	return out
 }
 
-func printHang(r *fault.Row, d, v fault.Dose) {
+func printHangRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = d.String("op") + ": blocked"
 	r.MeasuredP50 = fmt.Sprintf("%.0f returned, blocked for %s",
 		v.Float("returned"), fault.Short(v.Duration("on")))
 	r.ErrorPct = 100 * v.Float("returned")
 }
 
-func printFull(r *fault.Row, d, v fault.Dose) {
+func printDiskFullRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = fmt.Sprintf("ENOSPC after %.0f bytes",
 		d.Float("free_bytes"))
 	r.MeasuredP50 = fmt.Sprintf("%.4g%% ENOSPC afterwards", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100)
 }
 
-func printPowerLoss(r *fault.Row, _, v fault.Dose) {
+func printPowerLossRow(r *fault.Row, _, v fault.Dose) {
 	r.Requested = "only fsynced data survives"
 	r.MeasuredP50 = fmt.Sprintf("%.0f B fsynced lost, %.0f B unsynced kept",
 		v.Float("synced_lost_bytes"), v.Float("unsynced_kept_bytes"))
 	r.ErrorPct = 100 * (v.Float("synced_lost_bytes") + v.Float("unsynced_kept_bytes"))
 }
 
-func printTorn(r *fault.Row, d, v fault.Dose) {
+func printTornWriteRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = fmt.Sprintf("%.4g%% of a write", d.Float("prefix"))
 	r.MeasuredP50 = fmt.Sprintf("%.4g%%, in sectors", v.Float("percent"))
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
@@ -222,12 +222,12 @@ func printTorn(r *fault.Row, d, v fault.Dose) {
 const idleProbesPerSecond = 1500.0 // the number of probes per second that an idle host with two CPUs reliably completes
 
 // operationSampling is the [fault.Trial.Share] of faults that affect a percentage of the disk operations.
-func shareOfOperations(d fault.Dose) (share, stretch, perSecond float64) {
+func operationSampling(d fault.Dose) (probability, errorFactor, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleProbesPerSecond
 }
 
-var printDiskRate = fault.Prints("limit_bytes_per_s", "bytes_per_s", bytesPerSecond)
+var printDiskRateRow = fault.Prints("limit_bytes_per_s", "bytes_per_s", formatByteRate)
 
-var printIOPS = fault.Prints("limit", "ops_per_s", fault.Unit(" ops/s", 1))
+var printIOPSRow = fault.Prints("limit", "ops_per_s", fault.Unit(" ops/s", 1))
 
-var printDiskContend = fault.Prints("rate", "per_s", fault.Unit("/s", 1))
+var printDiskContendRow = fault.Prints("rate", "per_s", fault.Unit("/s", 1))

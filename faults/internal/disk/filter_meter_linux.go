@@ -15,10 +15,10 @@ import (
 // A proberOwner is a meter that can list the probers that its fault must affect.
 type proberOwner interface{ affectedProbers() diskProbers }
 
-func (m *diskMeter) affectedProbers() diskProbers        { return m.probers }
+func (m *delayMeter) affectedProbers() diskProbers       { return m.probers }
 func (m *hangMeter) affectedProbers() diskProbers        { return m.blocked }
 func (m *failureRateMeter) affectedProbers() diskProbers { return m.probers }
-func (m *diskLimit) affectedProbers() diskProbers        { return m.probers }
+func (m *limitMeterState) affectedProbers() diskProbers  { return m.probers }
 func (m *partialMeter) affectedProbers() diskProbers     { return m.probers }
 
 // moveToOwnDir gives a prober its own directory, because a blocked operation may hold the lock of its directory. If
@@ -63,7 +63,7 @@ func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.
 	for _, n := range nodes {
 		p := newDiskProber(n, probers[0].op)
 		p.skipSetup = probers[0].skipSetup
-		p.judge = func(data []byte, err error) any {
+		p.classify = func(data []byte, err error) any {
 			if err == nil && data != nil && string(data) != string(p.block) {
 				return "wrong data"
 			}
@@ -90,7 +90,7 @@ func (m *filterMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	r, err := m.Meter.Baseline(ctx)
 	for _, p := range m.controls {
 		took, _, _ := p.latencies(fault.Spans{{From: from, To: time.Now()}})
-		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, judgedQuantile))
+		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, comparedQuantile))
 		p.slowDown()
 	}
 	return r, err
@@ -105,17 +105,17 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	window := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for i, p := range m.controls {
-		if !m.b.disks.Alone(p.node) { // another fault may affect the control file
+		if !m.b.slowfsRules.Alone(p.node) { // another fault may affect the control file
 			continue
 		}
-		seen, inFlight, err := p.probes(window)
+		seen, inFlight, err := p.resultsIn(window)
 		took, _, _ := p.latencies(window)
 		n += len(seen)
 		why := ""
-		added := stats.Quantile(took, judgedQuantile) - m.baselineP10[i]
+		added := stats.Quantile(took, comparedQuantile) - m.baselineP10[i]
 		for _, x := range seen {
-			if x.note != nil {
-				why = fmt.Sprint("failed: ", x.note)
+			if x.outcome != nil {
+				why = fmt.Sprint("failed: ", x.outcome)
 			}
 		}
 		switch {
@@ -153,16 +153,16 @@ const partialProbersPerNode = 8
 // A partialMeter verifies a delay or a hang that has the "percent" parameter. It measures the fraction of operations
 // that the fault affects.
 type partialMeter struct {
-	probers       diskProbers
-	wantFraction  float64
-	slowThreshold time.Duration // an operation with at least this latency counts as affected
-	noise         float64       // the fraction of operations that reached slowThreshold at baseline
-	from          time.Time
+	probers              diskProbers
+	wantFraction         float64
+	slowThreshold        time.Duration // an operation with at least this latency counts as affected
+	baselineSlowFraction float64       // the fraction of operations that reached slowThreshold at baseline
+	startTime            time.Time
 }
 
 // withPartialMeter wraps a meter constructor. The result returns a partialMeter if the fault has a percentage below
 // 100, and calls fullMeter otherwise.
-func withPartialMeter(fullMeter meterFunc) meterFunc {
+func withPartialMeter(fullMeter meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("percent") || d.Float("percent") >= 100 {
 			return fullMeter(b, site, d)
@@ -185,7 +185,7 @@ func withPartialMeter(fullMeter meterFunc) meterFunc {
 }
 
 func (m *partialMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
@@ -194,28 +194,28 @@ func (m *partialMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		took, _, _ := p.latencies(w)
 		all = append(all, took...)
 	}
-	m.slowThreshold += stats.Quantile(all, judgedQuantile) / 2
-	m.from = w[0].From
-	hits, n, _, err := m.count()
-	m.noise = float64(hits) / float64(n)
-	return fault.Reading{Values: map[string]any{"percent": 100 * m.noise, "n": n}}, err
+	m.slowThreshold += stats.Quantile(all, comparedQuantile) / 2
+	m.startTime = w[0].From
+	hits, n, _, err := m.countOps()
+	m.baselineSlowFraction = float64(hits) / float64(n)
+	return fault.Reading{Values: map[string]any{"percent": 100 * m.baselineSlowFraction, "n": n}}, err
 }
 
-func (m *partialMeter) Fires() { m.from = time.Now() }
+func (m *partialMeter) Fires() { m.startTime = time.Now() }
 
 // countOps counts the operations since m.startTime. hits is the number of slow operations. n is the number of
 // operations that have finished or are already slow. running is the number of other operations that are still in
 // progress.
-func (m *partialMeter) count() (hits, n, open int, err error) {
+func (m *partialMeter) countOps() (hits, n, running int, err error) {
 	for _, p := range m.probers {
-		took, inFlight, err := p.latencies(fault.Spans{{From: m.from, To: time.Now()}})
+		took, inFlight, err := p.latencies(fault.Spans{{From: m.startTime, To: time.Now()}})
 		if err != nil {
 			return 0, 0, 0, err
 		}
 		if inFlight >= m.slowThreshold {
 			took = append(took, inFlight)
 		} else if inFlight > 0 {
-			open++
+			running++
 		}
 		for _, t := range took {
 			n++
@@ -224,41 +224,41 @@ func (m *partialMeter) count() (hits, n, open int, err error) {
 			}
 		}
 	}
-	return hits, n, open, nil
+	return hits, n, running, nil
 }
 
 func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	hits, n, open, err := m.count()
+	hits, n, running, err := m.countOps()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var found fault.Findings
-	share := failureRateMeter{
-		wantFraction: m.wantFraction + (1-m.wantFraction)*m.noise,
-		effect:       "took " + fault.Short(m.slowThreshold) + " or longer",
+	rate := failureRateMeter{
+		wantFraction: m.wantFraction + (1-m.wantFraction)*m.baselineSlowFraction,
+		effectText:   "took " + fault.Short(m.slowThreshold) + " or longer",
 	}
 	got := float64(hits) / float64(max(n, 1))
-	lasted := time.Since(m.from)
+	lasted := time.Since(m.startTime)
 	switch {
 	case n < minRateSamples ||
-		(hits == 0 && (n < share.samplesForOneHit() || (open > 0 && lasted < 2*m.slowThreshold))):
+		(hits == 0 && (n < rate.samplesForOneHit() || (running > 0 && lasted < 2*m.slowThreshold))):
 		found.TooFew(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
-	case m.noise > m.wantFraction/2:
-		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.noise)
-	case share.judge(hits, n) != "":
-		found.Wrong("%s", share.judge(hits, n))
+	case m.baselineSlowFraction > m.wantFraction/2:
+		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.baselineSlowFraction)
+	case rate.describeMismatch(hits, n) != "":
+		found.Wrong("%s", rate.describeMismatch(hits, n))
 	}
-	share.wantFraction = m.wantFraction
+	rate.wantFraction = m.wantFraction
 	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
-	return found.Answer(values, share.summary(got, n, m.probers[0].op))
+	return found.Answer(values, rate.summary(got, n, m.probers[0].op))
 }
 
 func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	m.from = time.Now()
+	m.startTime = time.Now()
 	r, answer, err := m.probers.checkHealthy(ctx,
 		(&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
-	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.wantFraction/2)*float64(n) {
+	if hits, n, _, _ := m.countOps(); answer.Yes && float64(hits) > (m.baselineSlowFraction+m.wantFraction/2)*float64(n) {
 		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slowThreshold))
 	}
 	return r, answer, err

@@ -21,17 +21,17 @@ type impactMeter struct {
 	*mountMeter
 	kind        string
 	op          faultfs.Op
-	before      map[string]nodeOps
+	baselineOps map[string]nodeOpCounts
 	allAffected bool // whether the latest Measure found that the fault has affected every node
 }
 
 // A nodeOpCounts holds the counters of the operations that a node's own processes did on its disk, by class of
 // operation.
-type nodeOps map[faultfs.Op]faultfs.Own
+type nodeOpCounts map[faultfs.Op]faultfs.Own
 
 // readNodeOps reads a node's operation counters from slowfs and from its seccomp filter, and adds them up.
-func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOps, error) {
-	out := nodeOps{}
+func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOpCounts, error) {
+	out := nodeOpCounts{}
 	st, err := n.DiskStats(ctx)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return nil, err
@@ -54,10 +54,10 @@ func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOps, error) {
 }
 
 // readAllNodeOps calls readNodeOps for each of the meter's nodes.
-func (m *impactMeter) readAllNodeOps(ctx context.Context) (map[string]nodeOps, error) {
+func (m *impactMeter) readAllNodeOps(ctx context.Context) (map[string]nodeOpCounts, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	out := map[string]nodeOps{}
+	out := map[string]nodeOpCounts{}
 	for _, n := range m.nodes {
 		now, err := readNodeOps(ctx, n)
 		if err != nil {
@@ -70,7 +70,7 @@ func (m *impactMeter) readAllNodeOps(ctx context.Context) (map[string]nodeOps, e
 
 func (m *impactMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	if r, err = m.mountMeter.Baseline(ctx); err == nil {
-		m.before, err = m.readAllNodeOps(ctx)
+		m.baselineOps, err = m.readAllNodeOps(ctx)
 	}
 	return r, err
 }
@@ -88,7 +88,7 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	var totalOps, totalHits uint64
 	cause := run.NotCalled
 	for _, n := range m.nodes {
-		ops, hits := now[n.Name()].countSince(m.before[n.Name()], m.kind, m.op, n.Block() != "")
+		ops, hits := now[n.Name()].countSince(m.baselineOps[n.Name()], m.kind, m.op, n.Block() != "")
 		totalOps += ops
 		totalHits += hits
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
@@ -100,7 +100,7 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 					n.Name(), opName(faultfs.Op(d.String("op"))), file))
 		} else if hits == 0 {
 			unaffected = append(unaffected, n.Name()+" was not affected: "+explainUnaffected(m.kind, m.op, ops,
-				now[n.Name()].classesSince(m.before[n.Name()])))
+				now[n.Name()].classesSince(m.baselineOps[n.Name()])))
 		}
 		details = append(details, fmt.Sprintf("%s: %d operations affected", n.Name(), hits))
 	}
@@ -128,7 +128,7 @@ func (m *impactMeter) UnmetYet() bool { return !m.allAffected }
 // countSince compares the counters with the earlier counters before. ops is the number of new operations of the classes
 // that the fault selects, and hits is how many of them the fault affected. If the node has its own block device, the
 // fault may act below slowfs, so every operation that reaches the device counts as affected.
-func (now nodeOps) countSince(before nodeOps, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
+func (now nodeOpCounts) countSince(before nodeOpCounts, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
 	for _, class := range faultfs.Ops {
 		if kind != "disk.full" && op != class && op != faultfs.All {
 			continue
@@ -157,7 +157,7 @@ func (now nodeOps) countSince(before nodeOps, kind string, op faultfs.Op, device
 
 // classesSince returns the classes of operations that a node did since the earlier counters before were read. The
 // classes are spelled as values of the parameter "op".
-func (now nodeOps) classesSince(before nodeOps) []string {
+func (now nodeOpCounts) classesSince(before nodeOpCounts) []string {
 	var out []string
 	for _, class := range faultfs.Ops {
 		if class != faultfs.Meta && now[class].N != before[class].N {
@@ -197,8 +197,8 @@ func explainUnaffected(kind string, op faultfs.Op, ops uint64, classes []string)
 	return performed + ", and the fault affected none of them; make the fault longer, or raise its percentage"
 }
 
-// withImpact wraps m in an impactMeter if the fault has an effect only on operations that the nodes do themselves.
-func (b *Bench) withImpact(kind string, d fault.Dose, m *mountMeter) fault.Meter {
+// withImpactCheck wraps m in an impactMeter if the fault has an effect only on operations that the nodes do themselves.
+func (b *Bench) withImpactCheck(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 	op := faultfs.ClassOf(string(diskOp(d)))
 	switch kind {
 	case "disk.corrupt":
@@ -220,11 +220,11 @@ func (b *Bench) withImpact(kind string, d fault.Dose, m *mountMeter) fault.Meter
 }
 
 // A meterConstructor creates the meter of a disk fault.
-type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
+type meterConstructor = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // withDiskChecks wraps a meter constructor. The resulting meter also checks that the node's disk stays mounted, and
 // that the fault affected the node itself.
-func withDiskChecks(kind string, meter meterFunc) meterFunc {
+func withDiskChecks(kind string, meter meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		m, err := meter(b, site, d)
 		if err == nil && plan.Selects(kind, d) != "" {
@@ -239,14 +239,14 @@ func withDiskChecks(kind string, meter meterFunc) meterFunc {
 		if err != nil || !b.Played || byStatfs {
 			return wrapped, err
 		}
-		return b.withImpact(kind, d, wrapped), nil
+		return b.withImpactCheck(kind, d, wrapped), nil
 	}
 }
 
 // Again prepares the meter for a repetition of its fault, by restarting the count of the nodes' affected operations.
 func (m *impactMeter) Again() {
 	if now, err := m.readAllNodeOps(context.Background()); err == nil {
-		m.before = now
+		m.baselineOps = now
 		m.allAffected = false
 	}
 }

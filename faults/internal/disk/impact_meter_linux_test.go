@@ -8,9 +8,9 @@ import (
 )
 
 // If a disk fault did not affect a node, the message must say what to change.
-func TestExplainUnaffectedSuggestsARemedy(t *testing.T) {
-	before := nodeOps{faultfs.Write: {N: 5}, faultfs.Fsync: {N: 5}, faultfs.Meta: {N: 1}}
-	now := nodeOps{faultfs.Write: {N: 9, NoSpace: 0}, faultfs.Fsync: {N: 7}, faultfs.Meta: {N: 2}}
+func TestMessageForADiskFaultWithoutEffectSuggestsARemedy(t *testing.T) {
+	before := nodeOpCounts{faultfs.Write: {N: 5}, faultfs.Fsync: {N: 5}, faultfs.Meta: {N: 1}}
+	now := nodeOpCounts{faultfs.Write: {N: 9, NoSpace: 0}, faultfs.Fsync: {N: 7}, faultfs.Meta: {N: 2}}
 	for _, tt := range []struct {
 		kind string
 		op   faultfs.Op

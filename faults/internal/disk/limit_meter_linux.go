@@ -21,12 +21,12 @@ import (
 // A node that uses much of the limit leaves less for the probe. The file system's own counters during the bursts then
 // show whether the node and the probe together reached the limit.
 type limitMeter struct {
-	diskLimit
+	limitMeterState
 	opSize float64 // the size of one operation: its bytes, or 1 if unit is "ops"
 }
 
 // A limitMeterState is the state that the meters of throughput and IOPS limits share.
-type diskLimit struct {
+type limitMeterState struct {
 	nodes   []*cluster.Node
 	probers diskProbers
 	// the requested limit and the rate at baseline, in bytes or operations per second, according to unit
@@ -37,30 +37,30 @@ type diskLimit struct {
 }
 
 const (
-	limitTolerance = 0.08
-	burstLength    = 120 * time.Millisecond
-	enoughBursts   = 12              // the number of bursts after which the probe runs less often
-	maxBurstPause  = 2 * time.Second // the longest pause between two bursts
+	limitToleranceFraction = 0.08
+	targetBurstDuration    = 120 * time.Millisecond
+	enoughBursts           = 12              // the number of bursts after which the probe runs less often
+	maxBurstPause          = 2 * time.Second // the longest pause between two bursts
 )
 
-func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDiskRateMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	limit := d.Float("limit_bytes_per_s")
-	size := int(min(max(limit*burstLength.Seconds()/6, 4096), 1<<20))
-	l := diskLimit{limit: limit, unit: "bytes", op: faultfs.Op(d.String("op"))}
+	size := int(min(max(limit*targetBurstDuration.Seconds()/6, 4096), 1<<20))
+	l := limitMeterState{limit: limit, unit: "bytes", op: faultfs.Op(d.String("op"))}
 	if b.haveOwnDisks(site) {
 		size = (min(int(limit*throttleOpFraction), 1<<20) + minThrottleOpBytes) &^ (minThrottleOpBytes - 1)
-		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, opSize: float64(size)}, size)
+		return newThrottleMeter(b, site, &throttleMeter{limitMeterState: l, opSize: float64(size)}, size)
 	}
-	return newLimitMeter(b, site, &limitMeter{diskLimit: l, opSize: float64(size)}, size, 6)
+	return newLimitMeter(b, site, &limitMeter{limitMeterState: l, opSize: float64(size)}, size, 6)
 }
 
-func meterIOPS(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	l := diskLimit{limit: d.Float("limit"), unit: "ops", op: faultfs.Op(d.String("op"))}
+func newIOPSMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	l := limitMeterState{limit: d.Float("limit"), unit: "ops", op: faultfs.Op(d.String("op"))}
 	if b.haveOwnDisks(site) {
-		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, opSize: 1}, minThrottleOpBytes)
+		return newThrottleMeter(b, site, &throttleMeter{limitMeterState: l, opSize: 1}, minThrottleOpBytes)
 	}
-	return newLimitMeter(b, site, &limitMeter{diskLimit: l, opSize: 1}, 64,
-		int(min(max(l.limit*burstLength.Seconds(), 3), 200)))
+	return newLimitMeter(b, site, &limitMeter{limitMeterState: l, opSize: 1}, 64,
+		int(min(max(l.limit*targetBurstDuration.Seconds(), 3), 200)))
 }
 
 func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int) (_ fault.Meter, err error) {
@@ -77,7 +77,7 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 		}
 		p := newDiskProber(n, op)
 		p.skipSetup = true
-		p.size = size
+		p.opBytes = size
 		p.burstOps = burstOps
 		p.selectVolumeParts(faultfs.AllParts)
 		p.readCounter = func() float64 { return m.readCounter(n) }
@@ -116,11 +116,11 @@ func (m *limitMeter) readCounter(n *cluster.Node) float64 {
 // rates returns two sorted lists of rates per second during the bursts in w: the probe's own, and the total of the
 // probe and the node.
 func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, inFlight time.Duration, err error) {
-	seen, inFlight, err := p.probes(w)
+	seen, inFlight, err := p.resultsIn(w)
 	for _, x := range seen {
 		if t := x.to.Sub(x.from).Seconds(); t > 0 {
 			own = append(own, m.opSize*float64(p.burstOps-1)/t)
-			if counted, _ := x.note.(float64); !math.IsNaN(counted) {
+			if counted, _ := x.outcome.(float64); !math.IsNaN(counted) {
 				all = append(all, counted/t)
 			}
 		}
@@ -141,7 +141,7 @@ func (m *limitMeter) availableRate(i int, own, all []float64, q float64) float64
 }
 
 func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
@@ -157,7 +157,7 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	<-ctx.Done()
-	m.windows.Extend(from, time.Now(), min(maxWindowGap, m.burstDuration(m.probers[0])/8))
+	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.burstDuration(m.probers[0])/8))
 	var found fault.Findings
 	var details []string
 	n := 0
@@ -181,28 +181,28 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		best := rs[len(rs)*9/10]
 		maxRate := rs[len(rs)-1]
-		together := math.NaN()
+		combinedRate := math.NaN()
 		if len(all) > 0 {
-			together = all[len(all)/2]
+			combinedRate = all[len(all)/2]
 		}
 		reported := best
-		if best < m.limit*(1-limitTolerance) {
-			reported = together
+		if best < m.limit*(1-limitToleranceFraction) {
+			reported = combinedRate
 		}
 		typical = min(typical, reported)
 		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node,
 			m.formatRate(best), len(rs),
 			m.formatRate(maxRate), m.formatRate(rs[len(rs)/2])))
 		switch {
-		case maxRate > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
+		case maxRate > m.limit*(1+limitToleranceFraction) && best > m.limit*(1+limitToleranceFraction):
 			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(best),
-				m.formatRate(m.limit), 100*limitTolerance)
-		case best >= m.limit*(1-limitTolerance):
-		case math.Abs(together/m.limit-1) <= limitTolerance:
-			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(together)))
+				m.formatRate(m.limit), 100*limitToleranceFraction)
+		case best >= m.limit*(1-limitToleranceFraction):
+		case math.Abs(combinedRate/m.limit-1) <= limitToleranceFraction:
+			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(combinedRate)))
 		default:
 			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
-				m.formatRate(best), m.formatRate(m.limit), m.formatRate(together))
+				m.formatRate(best), m.formatRate(m.limit), m.formatRate(combinedRate))
 		}
 	}
 	values := map[string]any{"n": n}
@@ -215,7 +215,7 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 
 // summary describes the measured rate, the requested limit and the baseline. rate is infinite or NaN if nothing was
 // measured.
-func (m *diskLimit) summary(rate float64, details []string) string {
+func (m *limitMeterState) summary(rate float64, details []string) string {
 	measured := "rate not measured"
 	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
 		measured = "rate " + m.formatRate(rate)
@@ -226,8 +226,8 @@ func (m *diskLimit) summary(rate float64, details []string) string {
 }
 
 // judgeBaseline records a finding if the disk does not clearly exceed the limit even without the fault.
-func (m *diskLimit) judgeBaseline(found *fault.Findings) {
-	if m.baseline < m.limit*(1+limitTolerance) {
+func (m *limitMeterState) judgeBaseline(found *fault.Findings) {
+	if m.baseline < m.limit*(1+limitToleranceFraction) {
 		found.NoEffect(run.NotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
 			"the limit has no effect", m.formatRate(m.baseline), m.formatRate(m.limit))
 	}
@@ -238,14 +238,14 @@ func (m *limitMeter) burstDuration(p *diskProber) time.Duration {
 	return time.Duration(m.opSize * float64(p.burstOps) / m.limit * float64(time.Second))
 }
 
-func (m *diskLimit) formatRate(v float64) string {
+func (m *limitMeterState) formatRate(v float64) string {
 	if m.unit == "ops" {
 		return fault.Unit(" ops/s", 1)(v)
 	}
-	return bytesPerSecond(v)
+	return formatByteRate(v)
 }
 
-func bytesPerSecond(v float64) string {
+func formatByteRate(v float64) string {
 	if v >= 1<<20 {
 		return fmt.Sprintf("%.4g MiB/s", v/(1<<20))
 	}
@@ -257,7 +257,7 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		p.setInterval(fastProbeInterval)
 	}
 	from := time.Now()
-	fault.Sleep(ctx, baselineLength)
+	fault.Sleep(ctx, baselineDuration)
 	w := fault.Spans{{From: from, To: time.Now()}}
 	minRate := math.Inf(1)
 	for i, p := range m.probers {
@@ -276,17 +276,19 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 // minHealedRate returns the lowest rate that shows that the limit is gone. It is far below the baseline, which varies
 // with the load on the host.
-func (m *diskLimit) healedRate() float64 { return min(m.limit*2, m.limit+(m.baseline-m.limit)/4) }
+func (m *limitMeterState) minHealedRate() float64 {
+	return min(m.limit*2, m.limit+(m.baseline-m.limit)/4)
+}
 
-func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
+func (m *limitMeterState) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{m.unit + "_per_s": rate}
-	if rate < m.healedRate() {
-		return fault.No(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.healedRate()))
+	if rate < m.minHealedRate() {
+		return fault.No(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.minHealedRate()))
 	}
 	return fault.Yes(values, "rate %s (baseline %s)", m.formatRate(rate), m.formatRate(m.baseline))
 }
 
-func (m *diskLimit) Close() error { m.probers.close(); return nil }
+func (m *limitMeterState) Close() error { m.probers.close(); return nil }
 
 // Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
 // bursts count.
@@ -300,7 +302,7 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	for _, p := range m.probers {
 		p.setInterval(fastProbeInterval)
 	}
-	return m.waitForRate(ctx, m.limit*(1+limitTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+	return m.waitForRate(ctx, m.limit*(1+limitToleranceFraction), func(p *diskProber, w fault.Spans) (float64, error) {
 		rs, _, _, err := m.rates(p, w)
 		if len(rs) == 0 {
 			return 0, err
@@ -311,8 +313,8 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 
 // Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
 func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	return m.waitForRate(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
-		seen, _, err := p.probes(w)
+	return m.waitForRate(ctx, m.limit*(1+throttleToleranceFraction), func(p *diskProber, w fault.Spans) (float64, error) {
+		seen, _, err := p.resultsIn(w)
 		if rs := m.rates(seen); rs != nil {
 			return m.opSize * slices.Max(rs), err
 		}
@@ -321,7 +323,7 @@ func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading
 }
 
 // waitForRate polls until the rate of every prober exceeds threshold, or ctx ends.
-func (m *diskLimit) waitForRate(
+func (m *limitMeterState) waitForRate(
 	ctx context.Context, threshold float64, rate func(*diskProber, fault.Spans) (float64, error),
 ) (fault.Reading, fault.Answer, error) {
 	from := time.Now()

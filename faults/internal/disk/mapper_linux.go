@@ -9,32 +9,32 @@ import (
 )
 
 // deviceMapperTargets maps each provider to the device-mapper target that injects its fault.
-var blockTargets = map[string]string{"dm-delay": "delay", "dm-flakey": "flakey"}
+var deviceMapperTargets = map[string]string{"dm-delay": "delay", "dm-flakey": "flakey"}
 
-const blockProviders = "dm-delay and dm-flakey"
+const blockProviderNames = "dm-delay and dm-flakey"
 
 // blockFileSystems maps each device-mapper provider to the file system that it needs on the device.
-var blockKinds = map[string]string{"dm-delay": cluster.BlockExt4, "dm-flakey": cluster.BlockBare}
+var blockFileSystems = map[string]string{"dm-delay": cluster.BlockExt4, "dm-flakey": cluster.BlockBare}
 
 // A deviceMapperProvider injects a fault into the block device below a node's data. It is never selected automatically,
 // because nodes have such devices only if a scenario names the provider.
-type blockFault struct {
+type deviceMapperProvider struct {
 	b        *Bench
 	provider string
 	faultOf  func(fault.Dose) (cluster.BlockFault, error)
 }
 
-func newBlockFault(provider string, faultOf func(fault.Dose) (cluster.BlockFault, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &blockFault{b, provider, faultOf} }
+func newDeviceMapperProvider(provider string, faultOf func(fault.Dose) (cluster.BlockFault, error)) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &deviceMapperProvider{b, provider, faultOf} }
 }
 
-func (f *blockFault) Probe(context.Context) error {
-	if err := cluster.ProbeBlock(blockTargets[f.provider]); err != nil || f.b.Bench == nil {
+func (f *deviceMapperProvider) Probe(context.Context) error {
+	if err := cluster.ProbeBlock(deviceMapperTargets[f.provider]); err != nil || f.b.Bench == nil {
 		return err
 	}
 	for _, n := range f.b.Cluster.Nodes() {
 		switch n.Block() {
-		case blockKinds[f.provider]:
+		case blockFileSystems[f.provider]:
 		case "":
 			return &fault.Unsupported{
 				What: f.provider, Why: "the nodes' data is on the host's file system, not on dedicated block devices",
@@ -43,15 +43,15 @@ func (f *blockFault) Probe(context.Context) error {
 		default:
 			return &fault.Unsupported{
 				What: f.provider, Why: "the nodes' devices are set up with " + n.Block() + ", for another fault",
-				Cure: "use a separate scenario for each of " + blockProviders,
+				Cure: "use a separate scenario for each of " + blockProviderNames,
 			}
 		}
 	}
 	return nil
 }
 
-func (f *blockFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.blocks.Inject(ctx, site.Nodes, d, f.faultOf)
+func (f *deviceMapperProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return f.b.blockFaults.Inject(ctx, site.Nodes, d, f.faultOf)
 }
 
 // blockDelayOf returns the dm-delay settings for a disk.delay fault with the parameters d. dm-delay counts in whole
@@ -80,7 +80,7 @@ func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 
 // applyBlockFaults applies all requested faults to a node's device. Delays add up, and cannot be combined with failing
 // writes.
-func (b *Bench) setBlock(_ context.Context, n *cluster.Node, requested []cluster.BlockFault) error {
+func (b *Bench) applyBlockFaults(_ context.Context, n *cluster.Node, requested []cluster.BlockFault) error {
 	var all cluster.BlockFault
 	for _, a := range requested {
 		all.Read += a.Read

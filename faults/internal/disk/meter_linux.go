@@ -29,10 +29,10 @@ type hangMeter struct {
 
 // newHangMeter returns the meter of disk.hang. A hang with the parameter "each" ends by itself, and is measured as a
 // delay.
-func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newHangMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	op := diskOp(d)
 	if each := d.Duration("each"); each > 0 {
-		return newDiskMeter(b, site, op, faultfs.Delay{Add: each})
+		return newDelayMeter(b, site, op, faultfs.Delay{Add: each})
 	}
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
@@ -56,7 +56,7 @@ func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 func (m *hangMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := slices.Concat(m.blocked, m.controls).baseline(ctx)
+	w, err := slices.Concat(m.blocked, m.controls).measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
@@ -75,7 +75,7 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	<-ctx.Done()
 	now := time.Now()
 	m.windows.Add(from, now)
-	var bad []string
+	var deviations []string
 	minBlocked := m.windows.Length() + time.Second
 	others := 0
 	ended := 0
@@ -88,15 +88,15 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		minBlocked = min(minBlocked, inFlight)
 		switch {
 		case len(took) > 0:
-			bad = append(bad, fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
+			deviations = append(deviations, fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
 		case inFlight < now.Sub(from)/2:
-			bad = append(bad, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, opName(p.op),
+			deviations = append(deviations, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, opName(p.op),
 				fault.Short(inFlight)))
 		}
 		controlOps, inFlight, err := m.controls[i].latencies(m.windows)
 		others += len(controlOps)
 		if err != nil || len(controlOps) == 0 {
-			bad = append(bad, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.controls[i].op,
+			deviations = append(deviations, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.controls[i].op,
 				fault.Short(inFlight), err))
 		}
 	}
@@ -104,8 +104,8 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", opName(m.blocked[0].op),
 		fault.Short(minBlocked),
 		formatOpCount(others, m.controls[0].op))
-	if bad != nil {
-		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
+	if deviations != nil {
+		return values, fault.Answer{Why: strings.Join(deviations, "; ")}, nil
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
 }
@@ -119,11 +119,11 @@ func (m *hangMeter) Close() error { slices.Concat(m.blocked, m.controls).close()
 // checkHealthy checks that operations complete without error, until each prober has completed minOps of them.
 func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Reading, fault.Answer, error) {
 	for from := time.Now(); ; {
-		more := fault.Observe(ctx, baselineLength, func() bool { return ps.completed(from, minOps) })
+		more := fault.Observe(ctx, baselineDuration, func() bool { return ps.allCompleted(from, minOps) })
 		var all []time.Duration
 		fewest := math.MaxInt
 		for _, p := range ps {
-			seen, inFlight, err := p.probes(fault.Spans{{From: from, To: time.Now()}})
+			seen, inFlight, err := p.resultsIn(fault.Spans{{From: from, To: time.Now()}})
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -134,8 +134,8 @@ func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Readi
 					fault.Short(inFlight))
 			}
 			for _, x := range seen {
-				if x.note != nil {
-					return fault.No(r.Values, "%s: %s: %v", p.node, opName(p.op), x.note)
+				if x.outcome != nil {
+					return fault.No(r.Values, "%s: %s: %v", p.node, opName(p.op), x.outcome)
 				}
 				all = append(all, x.to.Sub(x.from))
 			}
@@ -172,7 +172,7 @@ type failureRateMeter struct {
 	wantFraction  float64 // the fraction of operations that should be affected; 1 if allAfterOnset is set
 	allAfterOnset bool    // whether all operations fail once the first one has failed
 	interval      time.Duration
-	effect        string
+	effectText    string
 	windows       fault.Spans
 }
 
@@ -183,22 +183,22 @@ const failureProbeInterval = 2 * time.Millisecond
 // An unexpectedResult describes an operation that neither succeeded nor failed in the way that the fault requests.
 type unexpectedResult struct{ why string }
 
-func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	want, ok := errnos[d.String("errno")]
+func newDiskErrorMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	want, ok := errnoByName[d.String("errno")]
 	if !ok {
 		want = syscall.EIO
 	}
-	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effect: "failed with " + unix.ErrnoName(want)}
+	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effectText: "failed with " + unix.ErrnoName(want)}
 	if d.Has("after") {
 		m.wantFraction = 1
 		m.allAfterOnset = true
 	}
-	return m.addProbers(b, site, diskOp(d), failsWith(want))
+	return m.addProbers(b, site, diskOp(d), expectErrno(want))
 }
 
 // expectErrno returns a function that classifies the result of a probe operation. That function returns nil for
 // success, the name of the error if it is want, and an unexpectedResult otherwise.
-func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
+func expectErrno(want syscall.Errno) func(_, _ []byte, err error) any {
 	return func(_, _ []byte, err error) any {
 		switch {
 		case err == nil:
@@ -210,18 +210,18 @@ func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
 	}
 }
 
-func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDiskFullMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if free := int64(d.Float("free_bytes")); free > maxProbeFillBytes && d.String("file") == "" {
 		nodes, err := b.Nodes(site.Nodes)
-		return &spaceMeter{nodes: nodes, requestedFree: free}, err
+		return &spaceMeter{nodes: nodes, requestedFreeBytes: free}, err
 	}
-	m := &failureRateMeter{wantFraction: 1, allAfterOnset: true, effect: "failed with ENOSPC"}
-	return m.addProbers(b, site, appendOp, failsWith(syscall.ENOSPC))
+	m := &failureRateMeter{wantFraction: 1, allAfterOnset: true, effectText: "failed with ENOSPC"}
+	return m.addProbers(b, site, appendOp, expectErrno(syscall.ENOSPC))
 }
 
-func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newBitFlipMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
-	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effect: fmt.Sprintf("returned data with %s flipped",
+	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effectText: fmt.Sprintf("returned data with %s flipped",
 		fault.Plural(flips, "bit"))}
 	return m.addProbers(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
@@ -245,7 +245,7 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 // addProbers creates a prober for each node, and returns m. The probers call classify with the result of each
 // operation.
 func (m *failureRateMeter) addProbers(
-	b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any,
+	b *Bench, site fault.Site, op faultfs.Op, classify func(data, written []byte, err error) any,
 ) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
@@ -258,25 +258,25 @@ func (m *failureRateMeter) addProbers(
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
 		p.skipSetup = true
-		p.size = 4096
-		p.judge = func(data []byte, err error) any { return judge(data, p.block, err) }
+		p.opBytes = 4096
+		p.classify = func(data []byte, err error) any { return classify(data, p.block, err) }
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
 }
 
 func (m *failureRateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	n := 0
 	for _, p := range m.probers {
-		seen, _, _ := p.probes(w)
+		seen, _, _ := p.resultsIn(w)
 		for _, x := range seen {
-			if x.note != nil {
+			if x.outcome != nil {
 				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node,
-					opName(p.op), x.note)
+					opName(p.op), x.outcome)
 			}
 		}
 		n += len(seen)
@@ -298,18 +298,18 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	n := 0
 	unexpected := 0
 	for _, p := range m.probers {
-		seen, inFlight, err := p.probes(m.windows)
+		seen, inFlight, err := p.resultsIn(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if m.allAfterOnset { // ignore the operations before the first failure
-			if i := slices.IndexFunc(seen, func(x diskProbe) bool { return x.note != nil }); i >= 0 {
+			if i := slices.IndexFunc(seen, func(x probeResult) bool { return x.outcome != nil }); i >= 0 {
 				seen = seen[i:]
 			}
 		}
 		hit := 0
 		for _, x := range seen {
-			switch w := x.note.(type) {
+			switch w := x.outcome.(type) {
 			case nil:
 			case unexpectedResult:
 				unexpected++
@@ -324,11 +324,11 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 			found.TooFew(fault.LongEnough(m.windows.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen),
 				fault.Short(inFlight))
-		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {
+		} else if m.describeMismatch(hit, len(seen)) == "" && m.mayBeHalfRate(hit, len(seen)) {
 			found.TooFew(3*m.windows.Length(),
 				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
 				p.node, hit, len(seen))
-		} else if why := m.judge(hit, len(seen)); why != "" {
+		} else if why := m.describeMismatch(hit, len(seen)); why != "" {
 			found.Wrong("%s: %s (one operation has been running for %s)", p.node, why, fault.Short(inFlight))
 		}
 	}
@@ -345,7 +345,7 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 // mayBeHalfRate reports whether a slow host left the probe too few operations to rule out half of the requested failure
 // rate. That is the case if the half rate is within the tolerance, and the number of affected operations, hits, is
 // nearer to it than to the full rate.
-func (m *failureRateMeter) mayBeHalf(hits, n int) bool {
+func (m *failureRateMeter) mayBeHalfRate(hits, n int) bool {
 	got := float64(hits) / float64(n)
 	return 4*time.Duration(n)*m.interval < m.windows.Length() &&
 		got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
@@ -365,13 +365,13 @@ func (m *failureRateMeter) samplesForOneHit() int {
 
 // summary describes which fraction of a probe's n operations was affected.
 func (m *failureRateMeter) summary(share float64, n int, op faultfs.Op) string {
-	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, formatOpCount(n, op), m.effect,
+	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, formatOpCount(n, op), m.effectText,
 		100*m.wantFraction)
 }
 
 // describeMismatch returns why hits affected operations out of n do not match the requested fraction, or "" if they do.
 // The tolerance is 5 % of that fraction or 3.5 standard errors, whichever is larger.
-func (m *failureRateMeter) judge(hits, n int) string {
+func (m *failureRateMeter) describeMismatch(hits, n int) string {
 	got := float64(hits) / float64(n)
 	tol := max(0.05*m.wantFraction, 3.5*math.Sqrt(m.wantFraction*(1-m.wantFraction)/float64(n)))
 	switch {

@@ -41,7 +41,7 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 		if err != nil || remounts%2 == 1 || remounts != n.Remounts() {
 			continue
 		}
-		top, below := mountedAt("/data", string(b))
+		top, below := findMountsAt("/data", string(b))
 		if below != "" { // a mount inside the data directory may predate the fault, but the fault cannot reach it
 			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
@@ -67,7 +67,7 @@ func (m *mountMeter) Fires() {
 
 // findMountsAt parses the contents of /proc/PID/mountinfo. top is the type and device of the last mount at dir, which
 // hides the earlier ones. below describes the last mount in a subdirectory of dir, or is "" if there is none.
-func mountedAt(place, mountinfo string) (top, below string) {
+func findMountsAt(dir, mountinfo string) (top, below string) {
 	top = "no mount"
 	for line := range strings.Lines(mountinfo) {
 		f, rest, ok := strings.Cut(line, " - ")
@@ -77,9 +77,9 @@ func mountedAt(place, mountinfo string) (top, below string) {
 		}
 		kind, _, _ := strings.Cut(rest, " ")
 		switch at := fields[4]; {
-		case at == place:
+		case at == dir:
 			top = kind + " " + fields[2]
-		case strings.HasPrefix(at, place+"/"):
+		case strings.HasPrefix(at, dir+"/"):
 			below = fmt.Sprintf("%s %s at %s", kind, fields[2], at)
 		}
 	}

@@ -2,7 +2,7 @@ package disk
 
 import "testing"
 
-func TestMountedAtReturnsTheLastMount(t *testing.T) {
+func TestFindMountsAtReturnsTheLastMountOfADirectory(t *testing.T) {
 	const (
 		root = "22 27 254:0 / / rw,relatime - ext4 /dev/vda rw\n"
 		slow = "30 22 0:50 / /data rw,nosuid - fuse.slowfs slowfs rw\n"
@@ -16,7 +16,7 @@ func TestMountedAtReturnsTheLastMount(t *testing.T) {
 		{root + near, "no mount", ""},
 		{root + slow + part, "fuse.slowfs 0:50", "ext4 254:0 at /data/wal"},
 	} {
-		if top, below := mountedAt("/data", tt.info); top != tt.top || below != tt.below {
+		if top, below := findMountsAt("/data", tt.info); top != tt.top || below != tt.below {
 			t.Errorf("mountedAt(%q) = %q, %q; want %q, %q", tt.info, top, below, tt.top, tt.below)
 		}
 	}

@@ -21,10 +21,10 @@ import (
 // These constants limit the work of [DiskCost], which measures the overhead of disk fault injection while no fault is
 // active.
 const (
-	maxOverheadRounds  = 60
-	overheadTimeout    = 400 * time.Millisecond
-	overheadBlockBytes = 4096
-	overheadSyscalls   = 200
+	maxOverheadRounds    = 60
+	overheadTimeout      = 400 * time.Millisecond
+	overheadBlockBytes   = 4096
+	overheadSyscallCount = 200
 )
 
 // DiskCost measures and describes the overhead of disk fault injection. With slowfs, it compares an append with
@@ -33,8 +33,8 @@ const (
 func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	n := c.Nodes()[0]
 	if len(n.Trapped()) > 0 {
-		cost, err := seccomp.Cost(overheadSyscalls)
-		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.Short(cost), overheadSyscalls), err
+		cost, err := seccomp.Cost(overheadSyscallCount)
+		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.Short(cost), overheadSyscallCount), err
 	}
 	if _, err := n.DiskStats(ctx); errors.Is(err, errors.ErrUnsupported) {
 		return "", nil

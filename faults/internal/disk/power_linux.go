@@ -28,22 +28,22 @@ import (
 
 // A powerLossProvider kills a node and discards the data on its disk that is not durable. If torn is set, all data
 // survives except the end of each file's last write.
-type powerLoss struct {
+type powerLossProvider struct {
 	b    *Bench
 	torn bool
 	ext4 bool // whether the node has its own ext4 file system, which the fault shuts down
 }
 
-func newPowerLoss(torn bool) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &powerLoss{b: b, torn: torn} }
+func newPowerLossProvider(torn bool) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &powerLossProvider{b: b, torn: torn} }
 }
 
-func newExt4Shutdown(b *Bench) fault.Provider { return &powerLoss{b: b, ext4: true} }
+func newExt4ShutdownProvider(b *Bench) fault.Provider { return &powerLossProvider{b: b, ext4: true} }
 
 // Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
 // it from the start (see [KeepFor]), everything that is already on it counts as durable. For the other disks, Probe
 // ends the provisioning phase; see [cluster.Node.ArmDisk].
-func (f *powerLoss) Probe(ctx context.Context) error {
+func (f *powerLossProvider) Probe(ctx context.Context) error {
 	if f.ext4 {
 		return f.probeExt4()
 	}
@@ -58,7 +58,7 @@ func (f *powerLoss) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *powerLoss) probeExt4() error {
+func (f *powerLossProvider) probeExt4() error {
 	if err := cluster.ProbeLoop(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (f *powerLoss) probeExt4() error {
 }
 
 // Bound rejects fault parameters that ask ext4 to lose data that ext4 keeps.
-func (f *powerLoss) Bound(d fault.Dose) error {
+func (f *powerLossProvider) Bound(d fault.Dose) error {
 	if f.ext4 && losesUnsyncedNames(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
 	}
@@ -102,7 +102,7 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 }
 
 // Prepare makes the disks track unsynced file names too, if the fault parameters d need that.
-func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
+func (f *powerLossProvider) Prepare(ctx context.Context, d fault.Dose) error {
 	if f.ext4 || !losesUnsyncedNames(d) {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 }
 
 // loseData applies the power loss to one node's disk.
-func (f *powerLoss) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
+func (f *powerLossProvider) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
 	var loss faultfs.Loss
 	switch {
 	case f.ext4:
@@ -131,7 +131,7 @@ func (f *powerLoss) loseData(ctx context.Context, n *cluster.Node, d fault.Dose)
 	default:
 		loss, err = n.LoseDisk(ctx, -1)
 	}
-	f.b.losses.Store(n.Name(), loss)
+	f.b.powerLosses.Store(n.Name(), loss)
 	return err
 }
 
@@ -141,8 +141,8 @@ const midWriteTimeout = 500 * time.Millisecond
 
 // blockUntilMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable.
 // Otherwise the power would mostly fail between two writes, when there is no write to tear.
-func (f *powerLoss) holdMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
-	hold, err := f.b.disks.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
+func (f *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
+	hold, err := f.b.slowfsRules.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
 	})
 	if err != nil {
@@ -165,9 +165,9 @@ func (f *powerLoss) holdMidWrite(ctx context.Context, nodes []string) (fault.Inj
 	return hold, nil
 }
 
-func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+func (f *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	if f.torn && f.b.Played {
-		hold, err := f.holdMidWrite(ctx, site.Nodes)
+		hold, err := f.blockUntilMidWrite(ctx, site.Nodes)
 		if hold != nil {
 			defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
 		}
@@ -215,21 +215,21 @@ type powerMeter struct {
 // must not make the node's data durable. So a canary syncs no directory and only overwrites existing data, which
 // commits no file system journal.
 type canary struct {
-	n          *cluster.Node
-	log, block string // the paths of the two files; the log is a ring buffer
-	tail       string // the path of a third file, which is used only with "tail: zeros"
-	base       []byte // the durable contents of the block file
+	node               *cluster.Node
+	logPath, blockPath string // the paths of the two files; the log is a ring buffer
+	tailPath           string // the path of a third file, which is used only with "tail: zeros"
+	baseBlock          []byte // the durable contents of the block file
 
-	mu          sync.Mutex
-	synced      int64 // the number of records whose fsync has returned
-	written     int64 // the number of records written; the last may not be synced
-	blockWrites int64 // the number of writes to the block file; the last may be incomplete
-	failed      error
+	mu             sync.Mutex
+	syncedRecords  int64 // the number of records whose fsync has returned
+	writtenRecords int64 // the number of records written; the last may not be synced
+	blockWrites    int64 // the number of writes to the block file; the last may be incomplete
+	writeErr       error
 
 	// whether to continue after a power loss; true while the measured fault still waits for its trigger
-	resumes atomic.Bool
-	stop    context.CancelFunc
-	done    chan struct{}
+	resumeAfterLoss atomic.Bool
+	stop            context.CancelFunc
+	done            chan struct{}
 }
 
 const (
@@ -242,7 +242,7 @@ const (
 	sectorBytes         = 512
 )
 
-func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newPowerMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	kill, err := process.MeterPowerCut(process.At(b.Bench), site, d)
 	if err != nil {
 		return nil, err
@@ -258,7 +258,7 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	for _, n := range nodes {
 		w := b.newCanary(n)
 		if zeroesTail(d) {
-			w.tail = w.log + "-tail"
+			w.tailPath = w.logPath + "-tail"
 		}
 		m.canaries = append(m.canaries, w)
 	}
@@ -267,12 +267,12 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 func (b *Bench) newCanary(n *cluster.Node) *canary {
 	if n.OwnDisk() {
-		count, _ := b.canaries.LoadOrStore(n.Name(), new(atomic.Int64))
+		count, _ := b.canaryCounts.LoadOrStore(n.Name(), new(atomic.Int64))
 		i := 2 * int(count.(*atomic.Int64).Add(1))
-		return &canary{n: n, log: n.ProbeFile(i), block: n.ProbeFile(i + 1)}
+		return &canary{node: n, logPath: n.ProbeFile(i), blockPath: n.ProbeFile(i + 1)}
 	}
 	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.Probing, os.Getpid(), tenant.Probes.Add(1)))
-	return &canary{n: n, log: name + "-log", block: name + "-block"}
+	return &canary{node: n, logPath: name + "-log", blockPath: name + "-block"}
 }
 
 // record returns the contents of the i-th log record.
@@ -296,11 +296,11 @@ func (w *canary) blockVersion(i int64) []byte {
 
 // start makes the canary durable and keeps writing to it.
 func (w *canary) start() error {
-	w.base = w.blockVersion(0)
-	mount := w.n.Remounts()
-	log, block, err := w.open(make([]byte, cluster.ProbeFileBytes))
+	w.baseBlock = w.blockVersion(0)
+	mount := w.node.Remounts()
+	log, block, err := w.openFiles(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
-		return fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err)
+		return fmt.Errorf("create a canary file on %s's disk: %w", w.node.Name(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop = cancel
@@ -313,38 +313,38 @@ func (w *canary) start() error {
 					fault.Sleep(ctx, canaryWriteInterval)
 				}
 			}
-			if err == nil && w.n.Remounts() != mount { // the whole power loss happened between two writes
+			if err == nil && w.node.Remounts() != mount { // the whole power loss happened between two writes
 				err = w.write(log, block)
 			}
 			log.Close()
 			block.Close()
 			// The writes have ended because the canary was stopped, the power has failed, or the disk has an error.
-			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount {
+			if err == nil || !w.resumeAfterLoss.Load() || w.node.Remounts() == mount {
 				w.mu.Lock()
-				w.failed = err
+				w.writeErr = err
 				w.mu.Unlock()
 				return
 			}
-			mount = waitForRemount(ctx, w.n.Remounts)
+			mount = waitForRemount(ctx, w.node.Remounts)
 			w.mu.Lock()
-			w.written = w.synced
+			w.writtenRecords = w.syncedRecords
 			w.blockWrites = 0
 			w.mu.Unlock()
-			log, block, err = w.open(nil)
+			log, block, err = w.openFiles(nil)
 		}
 	}()
 	return nil
 }
 
 // openFiles opens both files. It durably writes initialLog to the log, and the base contents to the block file.
-func (w *canary) open(start []byte) (log, block *os.File, err error) {
+func (w *canary) openFiles(initialLog []byte) (log, block *os.File, err error) {
 	if err := w.writeTail(); err != nil {
 		return nil, nil, err
 	}
-	if log, err = overwrite(w.log, start, 0); err != nil {
+	if log, err = overwriteDurably(w.logPath, initialLog, 0); err != nil {
 		return nil, nil, err
 	}
-	if block, err = overwrite(w.block, w.base, 0); err != nil {
+	if block, err = overwriteDurably(w.blockPath, w.baseBlock, 0); err != nil {
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	return log, block, nil
@@ -353,8 +353,8 @@ func (w *canary) open(start []byte) (log, block *os.File, err error) {
 // write appends one fsynced record to the log, and then overwrites the block file without an fsync.
 func (w *canary) write(log, block *os.File) error {
 	w.mu.Lock()
-	i := w.written
-	w.written++
+	i := w.writtenRecords
+	w.writtenRecords++
 	w.mu.Unlock()
 	if err := writeSynced(log, w.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
 		return err
@@ -369,20 +369,20 @@ func (w *canary) write(log, block *os.File) error {
 	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
 	// without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
 	w.mu.Lock()
-	w.synced++
+	w.syncedRecords++
 	w.mu.Unlock()
 	return nil
 }
 
-// awaitsFirstWrite reports whether the canary has yet to write both synced and unsynced data.
-func (w *canary) awaitsFirstWrite() bool {
+// isAwaitingFirstWrite reports whether the canary has yet to write both synced and unsynced data.
+func (w *canary) isAwaitingFirstWrite() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.synced == 0 && w.failed == nil
+	return w.syncedRecords == 0 && w.writeErr == nil
 }
 
-// overwrite opens a file and writes to it durably.
-func overwrite(path string, b []byte, off int64) (*os.File, error) {
+// overwriteDurably opens a file and writes to it durably.
+func overwriteDurably(path string, b []byte, off int64) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
@@ -406,45 +406,45 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 
 // A canaryResult describes which of a canary's data survived a power loss.
 type canaryResult struct {
-	syncedLost   int64 // the number of bytes that were fsynced but are missing
-	unsyncedKept int64 // the number of bytes that were not fsynced but survived
-	prefix       int64 // the number of bytes of the last block write that survived
-	cut          int64 // the offset at which the last block write should have been torn
+	syncedLostBytes   int64 // the number of bytes that were fsynced but are missing
+	unsyncedKeptBytes int64 // the number of bytes that were not fsynced but survived
+	keptPrefixBytes   int64 // the number of bytes of the last block write that survived
+	tearOffset        int64 // the offset at which the last block write should have been torn
 	// whether the block holds exactly the last version up to keptPrefixBytes, and the previous version after it
-	torn   bool
-	synced int64
+	torn          bool
+	syncedRecords int64
 }
 
 // inspect reads the canary's files after a power loss. keptFraction is the fraction of a torn write that should
 // survive.
-func (w *canary) inspect(share float64) (r canaryResult, err error) {
+func (w *canary) inspect(keptFraction float64) (r canaryResult, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	log, err := os.ReadFile(w.log)
+	log, err := os.ReadFile(w.logPath)
 	if err != nil {
 		return r, err
 	}
-	block, err := os.ReadFile(w.block)
+	block, err := os.ReadFile(w.blockPath)
 	if err != nil {
 		return r, err
 	}
-	for i := max(w.written-canaryRingRecords, 0); i < w.synced; i++ {
-		r.synced++
+	for i := max(w.writtenRecords-canaryRingRecords, 0); i < w.syncedRecords; i++ {
+		r.syncedRecords++
 		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have,
 			w.record(i)) {
-			r.syncedLost += canaryRecordBytes
+			r.syncedLostBytes += canaryRecordBytes
 		}
 	}
 	if len(block) < canaryBlockBytes {
-		r.syncedLost += int64(canaryBlockBytes - len(block))
+		r.syncedLostBytes += int64(canaryBlockBytes - len(block))
 		return r, nil
 	}
 	for at := 0; at < canaryBlockBytes; at += sectorBytes {
-		if !bytes.Equal(block[at:at+sectorBytes], w.base[at:at+sectorBytes]) {
-			r.unsyncedKept += sectorBytes
+		if !bytes.Equal(block[at:at+sectorBytes], w.baseBlock[at:at+sectorBytes]) {
+			r.unsyncedKeptBytes += sectorBytes
 		}
 	}
-	r.cut = int64(share*canaryBlockBytes) / sectorBytes * sectorBytes
+	r.tearOffset = int64(keptFraction*canaryBlockBytes) / sectorBytes * sectorBytes
 	// The last block write may not have reached the disk at all, so also try the one before.
 	for _, k := range []int64{w.blockWrites, w.blockWrites - 1} {
 		if k < 1 {
@@ -457,9 +457,9 @@ func (w *canary) inspect(share float64) (r canaryResult, err error) {
 			n += sectorBytes
 		}
 		if bytes.Equal(block[n:canaryBlockBytes], before[n:]) && n < canaryBlockBytes {
-			r.prefix = int64(n)
+			r.keptPrefixBytes = int64(n)
 			r.torn = true
-			if r.prefix == r.cut {
+			if r.keptPrefixBytes == r.tearOffset {
 				break
 			}
 		}
@@ -472,21 +472,21 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, w := range m.canaries {
-		w.resumes.Store(fault.Triggered(ctx))
+		w.resumeAfterLoss.Store(fault.Triggered(ctx))
 		if err := w.start(); err != nil {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Observe(ctx, baselineLength,
-		func() bool { return !slices.ContainsFunc(m.canaries, (*canary).awaitsFirstWrite) })
+	fault.Observe(ctx, baselineDuration,
+		func() bool { return !slices.ContainsFunc(m.canaries, (*canary).isAwaitingFirstWrite) })
 	n := int64(0)
 	for _, w := range m.canaries {
 		w.mu.Lock()
-		n += w.synced
-		err := w.failed
+		n += w.syncedRecords
+		err := w.writeErr
 		w.mu.Unlock()
 		if err != nil {
-			return fault.Reading{}, fmt.Errorf("write a canary file on %s's disk: %w", w.n.Name(), err)
+			return fault.Reading{}, fmt.Errorf("write a canary file on %s's disk: %w", w.node.Name(), err)
 		}
 	}
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
@@ -496,7 +496,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 // power loss is the measured fault.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
-		w.resumes.Store(false)
+		w.resumeAfterLoss.Store(false)
 	}
 	m.KillMeter.Fires()
 }
@@ -506,7 +506,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return killed, dead, err
 	}
-	reading, bad, err := m.inspectCanaries()
+	reading, deviations, err := m.inspectCanaries()
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
@@ -517,7 +517,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		cause.Mark(reading.Values)
 	}
 	if !dead.Yes {
-		bad = append(bad, dead.Why)
+		deviations = append(deviations, dead.Why)
 	}
 	v := fault.Dose(reading.Values)
 	all, unaffected := m.nodeLosses()
@@ -527,44 +527,44 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["strict_only_n"] = len(all.StrictOnly)
 	}
 	if len(all.StrictOnly) > 0 {
-		reading.Values["strict_only"] = firstFew(all.StrictOnly)
+		reading.Values["strict_only"] = joinFirstFew(all.StrictOnly)
 	}
 	if m.torn && m.B.Played {
-		bad = append(bad, unaffected...)
+		deviations = append(deviations, unaffected...)
 	}
-	if len(bad) == 1 && killed.Values[run.OnlyLate] == true {
+	if len(deviations) == 1 && killed.Values[run.OnlyLate] == true {
 		reading.Values[run.OnlyLate] = true
 	}
 	why := fmt.Sprintf("canary files kept all %.0f fsynced bytes and ", v.Float("synced_bytes"))
 	switch {
 	case m.torn:
 		why += fmt.Sprintf("%.4g%% of the last write", v.Float("percent"))
-	case m.canaries[0].n.OwnDisk(): // ext4 does not report what the nodes lost
+	case m.canaries[0].node.OwnDisk(): // ext4 does not report what the nodes lost
 		why += fmt.Sprintf("%.0f unsynced bytes", v.Float("unsynced_kept_bytes"))
 	default:
 		why += fmt.Sprintf("%.0f unsynced bytes; the nodes lost changes to %d files or names",
 			v.Float("unsynced_kept_bytes"), all.Own)
 	}
 	if len(all.Unsynced) > 0 {
-		reading.Values["unsynced_files"] = firstFew(all.Unsynced)
-		why += " (unsynced data of " + firstFew(all.Unsynced) + ")"
+		reading.Values["unsynced_files"] = joinFirstFew(all.Unsynced)
+		why += " (unsynced data of " + joinFirstFew(all.Unsynced) + ")"
 	}
 	if zeroesTail(d) {
 		reading.Values["zeroed_n"] = len(all.Zeroed)
-		why += "; zeros at the end of " + cmp.Or(firstFew(all.Zeroed), "a canary file only: no node lost an append")
+		why += "; zeros at the end of " + cmp.Or(joinFirstFew(all.Zeroed), "a canary file only: no node lost an append")
 	}
 	if all.WrittenBack > 0 {
 		reading.Values["written_back_bytes"] = all.WrittenBack
 		why += fmt.Sprintf("; %d unsynced bytes survived because slowfs's journal was full", all.WrittenBack)
 	}
-	if bad != nil {
-		return reading, fault.Answer{Why: strings.Join(bad, "; ")}, nil
+	if deviations != nil {
+		return reading, fault.Answer{Why: strings.Join(deviations, "; ")}, nil
 	}
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
 }
 
 // joinFirstFew joins the first three names, and adds the number of the remaining ones.
-func firstFew(names []string) string {
+func joinFirstFew(names []string) string {
 	const few = 3
 	if len(names) <= few {
 		return strings.Join(names, ", ")
@@ -575,22 +575,22 @@ func firstFew(names []string) string {
 // nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
 func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
 	for _, w := range m.canaries {
-		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
+		v, _ := At(m.B.Bench).powerLosses.Load(w.node.Name())
 		loss, _ := v.(faultfs.Loss)
 		all.Default += loss.Default
 		all.WrittenBack += loss.WrittenBack
 		for _, name := range loss.Unsynced {
-			all.Unsynced = append(all.Unsynced, w.n.Name()+":"+name)
+			all.Unsynced = append(all.Unsynced, w.node.Name()+":"+name)
 		}
 		for _, name := range loss.StrictOnly {
-			all.StrictOnly = append(all.StrictOnly, w.n.Name()+":"+name)
+			all.StrictOnly = append(all.StrictOnly, w.node.Name()+":"+name)
 		}
 		for _, name := range loss.Zeroed {
-			all.Zeroed = append(all.Zeroed, w.n.Name()+":"+name)
+			all.Zeroed = append(all.Zeroed, w.node.Name()+":"+name)
 		}
 		all.Own += loss.Own
 		if loss.Own == 0 {
-			unaffected = append(unaffected, w.n.Name()+" was not affected: it was not writing when its power failed")
+			unaffected = append(unaffected, w.node.Name()+" was not affected: it was not writing when its power failed")
 		}
 	}
 	return all, unaffected
@@ -605,42 +605,42 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 		<-w.done
 		r, err := w.inspect(m.prefixFraction)
 		if err != nil {
-			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
+			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.node.Name(), err)
 		}
-		all.synced += r.synced
-		all.syncedLost += r.syncedLost
-		all.unsyncedKept += r.unsyncedKept
-		all.prefix = r.prefix
-		all.cut = r.cut
-		name := w.n.Name()
+		all.syncedRecords += r.syncedRecords
+		all.syncedLostBytes += r.syncedLostBytes
+		all.unsyncedKeptBytes += r.unsyncedKeptBytes
+		all.keptPrefixBytes = r.keptPrefixBytes
+		all.tearOffset = r.tearOffset
+		name := w.node.Name()
 		w.mu.Lock()
-		failed := w.failed
+		failed := w.writeErr
 		w.mu.Unlock()
-		if err := w.checkTail(r.cut); err != nil {
+		if err := w.checkTail(r.tearOffset); err != nil {
 			bad = append(bad, name+": "+err.Error())
 		}
 		switch {
 		case failed == nil:
 			bad = append(bad, fmt.Sprintf("%s: its disk never stopped accepting writes", name))
-		case r.syncedLost > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.syncedLost))
+		case r.syncedLostBytes > 0:
+			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.syncedLostBytes))
 		case m.torn && !r.torn:
 			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
-		case m.torn && r.prefix != r.cut:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
-				r.cut))
-		case !m.torn && r.unsyncedKept > 0 && !w.n.OwnDisk():
+		case m.torn && r.keptPrefixBytes != r.tearOffset:
+			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.keptPrefixBytes,
+				r.tearOffset))
+		case !m.torn && r.unsyncedKeptBytes > 0 && !w.node.OwnDisk():
 			// On ext4, the kernel may write unsynced data back at any time, but slowfs does not.
-			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKept))
+			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKeptBytes))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*canaryRecordBytes +
-		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLost}
+	values := map[string]any{"synced_bytes": all.syncedRecords*canaryRecordBytes +
+		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLostBytes}
 	if m.torn {
-		values["percent"] = 100 * float64(all.prefix) / canaryBlockBytes
+		values["percent"] = 100 * float64(all.keptPrefixBytes) / canaryBlockBytes
 		values["asked_percent"] = 100 * math.Floor(m.prefixFraction*canaryBlockBytes/sectorBytes) * sectorBytes / canaryBlockBytes
 	} else {
-		values["unsynced_kept_bytes"] = all.unsyncedKept
+		values["unsynced_kept_bytes"] = all.unsyncedKeptBytes
 	}
 	return fault.Reading{Values: values}, bad, nil
 }
@@ -664,15 +664,15 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		ready[st.Node] = st.Ready
 	}
 	for _, w := range m.canaries {
-		if !ready[w.n.Name()] {
-			bad = append(bad, w.n.Name()+" is not ready")
+		if !ready[w.node.Name()] {
+			bad = append(bad, w.node.Name()+" is not ready")
 		}
-		f, err := overwrite(w.log, w.record(0), canaryRingRecords*canaryRecordBytes)
+		f, err := overwriteDurably(w.logPath, w.record(0), canaryRingRecords*canaryRecordBytes)
 		if err == nil {
 			err = f.Close()
 		}
 		if err != nil {
-			bad = append(bad, fmt.Sprintf("%s: write after the restart: %v", w.n.Name(), err))
+			bad = append(bad, fmt.Sprintf("%s: write after the restart: %v", w.node.Name(), err))
 		}
 	}
 	if bad != nil {
@@ -690,8 +690,8 @@ func (m *powerMeter) Close() error {
 		w.stop()
 		select {
 		case <-w.done:
-			if !w.n.OwnDisk() {
-				for _, name := range []string{w.log, w.block, w.tail} {
+			if !w.node.OwnDisk() {
+				for _, name := range []string{w.logPath, w.blockPath, w.tailPath} {
 					_ = os.Remove(name) // a leftover file is removed with the node's data after the run
 				}
 			}

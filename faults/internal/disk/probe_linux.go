@@ -23,35 +23,35 @@ import (
 
 // A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
-	node      string
-	path      string // the path of the probe's file, which the node never uses
-	dir       string // the prober's own directory, or ""; see moveToOwnDir
-	op        faultfs.Op
-	skipSetup bool   // whether to skip the preparatory I/O before each operation
-	direct    bool   // whether to use O_DIRECT; opBytes must then be a multiple of the page size
-	size      int    // the size of each read or write
-	burstOps  int    // the number of back-to-back operations in one probe
-	block     []byte // the data to write
+	node        string
+	path        string // the path of the probe's file, which the node never uses
+	dir         string // the prober's own directory, or ""; see moveToOwnDir
+	op          faultfs.Op
+	skipSetup   bool   // whether to skip the preparatory I/O before each operation
+	useDirectIO bool   // whether to use O_DIRECT; opBytes must then be a multiple of the page size
+	opBytes     int    // the size of each read or write
+	burstOps    int    // the number of back-to-back operations in one probe
+	block       []byte // the data to write
 
 	// classify, if not nil, receives the data read and the error of each operation, and returns the outcome to store
 	// with the operation. An error then does not stop the prober.
-	judge func(data []byte, err error) (note any)
+	classify func(data []byte, err error) (note any)
 
 	// readCounter, if not nil, is called at the start and the end of a burst. The difference is stored as the burst's
 	// outcome.
 	readCounter func() float64
 
-	beforeOp  func()       // called before each operation, if not nil
-	remounts  func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
-	openMount int64        // the value of remounts when the file was opened
-	remote    *remoteProbe // the helper process that runs the probe; nil if this process does
+	beforeOp       func()       // called before each operation, if not nil
+	remounts       func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
+	remountsAtOpen int64        // the value of remounts when the file was opened
+	remote         *remoteProbe // the helper process that runs the probe; nil if this process does
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
 	mu        sync.Mutex
 	interval  time.Duration
-	results   []diskProbe
+	results   []probeResult
 	ioSamples []ioSample // the cgroup's I/O counters, as reported by a helper that probes a throttle
 	opStart   time.Time  // when the operation in progress started; zero if there is none
 	err       error
@@ -59,11 +59,11 @@ type diskProber struct {
 
 // A probeResult is the timing of one operation, or of a burst from the end of its first operation to the end of its
 // last.
-type diskProbe struct {
+type probeResult struct {
 	from, to time.Time
 	// outcome is the result of the prober's classify function, or the change of its readCounter. It is nil if the
 	// prober has neither.
-	note any
+	outcome any
 }
 
 // newDiskProber returns a prober for the node's disk. If seccomp intercepts the target's system calls, the probe runs
@@ -72,7 +72,7 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 	p := newProberAt(n, n.Data(), op)
 	p.remounts = n.Remounts
 	if len(n.Trapped()) > 0 {
-		p.remote = &remoteProbe{n: n, name: filepath.Base(p.path)}
+		p.remote = &remoteProbe{node: n, name: filepath.Base(p.path)}
 	}
 	return p
 }
@@ -81,7 +81,7 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
 	return &diskProber{
-		node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, burstOps: 1,
+		node: n.Name(), path: filepath.Join(dir, name), op: op, opBytes: 64, burstOps: 1,
 		interval: fastProbeInterval,
 	}
 }
@@ -111,12 +111,12 @@ func (p *diskProber) start() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for {
-			p.openMount = waitForRemount(ctx, p.remounts)
+			p.remountsAtOpen = waitForRemount(ctx, p.remounts)
 			err := p.run(ctx)
-			if err != nil && ctx.Err() == nil && p.remounted() {
+			if err != nil && ctx.Err() == nil && p.wasRemounted() {
 				// A power loss has invalidated the open file, so remove its remains and start again.
 				waitForRemount(ctx, p.remounts)
-				p.remove()
+				p.removeFiles()
 				continue
 			}
 			if err != nil {
@@ -130,12 +130,14 @@ func (p *diskProber) start() {
 }
 
 // wasRemounted reports whether a power loss has remounted the disk since the probe's file was opened.
-func (p *diskProber) remounted() bool { return p.remounts != nil && p.remounts() != p.openMount }
+func (p *diskProber) wasRemounted() bool {
+	return p.remounts != nil && p.remounts() != p.remountsAtOpen
+}
 
 // renamedSuffix is alternately added to and removed from the name of a probe's file.
 const renamedSuffix = "-renamed"
 
-func (p *diskProber) remove() {
+func (p *diskProber) removeFiles() {
 	_ = os.Remove(p.path + renamedSuffix)
 	_ = os.Remove(p.path)
 	if p.dir != "" {
@@ -165,7 +167,7 @@ func (p *diskProber) close() {
 	}
 	p.cancel()
 	if p.remote != nil {
-		p.remote.end()
+		p.remote.stop()
 	}
 	select {
 	case <-p.done:
@@ -175,7 +177,7 @@ func (p *diskProber) close() {
 
 // createFile creates and opens the probe's file. After a power loss, a fault that makes opens fail may already be
 // active. Each attempt then counts as a probe.
-func (p *diskProber) create(ctx context.Context) (fd int, err error) {
+func (p *diskProber) createFile(ctx context.Context) (fd int, err error) {
 	if p.dir != "" {
 		_ = os.Mkdir(p.dir, 0o700) // if this fails, the open reports the error
 	}
@@ -183,8 +185,8 @@ func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 		fd, err = unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 		return err
 	}
-	probed := p.judge != nil && (p.op == faultfs.Open || p.op == "create")
-	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.remounted(); p.waitInterval(ctx) {
+	probed := p.classify != nil && (p.op == faultfs.Open || p.op == "create")
+	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.wasRemounted(); p.waitInterval(ctx) {
 		_ = p.probeOnce(open, nil) // open sets err
 	}
 	return fd, err
@@ -192,14 +194,14 @@ func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 
 // run creates the probe's file and repeats the operation until ctx ends or an error occurs.
 func (p *diskProber) run(ctx context.Context) error {
-	fd, err := p.create(ctx)
+	fd, err := p.createFile(ctx)
 	if err != nil {
 		return fmt.Errorf("open probe on %s's disk: %w", p.node, err)
 	}
 	defer func() { unix.Close(fd) }()
-	defer p.remove()
-	p.block = tenant.RandomBytes(p.size)
-	if p.direct {
+	defer p.removeFiles()
+	p.block = tenant.RandomBytes(p.opBytes)
+	if p.useDirectIO {
 		if fd, err = p.reopenDirect(fd); err != nil {
 			return err
 		}
@@ -218,14 +220,14 @@ func (p *diskProber) run(ctx context.Context) error {
 		if err := errors.Join(write(), sync()); err != nil {
 			return err
 		}
-		got = make([]byte, p.size)
-		if p.direct {
+		got = make([]byte, p.opBytes)
+		if p.useDirectIO {
 			got = p.block
 			op = func() error { _, err := unix.Pread(fd, got, 0); return err }
 			break
 		}
 		// Evict the file before each read, because a cached read never reaches the file system.
-		evict, release, err := newCacheEvictor(fd, p.size)
+		evict, release, err := newCacheEvictor(fd, p.opBytes)
 		if err != nil {
 			return err
 		}
@@ -270,7 +272,7 @@ func (p *diskProber) run(ctx context.Context) error {
 	// the operation is a metadata operation or fsync; for "all", the probe uses fsync, which is the most important
 	// class
 	default:
-		op = p.metaOp(fd)
+		op = p.metadataOp(fd)
 		if op == nil {
 			before = write
 			op = sync
@@ -296,7 +298,7 @@ func (p *diskProber) run(ctx context.Context) error {
 
 // metadataOp returns a function that performs the prober's operation if that operation changes a file's name or size,
 // and otherwise nil.
-func (p *diskProber) metaOp(fd int) func() error {
+func (p *diskProber) metadataOp(fd int) func() error {
 	name := p.path + renamedSuffix
 	create, unlink := func() error { return unix.Mknod(name, 0o600, 0) }, func() error { return unix.Unlink(name) }
 	mkdir, rmdir := func() error { return unix.Mkdir(name, 0o700) }, func() error { return unix.Rmdir(name) }
@@ -306,7 +308,7 @@ func (p *diskProber) metaOp(fd int) func() error {
 		"unlink": after(create, unlink), "mkdir": after(rmdir, mkdir), "rmdir": after(mkdir, rmdir),
 		"link":      after(unlink, func() error { return unix.Link(p.path, name) }),
 		"truncate":  func() error { return unix.Ftruncate(fd, 0) },
-		"fallocate": func() error { return unix.Fallocate(fd, 0, 0, int64(p.size)) },
+		"fallocate": func() error { return unix.Fallocate(fd, 0, 0, int64(p.opBytes)) },
 	}[p.op]
 }
 
@@ -348,7 +350,7 @@ func (p *diskProber) reopenDirect(fd int) (int, error) {
 	if err = errors.Join(err, unix.Fsync(fd)); err != nil {
 		return -1, fmt.Errorf("fill probe on %s's disk: %w", p.node, err)
 	}
-	aligned, err := unix.Mmap(-1, 0, p.size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	aligned, err := unix.Mmap(-1, 0, p.opBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return -1, err
 	}
@@ -371,11 +373,11 @@ func (p *diskProber) probeOnce(op func() error, got []byte) (err error) {
 	}
 	p.mu.Lock()
 	p.opStart = time.Now()
-	x := diskProbe{from: p.opStart}
+	x := probeResult{from: p.opStart}
 	p.mu.Unlock()
 	counted := 0.0
 	for i := range p.burstOps {
-		if err = op(); err != nil && p.judge == nil {
+		if err = op(); err != nil && p.classify == nil {
 			break
 		}
 		if i == 0 && p.burstOps > 1 {
@@ -387,11 +389,11 @@ func (p *diskProber) probeOnce(op func() error, got []byte) (err error) {
 	}
 	x.to = time.Now()
 	if p.readCounter != nil {
-		x.note = p.readCounter() - counted
+		x.outcome = p.readCounter() - counted
 	}
 	keep := err == nil
-	if p.judge != nil && (err == nil || !p.remounted()) {
-		x.note = p.judge(got, err)
+	if p.classify != nil && (err == nil || !p.wasRemounted()) {
+		x.outcome = p.classify(got, err)
 		keep = true
 		err = nil
 	}
@@ -422,7 +424,7 @@ func (p *diskProber) setInterval(d time.Duration) {
 // latencies returns the durations of the operations that began and ended within w, and how long the current operation
 // has been running.
 func (p *diskProber) latencies(w fault.Spans) (took []time.Duration, inFlight time.Duration, err error) {
-	seen, inFlight, err := p.probes(w)
+	seen, inFlight, err := p.resultsIn(w)
 	for _, x := range seen {
 		took = append(took, x.to.Sub(x.from))
 	}
@@ -430,7 +432,7 @@ func (p *diskProber) latencies(w fault.Spans) (took []time.Duration, inFlight ti
 }
 
 // resultsIn is like latencies, but returns the full records of the operations.
-func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, inFlight time.Duration, err error) {
+func (p *diskProber) resultsIn(w fault.Spans) (seen []probeResult, inFlight time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.remote != nil && p.err == nil {
@@ -465,7 +467,7 @@ type diskProbers []*diskProber
 
 // measureBaseline starts the probers and returns the time span of their baseline. It waits until each has completed
 // minBaselineOps operations. If that takes too long, one operation is enough.
-func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
+func (ps diskProbers) measureBaseline(ctx context.Context) (fault.Spans, error) {
 	var w fault.Spans
 	from := time.Now()
 	for _, p := range ps {
@@ -475,9 +477,9 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	if fault.Hurried(ctx) {
 		minOps = 1
 	}
-	enough := func() bool { return ps.completed(from, minOps) }
+	enough := func() bool { return ps.allCompleted(from, minOps) }
 	// The host's disk may stall for longer than the usual baseline, so keep waiting.
-	for fault.Observe(ctx, baselineLength, enough) && time.Since(from) < maxBaselineLength && !enough() {
+	for fault.Observe(ctx, baselineDuration, enough) && time.Since(from) < maxBaselineDuration && !enough() {
 	}
 	w.Add(from, time.Now())
 	for _, p := range ps {
@@ -487,14 +489,14 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 		}
 		if len(took) == 0 {
 			return nil, fmt.Errorf("no probe %s on %s's disk completed in %s (one has been blocked for %s)", p.op,
-				p.node, fault.Short(baselineLength), fault.Short(inFlight))
+				p.node, fault.Short(baselineDuration), fault.Short(inFlight))
 		}
 	}
 	return w, ctx.Err()
 }
 
 // allCompleted reports whether each prober that has not failed has completed n operations since the given time.
-func (ps diskProbers) completed(since time.Time, n int) bool {
+func (ps diskProbers) allCompleted(since time.Time, n int) bool {
 	for _, p := range ps {
 		if took, _, err := p.latencies(fault.Spans{{From: since, To: time.Now()}}); err == nil && len(took) < n {
 			return false

@@ -40,7 +40,7 @@ func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) 
 				all = append(all, n.Name()+":"+file)
 			}
 		}
-		return firstFew(all)
+		return joinFirstFew(all)
 	}
 }
 
@@ -51,13 +51,13 @@ func likelyDataFiles(before, after []cluster.OutsideFile, crashed bool, began ti
 	if crashed {
 		for _, f := range before {
 			survived[f.Path] = true
-			if roleOf(f) == holdsData { // recovery after the crash may rewrite or remove the file
+			if classifyFile(f) == holdsData { // recovery after the crash may rewrite or remove the file
 				paths = append(paths, f.Path)
 			}
 		}
 	}
 	for _, f := range after {
-		role := roleOf(f)
+		role := classifyFile(f)
 		if role == holdsData || (role == holdsDataIfRead && survived[f.Path] && f.Read.After(began)) {
 			paths = append(paths, f.Path)
 		}
@@ -77,28 +77,28 @@ const (
 
 // newLazyMatcher returns a function that reports whether a string matches pattern. The pattern is compiled on first
 // use.
-func lazyMatch(pattern string) func(string) bool {
+func newLazyMatcher(pattern string) func(string) bool {
 	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return func(s string) bool { return re().MatchString(s) }
 }
 
 var (
-	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
-	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
-	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
+	isRuntimeFile   = newLazyMatcher(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
+	isInVolatileDir = newLazyMatcher(`^/(run|var/run|var/cache|dev/shm|notes)/`)
+	isLogName       = newLazyMatcher(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
 	// The logging library glog puts a host name and a user name before this suffix.
-	isGlogName   = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`)
-	isDataName   = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
-	hasTimeOfDay = lazyMatch(`\d\d:\d\d:\d\d`)
+	isGlogName   = newLazyMatcher(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`)
+	isDataName   = newLazyMatcher(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
+	hasTimeOfDay = newLazyMatcher(`\d\d:\d\d:\d\d`)
 )
 
-func roleOf(f cluster.OutsideFile) fileRole {
+func classifyFile(f cluster.OutsideFile) fileRole {
 	named := isGlogName(f.Path) || (isLogName(f.Path) && !isDataName(path.Base(f.Path)))
 	log := named && !strings.Contains(f.Head, "\x00")
 	switch {
 	case isRuntimeFile(f.Path), log && hasTimeOfDay(f.Head):
 		return holdsNoData
-	case log, isVolatile(f.Path):
+	case log, isInVolatileDir(f.Path):
 		return holdsDataIfRead
 	}
 	return holdsData

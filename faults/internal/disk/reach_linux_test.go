@@ -7,7 +7,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestLikelyDataFiles(t *testing.T) {
+func TestLikelyDataFilesExcludeTextLogsAndRuntimeFiles(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
 		path, head string

@@ -25,9 +25,9 @@ type fileEvent struct{ What, At, Value int64 }
 
 // These are the values of fileEvent.What, followed by the encoded size of an event.
 const (
-	fileBegan   = iota
-	fileEnded   // the event's Value is the errno, or 0
-	fileCounted // the event's Value is a count of operations or bytes
+	eventOpStarted  = iota
+	eventOpFinished // the event's Value is the errno, or 0
+	eventIOCounter  // the event's Value is a count of operations or bytes
 
 	fileEventBytes = 24
 )
@@ -71,13 +71,13 @@ func FileProbeMain(args []string) int {
 			ioCounter{*counterFile, *dev, faultfs.Op(*op), *bytes, *submitted}, *size, *busy, *rest, emit)
 	}
 	p := &diskProber{
-		node: "this", path: *file, op: faultfs.Op(*op), size: 64, burstOps: 1, interval: *pace,
+		node: "this", path: *file, op: faultfs.Op(*op), opBytes: 64, burstOps: 1, interval: *pace,
 		skipSetup: *bare,
 	}
 	p.beforeOp = func() { emit(fileEvent{At: fault.Monotonic()}) }
-	p.judge = func(_ []byte, err error) any {
+	p.classify = func(_ []byte, err error) any {
 		errno, _ := errors.AsType[syscall.Errno](err)
-		emit(fileEvent{fileEnded, fault.Monotonic(), int64(errno)})
+		emit(fileEvent{eventOpFinished, fault.Monotonic(), int64(errno)})
 		return nil
 	}
 	if err := p.run(context.Background()); err != nil {
@@ -90,32 +90,32 @@ func FileProbeMain(args []string) int {
 // A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
 // or in the node's cgroup.
 type remoteProbe struct {
-	n         *cluster.Node
+	node      *cluster.Node
 	name      string
 	pid       int
 	logOffset int64 // the number of bytes of the helper's log that have been read
 	// set only if the helper runs in the node's cgroup, where it alternates between direct I/O and rests
-	cgroupBench *fault.Bench
-	counter     ioCounter // the I/O counter that a helper in the node's cgroup reports
-	busyLength  time.Duration
-	helper      *tenant.Tenant
+	cgroupBench  *fault.Bench
+	counter      ioCounter // the I/O counter that a helper in the node's cgroup reports
+	busyDuration time.Duration
+	helper       *tenant.Tenant
 }
 
 func (r *remoteProbe) logPath() string {
 	if r.cgroupBench != nil {
-		return filepath.Join(r.n.Dir(), r.name)
+		return filepath.Join(r.node.Dir(), r.name)
 	}
-	return filepath.Join(r.n.Root(), "run", r.name)
+	return filepath.Join(r.node.Root(), "run", r.name)
 }
 
 func (r *remoteProbe) start(p *diskProber) (err error) {
 	if r.cgroupBench != nil {
-		r.helper, err = tenant.StartHelper(r.cgroupBench, r.n.Group(), []string{
+		r.helper, err = tenant.StartHelper(r.cgroupBench, r.node.Group(), []string{
 			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.logPath(), "-pace", "0s", "-bare",
-			"-size", strconv.Itoa(p.size), "-busy", r.busyLength.String(), "-rest",
-			(restFactor * r.busyLength).String(), "-told",
+			"-size", strconv.Itoa(p.opBytes), "-busy", r.busyDuration.String(), "-rest",
+			(restToBusyRatio * r.busyDuration).String(), "-told",
 			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v",
-				r.counter.bytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
+				r.counter.countsBytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
 		}, nil)
 		if err == nil {
 			err = r.helper.Begin()
@@ -124,7 +124,7 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), fault.BaseWithin)
 	defer cancel()
-	r.pid, err = r.n.StartBeside(ctx, cluster.Command{Argv: []string{
+	r.pid, err = r.node.StartBeside(ctx, cluster.Command{Argv: []string{
 		"/bin/brownout", "_fileprobe", "-op", string(p.op), "-file", "/data/" + r.name, "-out", "/run/" + r.name,
 		"-pace", p.interval.String(), fmt.Sprintf("-bare=%v", p.skipSetup),
 	}})
@@ -157,14 +157,14 @@ func (r *remoteProbe) readEvents(p *diskProber) error {
 			}
 			at := epoch.Add(time.Duration(e.At))
 			switch e.What {
-			case fileBegan:
+			case eventOpStarted:
 				p.opStart = at
 				continue
-			case fileCounted:
+			case eventIOCounter:
 				p.ioSamples = append(p.ioSamples, ioSample{at, e.Value})
 				continue
 			}
-			x := diskProbe{from: p.opStart, to: at}
+			x := probeResult{from: p.opStart, to: at}
 			if x.from.IsZero() { // concurrent operations have no start event
 				x.from = at
 			}
@@ -173,8 +173,8 @@ func (r *remoteProbe) readEvents(p *diskProber) error {
 			if e.Value != 0 {
 				err = syscall.Errno(e.Value)
 			}
-			if p.judge != nil {
-				x.note = p.judge(nil, err)
+			if p.classify != nil {
+				x.outcome = p.classify(nil, err)
 			} else if err != nil {
 				return fmt.Errorf("probe %s's disk: %s: %w", p.node, p.op, err)
 			}
@@ -186,7 +186,7 @@ func (r *remoteProbe) readEvents(p *diskProber) error {
 	}
 }
 
-func (r *remoteProbe) end() {
+func (r *remoteProbe) stop() {
 	switch {
 	case r.helper != nil:
 		r.helper.End()
@@ -195,9 +195,9 @@ func (r *remoteProbe) end() {
 	default:
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		_ = r.n.KillBeside(ctx, r.pid) // the helper may have exited; in any case it dies with the sandbox
+		_ = r.node.KillBeside(ctx, r.pid) // the helper may have exited; in any case it dies with the sandbox
 	}
-	files, _ := filepath.Glob(filepath.Join(r.n.Data(), r.name) + "*")
+	files, _ := filepath.Glob(filepath.Join(r.node.Data(), r.name) + "*")
 	for _, name := range append(files, r.logPath()) {
 		_ = os.Remove(name)
 	}

@@ -22,13 +22,13 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 		}})
 	}
 	if r.Latency > 0 {
-		add("disk.latency", faultfs.Latency, fault.Dose{"add_ns": int64(r.Latency)}, meterDisk)
+		add("disk.latency", faultfs.Latency, fault.Dose{"add_ns": int64(r.Latency)}, newDiskDelayMeter)
 	}
 	if r.IOPS > 0 {
-		add("disk.iops", faultfs.IOPS, fault.Dose{"limit": r.IOPS}, meterIOPS)
+		add("disk.iops", faultfs.IOPS, fault.Dose{"limit": r.IOPS}, newIOPSMeter)
 	}
 	if r.Bandwidth > 0 {
-		add("disk.bandwidth", faultfs.Bandwidth, fault.Dose{"limit_bytes_per_s": r.Bandwidth}, meterDiskRate)
+		add("disk.bandwidth", faultfs.Bandwidth, fault.Dose{"limit_bytes_per_s": r.Bandwidth}, newDiskRateMeter)
 	}
 	return all
 }
@@ -42,13 +42,13 @@ type volumeMeter struct {
 	part faultfs.Parts
 }
 
-// volumeMeasureLength is how long one measurement lasts.
-const volumeMeasureLength = 600 * time.Millisecond
+// volumeMeasureDuration is how long one measurement lasts.
+const volumeMeasureDuration = 600 * time.Millisecond
 
 func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var probers diskProbers
 	switch m := m.Meter.(type) {
-	case *diskMeter:
+	case *delayMeter:
 		probers = m.probers
 	case *limitMeter:
 		probers = m.probers
@@ -62,7 +62,7 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	exempt.close()
 	p := newDiskProber(m.node, exempt.op)
 	p.skipSetup = exempt.skipSetup
-	p.size = exempt.size
+	p.opBytes = exempt.opBytes
 	p.burstOps = exempt.burstOps
 	p.readCounter = exempt.readCounter
 	p.selectVolumeParts(m.part)
@@ -72,7 +72,7 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, volumeMeasureLength+4*d.Duration("add"))
+	ctx, cancel := context.WithTimeout(ctx, volumeMeasureDuration+4*d.Duration("add"))
 	defer cancel()
 	r, answer, err := m.Meter.Measure(ctx, d)
 	// report the p10, which the meter compares, because the probes of other nodes shift the median

@@ -18,9 +18,9 @@ const maxProbeFillBytes = 32 << 10
 
 // A spaceMeter verifies a nearly full disk by the free space that statfs reports, as a store's disk alarm reads it.
 type spaceMeter struct {
-	nodes         []*cluster.Node
-	requestedFree int64 // the requested free space in bytes
-	baselineFree  int64 // the lowest free space of any node at baseline
+	nodes              []*cluster.Node
+	requestedFreeBytes int64 // the requested free space in bytes
+	baselineFreeBytes  int64 // the lowest free space of any node at baseline
 }
 
 // freeSpaceRange returns the lowest and the highest free space of the nodes, in bytes.
@@ -39,8 +39,8 @@ func (m *spaceMeter) freeSpaceRange() (minFree, maxFree int64, err error) {
 }
 
 func (m *spaceMeter) Baseline(context.Context) (_ fault.Reading, err error) {
-	m.baselineFree, _, err = m.freeSpaceRange()
-	return fault.Reading{Values: map[string]any{"free_bytes": m.baselineFree}}, err
+	m.baselineFreeBytes, _, err = m.freeSpaceRange()
+	return fault.Reading{Values: map[string]any{"free_bytes": m.baselineFreeBytes}}, err
 }
 
 // Measure checks that no node has more than the requested free space. It accepts less, since the store goes on writing.
@@ -52,13 +52,13 @@ func (m *spaceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	}
 	var found fault.Findings
 	switch {
-	case m.baselineFree <= m.requestedFree:
-		found.NoEffect(run.NotReached, "only %s were free before the fault", megabytes(m.baselineFree))
-	case maxFree > m.requestedFree:
+	case m.baselineFreeBytes <= m.requestedFreeBytes:
+		found.NoEffect(run.NotReached, "only %s were free before the fault", formatMegabytes(m.baselineFreeBytes))
+	case maxFree > m.requestedFreeBytes:
 		found.Wrong("more space is free than requested")
 	}
-	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", megabytes(maxFree),
-		megabytes(m.requestedFree), megabytes(m.baselineFree))
+	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", formatMegabytes(maxFree),
+		formatMegabytes(m.requestedFreeBytes), formatMegabytes(m.baselineFreeBytes))
 	return found.Answer(map[string]any{"free_bytes": maxFree, "n": len(m.nodes)}, summary)
 }
 
@@ -68,12 +68,12 @@ func (m *spaceMeter) Healed(context.Context) (fault.Reading, fault.Answer, error
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	values := map[string]any{"free_bytes": minFree}
-	if minFree <= m.requestedFree && m.baselineFree > m.requestedFree {
-		return fault.No(values, "only %s are free", megabytes(minFree))
+	if minFree <= m.requestedFreeBytes && m.baselineFreeBytes > m.requestedFreeBytes {
+		return fault.No(values, "only %s are free", formatMegabytes(minFree))
 	}
-	return fault.Yes(values, "%s are free", megabytes(minFree))
+	return fault.Yes(values, "%s are free", formatMegabytes(minFree))
 }
 
 func (*spaceMeter) Close() error { return nil }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+func formatMegabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }

@@ -18,16 +18,16 @@ import (
 
 // A throttleProvider limits the I/O of a node's cgroup on the block device below its data. It is never selected
 // automatically, because nodes have such devices only if a scenario names the provider.
-type throttleFault struct {
+type throttleProvider struct {
 	b              *Bench
 	kind, provider string
 }
 
-func newThrottle(kind, provider string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &throttleFault{b, kind, provider} }
+func newThrottleProvider(kind, provider string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &throttleProvider{b, kind, provider} }
 }
 
-func (f *throttleFault) Probe(context.Context) error {
+func (f *throttleProvider) Probe(context.Context) error {
 	version := 2
 	other := "blkio.throttle"
 	if f.provider == other {
@@ -77,13 +77,13 @@ func tryThrottle(g *cgroup.Group) (err error) {
 		g.SetIOLimit(st.Rdev, cgroup.IOLimit{}))
 }
 
-func (f *throttleFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.throttles.Inject(ctx, site.Nodes, d, f.limitOf)
+func (f *throttleProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return f.b.ioLimits.Inject(ctx, site.Nodes, d, f.limitOf)
 }
 
 // limitOf returns the I/O limit that the fault parameters d request. A device has one limit for reads and one for
 // writes, and none for other operations.
-func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
+func (f *throttleProvider) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	op, bytes, ops := diskOp(d), int64(d.Float("limit_bytes_per_s")), int64(d.Float("limit"))
 	if err := fault.Cannot(f.kind, f.provider, d); err != nil {
 		return l, err
@@ -104,7 +104,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 }
 
 // applyIOLimits applies the lowest of the requested limits to a node's cgroup.
-func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, requested []cgroup.IOLimit) error {
+func (b *Bench) applyIOLimits(_ context.Context, n *cluster.Node, requested []cgroup.IOLimit) error {
 	dev, err := DeviceOf(n)
 	if err != nil {
 		return err

@@ -17,19 +17,19 @@ func TestIOCounterExcludesQueuedIO(t *testing.T) {
 	if err := os.WriteFile(file, []byte("7:0 Write 2000000\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := ioCounter{file: file, dev: 7 << 8, op: faultfs.Write, bytes: true, countsSubmitted: true}
-	if n, err := a.completed(900_000, 4096); n != 904_096 || err != nil {
+	a := ioCounter{file: file, dev: 7 << 8, op: faultfs.Write, countsBytes: true, countsSubmitted: true}
+	if n, err := a.readCompleted(900_000, 4096); n != 904_096 || err != nil {
 		t.Errorf("of what is asked for: %d, %v; want what was before the probe's operation, and it", n, err)
 	}
 	a.countsSubmitted = false
-	if n, err := a.completed(900_000, 4096); n != 2_000_000 || err != nil {
+	if n, err := a.readCompleted(900_000, 4096); n != 2_000_000 || err != nil {
 		t.Errorf("of what is had: %d, %v; want the account", n, err)
 	}
 }
 
 // The rate must leave out the times in which the probe is idle, because the cgroup may then request less than the
 // limit.
-func TestCgroupRateExcludesTheProbesRests(t *testing.T) {
+func TestCgroupIORateExcludesTheProbesIdleTime(t *testing.T) {
 	begin := time.Now()
 	at := func(ms int, n int64) ioSample {
 		return ioSample{begin.Add(time.Duration(ms) * time.Millisecond), n}

@@ -20,24 +20,24 @@ import (
 // A node that uses much of the limit leaves less for the probe. The cgroup's I/O counters, read from batch to batch,
 // then show whether both together reached the limit.
 type throttleMeter struct {
-	diskLimit
-	busyLength  time.Duration
-	opSize      float64                // the size of one operation: its bytes, or 1 if unit is "ops"
-	confinement membership.Confinement // used by Undone to detect changes to the cgroup
+	limitMeterState
+	busyDuration time.Duration
+	opSize       float64                // the size of one operation: its bytes, or 1 if unit is "ops"
+	confinement  membership.Confinement // used by Undone to detect changes to the cgroup
 }
 
 // These are the tolerance and the timing of the probe for cgroup I/O limits, which alternates between busy phases and
 // rests.
 const (
-	throttleTolerance  = 0.08
-	minBusyLength      = time.Second
-	restFactor         = 2 // a rest is this many times as long as a busy phase
-	minOpsPerBusyPhase = 5 // a busy phase lasts for at least this many operations at the limit
+	throttleToleranceFraction = 0.08
+	minBusyDuration           = time.Second
+	restToBusyRatio           = 2 // a rest is this many times as long as a busy phase
+	minOpsPerBusyPhase        = 5 // a busy phase lasts for at least this many operations at the limit
 	// throttleQueueDepth is the number of concurrent operations of the probe. There are several, so that one is queued
 	// whenever the kernel allows the next.
-	throttleQueueDepth = 4
-	batchGap           = 10 * time.Millisecond // a longer gap between two completions starts a new batch
-	minThrottleOpBytes = 4096                  // the minimum size of an operation, in bytes
+	throttleQueueDepth   = 4
+	minGapBetweenBatches = 10 * time.Millisecond // a longer gap between two completions starts a new batch
+	minThrottleOpBytes   = 4096                  // the minimum size of an operation, in bytes
 	// throttleOpFraction is the size of an operation, as a fraction of the bytes that the limit allows per second. It
 	// is small, so that little of each batch of I/O that the kernel releases goes unused.
 	throttleOpFraction = 0.002
@@ -51,7 +51,7 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 	if m.op != faultfs.Read && m.op != faultfs.Write {
 		return nil, fmt.Errorf("a device has no limit for %s operations", m.op)
 	}
-	m.busyLength = max(minBusyLength, time.Duration(minOpsPerBusyPhase*m.opSize/m.limit*float64(time.Second)))
+	m.busyDuration = max(minBusyDuration, time.Duration(minOpsPerBusyPhase*m.opSize/m.limit*float64(time.Second)))
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -67,17 +67,17 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 			return nil, err
 		}
 		counter := ioCounter{
-			file: files.Ops, dev: dev, op: m.op, bytes: m.unit == "bytes",
+			file: files.Ops, dev: dev, op: m.op, countsBytes: m.unit == "bytes",
 			countsSubmitted: files.Asked,
 		}
-		if counter.bytes {
+		if counter.countsBytes {
 			counter.file = files.Bytes
 		}
 		p := newDiskProber(n, m.op)
 		p.skipSetup = true
-		p.size = size
+		p.opBytes = size
 		p.remote = &remoteProbe{
-			n: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyLength: m.busyLength,
+			node: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyDuration: m.busyDuration,
 			counter: counter,
 		}
 		m.probers = append(m.probers, p)
@@ -86,13 +86,13 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 }
 
 func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.baseline(ctx)
+	w, err := m.probers.measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	m.baseline = math.Inf(1)
 	for _, p := range m.probers {
-		seen, _, err := p.probes(w)
+		seen, _, err := p.resultsIn(w)
 		if err != nil {
 			return fault.Reading{}, err
 		}
@@ -106,16 +106,16 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 // rates returns the operations per second in each of the probe's busy phases.
-func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
+func (m *throttleMeter) rates(seen []probeResult) (rates []float64) {
 	for len(seen) > 0 {
 		n := 1
 		var batchStarts []int // the index of the first operation of each batch
 		for ; n < len(seen); n++ {
 			gap := seen[n].to.Sub(seen[n-1].to)
-			if gap > restFactor*m.busyLength/2 {
+			if gap > restToBusyRatio*m.busyDuration/2 {
 				break
 			}
-			if gap > batchGap {
+			if gap > minGapBetweenBatches {
 				batchStarts = append(batchStarts, n)
 			}
 		}
@@ -141,14 +141,14 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	n := 0
 	typical := math.Inf(1)
 	for _, p := range m.probers {
-		seen, inFlight, err := p.probes(m.windows)
+		seen, inFlight, err := p.resultsIn(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		rs := m.rates(seen)
 		n += len(seen)
 		if len(rs) == 0 {
-			found.TooFew(max(2*(restFactor+1)*m.busyLength, 2*m.windows.Length()),
+			found.TooFew(max(2*(restToBusyRatio+1)*m.busyDuration, 2*m.windows.Length()),
 				"%s: only %d probe operations completed (one has been running for %s)", p.node, len(seen),
 				fault.Short(inFlight))
 			continue
@@ -161,11 +161,11 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		reported := got
 		details = append(details, fmt.Sprintf("%s: %s over %d probe operations", p.node, m.formatRate(got), len(seen)))
 		switch {
-		case got > m.limit*(1+throttleTolerance):
+		case got > m.limit*(1+throttleToleranceFraction):
 			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(got),
-				m.formatRate(m.limit), 100*throttleTolerance)
-		case got >= m.limit*(1-throttleTolerance):
-		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleQueueDepth*m.opSize/(m.limit*m.busyLength.Seconds()):
+				m.formatRate(m.limit), 100*throttleToleranceFraction)
+		case got >= m.limit*(1-throttleToleranceFraction):
+		case math.Abs(all/m.limit-1) <= throttleToleranceFraction+throttleQueueDepth*m.opSize/(m.limit*m.busyDuration.Seconds()):
 			// The tolerance is wider, because each concurrent operation may be counted in the next batch.
 			reported = all
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))
@@ -186,13 +186,13 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	got := 0.0
-	for time.Since(from) < (restFactor+1)*m.busyLength { // wait long enough for the probe's next busy phase to begin
-		if !fault.Sleep(ctx, baselineLength) {
+	for time.Since(from) < (restToBusyRatio+1)*m.busyDuration { // wait long enough for the probe's next busy phase to begin
+		if !fault.Sleep(ctx, baselineDuration) {
 			break
 		}
 		got = math.Inf(1)
 		for _, p := range m.probers {
-			seen, _, err := p.probes(fault.Spans{{From: from, To: time.Now()}})
+			seen, _, err := p.resultsIn(fault.Spans{{From: from, To: time.Now()}})
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -202,7 +202,7 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			}
 			got = min(got, own)
 		}
-		if got >= m.healedRate() {
+		if got >= m.minHealedRate() {
 			break
 		}
 	}

@@ -31,7 +31,7 @@ type ioCounter struct {
 	file            string
 	dev             uint64
 	op              faultfs.Op
-	bytes           bool
+	countsBytes     bool
 	countsSubmitted bool // whether the counter counts submitted I/O instead of completed I/O
 }
 
@@ -43,13 +43,13 @@ func (a ioCounter) read() (int64, error) {
 	word := "Read"
 	key := "rios"
 	switch {
-	case a.op == faultfs.Write && a.bytes:
+	case a.op == faultfs.Write && a.countsBytes:
 		word = "Write"
 		key = "wbytes"
 	case a.op == faultfs.Write:
 		word = "Write"
 		key = "wios"
-	case a.bytes:
+	case a.countsBytes:
 		key = "rbytes"
 	}
 	return cgroup.Account(string(b), a.dev, word, key)
@@ -57,9 +57,9 @@ func (a ioCounter) read() (int64, error) {
 
 // readCompleted returns the cgroup's completed I/O just after a probe operation of size opSize has finished.
 // countAtSubmit is the value of the counter when that operation was submitted.
-func (a ioCounter) completed(before, own int64) (int64, error) {
+func (a ioCounter) readCompleted(countAtSubmit, opSize int64) (int64, error) {
 	if a.countsSubmitted {
-		return before + own, nil
+		return countAtSubmit + opSize, nil
 	}
 	return a.read()
 }
@@ -75,22 +75,22 @@ func runThrottleProbe(
 ) int {
 	start := time.Now()
 	var last atomic.Int64 // when the latest operation ended
-	own := int64(1)
-	if counter.bytes {
-		own = int64(size)
+	opSize := int64(1)
+	if counter.countsBytes {
+		opSize = int64(size)
 	}
 	reportBatch := func(now, before int64) {
-		if now-last.Swap(now) < int64(batchGap) {
+		if now-last.Swap(now) < int64(minGapBetweenBatches) {
 			return
 		}
-		if n, err := counter.completed(before, own); err == nil { // on failure, the meter does without this sample
-			emit(fileEvent{fileCounted, now, n})
+		if n, err := counter.readCompleted(before, opSize); err == nil { // on failure, the meter does without this sample
+			emit(fileEvent{eventIOCounter, now, n})
 		}
 	}
 	var wg sync.WaitGroup
 	errs := make([]error, throttleQueueDepth)
 	for i := range throttleQueueDepth {
-		p := &diskProber{node: "this", path: file, op: op, size: size, burstOps: 1, skipSetup: true, direct: true}
+		p := &diskProber{node: "this", path: file, op: op, opBytes: size, burstOps: 1, skipSetup: true, useDirectIO: true}
 		if i > 0 {
 			p.path += "-" + strconv.Itoa(i)
 		}
@@ -98,17 +98,17 @@ func runThrottleProbe(
 		p.beforeOp = func() {
 			if at := time.Since(start) % (busy + rest); at > busy {
 				fault.Sleep(context.Background(), busy+rest-at)
-				emit(fileEvent{fileCounted, fault.Monotonic(), restMarker})
+				emit(fileEvent{eventIOCounter, fault.Monotonic(), restMarker})
 			}
 			if counter.countsSubmitted {
 				before, _ = counter.read() // ignore the error, since the counter was readable when the helper started
 			}
 		}
-		p.judge = func(_ []byte, err error) any {
+		p.classify = func(_ []byte, err error) any {
 			errno, _ := errors.AsType[syscall.Errno](err)
 			now := fault.Monotonic()
 			reportBatch(now, before)
-			emit(fileEvent{fileEnded, now, int64(errno)})
+			emit(fileEvent{eventOpFinished, now, int64(errno)})
 			return nil
 		}
 		wg.Go(func() { errs[i] = p.run(context.Background()) })
