@@ -22,13 +22,13 @@ func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 		inFlight time.Duration
 		want     string
 	}{
-		{"one", 3 * s, []op{{10 * ms, 3 * s}}, s, "yes"},
-		{"one that began just before the look", 3 * s, []op{{-20 * ms, 3 * s}}, s, "yes"},
-		{"one that began before the injection", 3 * s, []op{{-50 * ms, 60 * ms}, {60 * ms, 3 * s}}, 0, "yes"},
-		{"none yet", 6 * s, nil, 4 * s, "unsure"},
-		{"two of half the delay", 3 * s, []op{{0, 1500 * ms}, {2 * s, 1500 * ms}}, 0, "unsure"},
-		{"three of half the delay", 2 * s, []op{{0, s}, {s, s}, {2 * s, s}}, 0, "no"},
-		{"one that hangs", s, nil, 4 * s, "no"},
+		{"one delayed operation", 3 * s, []op{{10 * ms, 3 * s}}, s, "yes"},
+		{"operation that began just before the measurement", 3 * s, []op{{-20 * ms, 3 * s}}, s, "yes"},
+		{"operation that began before the injection", 3 * s, []op{{-50 * ms, 60 * ms}, {60 * ms, 3 * s}}, 0, "yes"},
+		{"no operation has completed yet", 6 * s, nil, 4 * s, "unsure"},
+		{"two operations with half the delay", 3 * s, []op{{0, 1500 * ms}, {2 * s, 1500 * ms}}, 0, "unsure"},
+		{"three operations with half the delay", 2 * s, []op{{0, s}, {s, s}, {2 * s, s}}, 0, "no"},
+		{"operation that hangs", s, nil, 4 * s, "no"},
 		{"one short delay may be noise", 20 * ms, []op{{0, 20 * ms}}, 0, "unsure"},
 	} {
 		from := time.Now()
