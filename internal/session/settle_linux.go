@@ -26,7 +26,8 @@ const (
 	// minCountedStartTime applies to runs with [Options.Lean]. If a node has been starting for at least this long under
 	// load, that time counts toward the recovery timeout.
 	minCountedStartTime = 12 * time.Second
-	// minimum wait without load for such a node, during which the host's own load is measured
+	// minFinalWait is the minimum wait without load for a node that was already starting under load. The load that
+	// other programs put on the host is measured during that wait.
 	minFinalWait = 3 * time.Second
 )
 
