@@ -14,18 +14,18 @@ import (
 	"brownout/internal/wire"
 )
 
-// isTargetConn reports whether a socket belongs to the target or to a client, and not to a probe.
+// isTargetConn reports whether a socket belongs to the system under test or to one of its clients, and not to a probe.
 func isTargetConn(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.OwnMark }
 
 func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.Remote} }
 
-// connFilterOf is like [filterOf] for a fault on TCP connections, for which only the ports matter.
+// connFilterOf is like [packetFilterOf] for a fault on TCP connections, for which only the ports matter.
 func connFilterOf(d fault.Dose) (wire.Filter, error) {
 	f, err := filterOf(d)
 	return wire.Filter{Ports: f.Ports}, err
 }
 
-// watchSelected returns a watch on the TCP connections on links that the fault's parameters d select.
+// watchSelectedConns returns a watcher for the TCP connections on links that the fault's parameters d select.
 func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, error) {
 	f, err := connFilterOf(d)
 	if err != nil {
@@ -48,8 +48,8 @@ func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, erro
 	return w, nil
 }
 
-// newConnMeter is like [newLinkMeter] for a fault on TCP connections. Its filter applies only to connections, not to
-// the meter's packet probes.
+// newConnMeter is like [newLinkMeter] for a fault on TCP connections. The fault's filter applies only to connections,
+// not to the meter's packet probes.
 func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err error) {
 	if m, err = newLinkMeter(b, site, nil); err == nil {
 		m.filter, err = connFilterOf(d)
@@ -57,8 +57,9 @@ func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err err
 	return m, err
 }
 
-// dropCounts counts the effects of faults on TCP connections. For a key with an idle time, it counts the target's
-// dropped connections. For a key without one, it counts how often all selected connections were dropped together.
+// connDropCounts counts the effects of faults on TCP connections. For a key with an idle time, it counts the dropped
+// connections of the system under test. For a key without an idle time, it counts how often all selected connections
+// were dropped together.
 type dropCounts struct {
 	mu sync.Mutex
 	n  map[dropKey]int
@@ -79,7 +80,7 @@ func (c *dropCounts) add(k dropKey) {
 	c.n[k]++
 }
 
-// addRound counts one drop of all the connections that w selects.
+// addDropOfAll counts one drop of all the connections that w selects.
 func (c *dropCounts) addRound(w *tcpWatch) {
 	for _, l := range w.links {
 		c.add(dropKey{link: l.Link, filter: w.filter})
@@ -95,19 +96,21 @@ func (c *dropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration
 	return n
 }
 
-// A connFilterMeter wraps the meter of a fault on TCP connections. It also verifies that the fault spares connections
-// that are busy or on another port, and that the target has a connection that the fault could drop.
+// A connFilterMeter wraps the meter of a fault on TCP connections. It also verifies that the fault does not affect
+// connections that are busy or on another port, and that the system under test has a connection that the fault could
+// drop.
 type connFilterMeter struct {
 	meterWrapper
 	idle             time.Duration
 	watch            *tcpWatch
-	maxSelected      int // highest number of the target's selected connections at one time
+	maxSelected      int // highest number of matching connections that the target had open at one time
 	controlConns     *canarySet
 	began            time.Time
-	roundsAtBaseline int // result of unfilteredRounds at the baseline
+	roundsAtBaseline int // result of countUnfilteredDrops at the baseline
 }
 
-// withConnFilter wraps create so that its meters also verify the fault's ports and idle time, if it has any.
+// withConnFilter wraps the constructor create so that its meters also verify that the fault drops only the connections
+// that its port and idle parameters select.
 func withConnFilter(create meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
@@ -138,7 +141,7 @@ func (m *connFilterMeter) Baseline(ctx context.Context) (r fault.Reading, err er
 	return r, err
 }
 
-// unfilteredRounds returns how often faults without a filter have dropped all connections on the meter's links.
+// countUnfilteredDrops returns how often faults without a filter have dropped all connections on the meter's links.
 func (m *connFilterMeter) unfilteredRounds() int {
 	return m.b.drops.count(bothWays(m.links), wire.Filter{}, 0)
 }
@@ -154,7 +157,7 @@ func (m *connFilterMeter) Fires() {
 	m.meterWrapper.Fires()
 }
 
-// disturbed reports whether another fault may have stopped the probe connection c.
+// hitByOtherFault reports whether another fault may have stopped the probe connection c.
 func (m *connFilterMeter) disturbed(c *canary) bool {
 	view := linkMeter{b: m.b, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range bothWays([]fault.Link{c.link}) {

@@ -1,4 +1,5 @@
-// Package net implements network faults, on packets and on TCP connections, and their meters.
+// Package net implements network faults on packets and on TCP connections, and the meters that verify that these faults
+// take effect.
 package net
 
 import (
@@ -17,13 +18,13 @@ type Bench struct {
 	netemFaults fault.Ledger[fault.Link, wire.Impairment]
 	flowFaults  fault.Ledger[portFlow, bool]
 	lifts       fault.Ledger[fault.Link, bool]
-	lifted      sync.Map // maps a link to whether [Bench.Lift] is in effect on it
+	lifted      sync.Map // maps a link to whether [Bench.Lift] has removed its baseline delay and limit
 
 	plannedFilters plannedFilters
 	drops          dropCounts
 }
 
-// At returns the network faults' state on b, and creates it on first use.
+// At returns the state of the network faults that is stored in b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
@@ -35,7 +36,7 @@ func newBench(base *fault.Bench) *Bench {
 	return b
 }
 
-// Faults is the table of network faults.
+// Faults lists the kinds of network faults, each with its providers, its meter and its calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: withConnFilter(meterReset),
@@ -142,7 +143,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// Intensities at which network faults are calibrated.
+// The parameter sets with which network faults are calibrated.
 var (
 	delayDoses = append(fault.Times("add", 1, 5, 10, 50, 100),
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
@@ -184,7 +185,7 @@ func reorderDoses(percents ...float64) (out []fault.Dose) {
 
 func rateDoses(bits ...int64) (out []fault.Dose) {
 	for _, b := range bits {
-		// The queue must hold a packet train that is long enough to be timed.
+		// The queue must hold a train of probe packets that is long enough to be timed.
 		out = append(out, fault.Dose{"limit_bits_per_s": b, "queue_bytes": max(int64(256<<10), b/8/100)})
 	}
 	return out
@@ -207,12 +208,13 @@ func calibrationLinks(names []string, d fault.Dose) []fault.Link {
 
 const achievableProbeFraction = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
 
-// packetSampling is the [fault.Trial.Share] of faults that affect a percentage of the packets.
+// packetSampling implements [fault.Trial.Share] for faults that affect a percentage of the packets. It returns the
+// affected fraction, the factor for its standard error, and the probe rate.
 func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleBurstProbeRate * achievableProbeFraction
 }
 
-// lossSampling is the [fault.Trial.Share] of net.loss. It returns zeros if the loss is not random.
+// lossSampling is like packetSampling, for net.loss. It returns zeros if the loss is not random.
 func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 	m := packetEffectMeter{effect: effectLost}
 	m.impairmentOf = lossOf
@@ -250,7 +252,7 @@ func printPacketEffect(r *fault.Row, d, v fault.Dose) {
 	if d.Float("first") > 0 {
 		r.Requested = fmt.Sprintf("first %.0f packets", d.Float("first"))
 		r.MeasuredP50 = fmt.Sprintf("%.0f probes lost", v.Float("hits"))
-		return // the other lost packets belonged to the link's own traffic
+		return // report no error, because the remaining lost packets were not probes
 	}
 	percent := func(name string) string { return fmt.Sprintf("%.4g%%", v.Float(name)) }
 	r.Requested, r.MeasuredP50, r.Sigma = percent("expected_percent"), percent("percent"), percent("sigma_percent")

@@ -14,7 +14,7 @@ import (
 
 var protocols = map[string]uint8{"tcp": wire.TCP, "udp": wire.UDP}
 
-// filterOf returns the filter for the packets that a fault's parameters select.
+// packetFilterOf returns the filter for the packets that a fault's parameters select.
 func filterOf(d fault.Dose) (wire.Filter, error) {
 	f := wire.Filter{Protocol: protocols[d.String("protocol")], Above: int(d.Float("size_bytes"))}
 	if !d.Has("port") {
@@ -66,8 +66,8 @@ func joinPorts(ports []uint16) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
 }
 
-// plannedFilters holds the filters of all of a run's faults. A meter's probes avoid the filters of other faults, since
-// those faults would mask the one being measured.
+// plannedFilters holds the packet filters of all faults of a run. A meter chooses probes that do not match the filters
+// of other faults, since those faults would mask the fault being measured.
 type plannedFilters struct {
 	mu  sync.Mutex
 	all []wire.Filter
@@ -79,7 +79,8 @@ func (p *plannedFilters) list() []wire.Filter {
 	return slices.Clone(p.all)
 }
 
-// prepareFilter records the filter of a planned fault, if it has one, and prepares the switch for it.
+// prepareFilter records the packet filter of a planned fault, if it has one, and prepares the virtual switch for that
+// filter.
 func (b *Bench) prepareFilter(ctx context.Context, d fault.Dose) error {
 	f, err := filterOf(d)
 	if err != nil || f == (wire.Filter{}) {
@@ -103,8 +104,8 @@ func unlistedPort(filters []wire.Filter) uint16 {
 	return port
 }
 
-// probePacket returns a packet that matches the filter own and as few of the planned filters as possible. Port 0 stands
-// for an ordinary UDP socket, which is preferred if own is empty.
+// chooseProbePacket returns a packet that matches the filter own and as few of the planned filters as possible. Port 0
+// stands for an ordinary UDP socket, which is preferred if own is empty.
 func probePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 	var candidates []wire.Packet
 	if own == (wire.Filter{}) {

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// A meterFunc creates the meter of a fault.
+// A meterConstructor creates the meter of a fault.
 type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // A meterWrapper is the common part of the meters that add the checks of a filter to another meter. The embedded meter
@@ -29,7 +29,8 @@ type meterWrapper struct {
 func (w *meterWrapper) About() fault.Meter { return w.Meter }
 
 func (w *meterWrapper) Undone(ctx context.Context, d fault.Dose) string {
-	return w.Meter.(fault.UndoDetector).Undone(ctx, d) // every wrapped meter embeds a linkMeter
+	// the assertion holds because every wrapped meter embeds a linkMeter
+	return w.Meter.(fault.UndoDetector).Undone(ctx, d)
 }
 
 func (w *meterWrapper) Fires() {
@@ -45,15 +46,16 @@ func (w *meterWrapper) Relapse(ctx context.Context) string {
 	return ""
 }
 
-// noMatch returns the results of a fault whose filter selected none of the target's traffic.
+// reportNoMatch returns the measurement result of a fault whose filter selected none of the traffic of the system under
+// test.
 func (w *meterWrapper) noMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
 	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUse())
 	return found.Answer(r.Values, "")
 }
 
-// portsInUse returns a hint that lists the server ports of the target's connections on the links. It returns "" if the
-// filter has no ports.
+// portsInUseHint returns a hint that lists the server ports of the target's connections on the links. It returns "" if
+// the filter has no ports.
 func (w *meterWrapper) portsInUse() string {
 	if len(w.filter.PortList()) == 0 {
 		return ""
@@ -63,7 +65,7 @@ func (w *meterWrapper) portsInUse() string {
 	var ports []uint16
 	conns := watch.onLinks()
 	for node, diag := range watch.diag {
-		listening, _ := diag.Listening() // after an error, the hint is omitted
+		listening, _ := diag.Listening() // after an error, these ports are left out of the hint
 		for _, at := range listening {
 			accepted := func(c linkConn) bool {
 				return c.link.From == node && c.Local.Port() == at.Port() && isTargetConn(c)
@@ -80,7 +82,7 @@ func (w *meterWrapper) portsInUse() string {
 	return " (its TCP connections use port " + joinPorts(slices.Compact(ports)) + ")"
 }
 
-// bothWays returns links and their reverses.
+// withReverseLinks returns links together with the opposite direction of each link.
 func bothWays(links []fault.Link) []fault.Link {
 	all := slices.Clone(links)
 	for _, l := range links {
@@ -89,8 +91,8 @@ func bothWays(links []fault.Link) []fault.Link {
 	return all
 }
 
-// A filterMeter verifies that a fault spares the packets that its filter does not select, and that the target sent some
-// packets that it does select.
+// A filterMeter verifies that a fault does not affect the packets that its filter does not select, and that the system
+// under test sent some packets that the filter does select.
 type filterMeter struct {
 	meterWrapper
 	controls      []*controlProbe
@@ -116,7 +118,8 @@ func withPacketFilter(create meterFunc) meterFunc {
 		matchingPacket := probePacket(f, b.plannedFilters.list())
 		size := max(probeSize, matchingPacket.Size-ipUDPHeaders)
 		batch := 1
-		if limit, err := rateOf(atPeak(d)); err == nil { // a rate limit delays only a train, not a single packet
+		// a rate limit delays only back-to-back packets, not a single packet
+		if limit, err := rateOf(atPeak(d)); err == nil {
 			shape := b.trainsFor(float64(limit.RateBitsPerSec), 0, matchingPacket)
 			size = shape.size
 			batch = min(shape.count, maxControlTrainLen)
@@ -143,7 +146,7 @@ func withPacketFilter(create meterFunc) meterFunc {
 	}
 }
 
-const maxControlTrainLen = 32 // maximum number of packets in a control probe's train
+const maxControlTrainLen = 32 // limit on the packets that a control probe sends back to back
 
 func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	var g errgroup.Group
@@ -174,7 +177,8 @@ func (m *filterMeter) matchedPackets() (packets uint64) {
 	return packets
 }
 
-// Fires restarts the count of matched packets, because an earlier fault may have had the same filter.
+// Fires is called just before the fault is injected. It restarts the count of matched packets, because an earlier fault
+// may have had the same filter.
 func (m *filterMeter) Fires() {
 	m.matchedBefore = m.matchedPackets()
 	m.meterWrapper.Fires()
@@ -214,7 +218,8 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	return fault.Judge(r.Values, why, bad)
 }
 
-// check returns the number of control probes that no fault selected, and describes any effect on them.
+// check returns the number of control probes that were sent while no fault selected them, and describes any effect on
+// those probes.
 func (c *controlProbe) check() (n int, bad []string) {
 	if !c.baselineComplete {
 		c.computeBaseline()

@@ -21,12 +21,12 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A floodPlan describes the sockets that the flood process inherits. For each link they are the sending and the
+// A floodConfig describes the sockets that the flood process inherits. For each link they are the sending and the
 // receiving UDP socket, followed by both ends of each TCP connection, sender first.
 type floodPlan struct {
 	Links int     `json:"links"`
 	Flows int     `json:"flows"`
-	UDP   float64 `json:"udp_bits_per_s"` // UDP rate on each link
+	UDP   float64 `json:"udp_bits_per_s"` // rate of UDP traffic on each link, in bits per second
 }
 
 const (
@@ -36,8 +36,8 @@ const (
 	floodTickInterval = 2 * time.Millisecond
 )
 
-// injectFlood sends real traffic. The sockets are opened in the nodes' namespaces and passed to a process in a
-// separate cgroup, so that no node is charged for sending.
+// injectFlood floods links with real traffic. The sockets are opened in the nodes' namespaces and passed to a process
+// in a separate cgroup, so that no node is charged for sending.
 func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links to flood")
@@ -55,7 +55,7 @@ type floodInjection struct {
 	links []fault.Link
 
 	mu     sync.Mutex
-	sender *tenant.Tenant // nil once healed
+	sender *tenant.Tenant // the process that sends the traffic; nil once the fault is healed
 	group  *cgroup.Group
 }
 
@@ -198,7 +198,8 @@ func (x *floodInjection) Heal(ctx context.Context) error {
 	return nil
 }
 
-// FloodMain is "brownout _flood". It sends and receives on its inherited sockets until stdin is closed.
+// FloodMain implements the internal command "brownout _flood". It sends and receives on its inherited sockets until
+// stdin is closed.
 func FloodMain(args []string) int {
 	var p floodPlan
 	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &p) != nil {
@@ -216,7 +217,7 @@ func FloodMain(args []string) int {
 		f.Close()
 		conns[i] = c
 	}
-	// wait until the parent has moved this process to its cgroup
+	// Wait until the parent has moved this process to its cgroup.
 	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 		return 0
 	}
@@ -233,8 +234,8 @@ func FloodMain(args []string) int {
 	return 0
 }
 
-// sendUDP sends at a rate of bits per second, including Ethernet headers. After a stall it catches up on at most a few
-// ticks.
+// sendUDP sends datagrams at a rate of bitsPerSec, including Ethernet headers. After a stall it catches up on at most a
+// few ticks.
 func sendUDP(c net.Conn, bits float64) {
 	if bits <= 0 {
 		return
@@ -271,7 +272,7 @@ func drain(c net.Conn, size int) {
 	}
 }
 
-// Undone checks that the flood process is still running.
+// Undone returns a reason if the flood process is no longer running, and "" otherwise.
 func (x *floodInjection) Undone(context.Context, fault.Dose) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 // measures the effect on other traffic, as the delay and loss of probes.
 type floodMeter struct {
 	linkMeter
-	capacity      float64 // bits per second of the slowest link, measured by packet trains; 0 if unknown
+	capacity      float64 // bandwidth of the slowest link in bits per second; 0 if unknown
 	shape         trainShape
 	receivers     []receiver
 	baselineRates []float64 // each receiver's traffic at the baseline, in bits per second
@@ -29,7 +29,7 @@ type floodMeter struct {
 type floodTotals struct {
 	received []float64 // bits that arrived at each receiver
 	elapsed  time.Duration
-	sent     float64 // bits that the switch saw on the links; 0 if it has no counters
+	sent     float64 // bits that the virtual switch forwarded or dropped on the links; 0 if it has no counters
 }
 
 func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -46,7 +46,7 @@ func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 const (
-	floodTolerance      = 0.2 // fraction of the requested rate that may be missing
+	floodTolerance      = 0.2 // fraction by which the flood may fall short of the requested rate
 	ampleCapacityFactor = 1.2 // a link's capacity is ignored if it is at least this multiple of the flood's rate
 )
 
@@ -68,7 +68,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for i := range after {
 		m.baselineRates = append(m.baselineRates, (after[i]-bits[i])/time.Since(from).Seconds())
 	}
-	// Measure the capacity last, so that its packet trains do not count as baseline traffic.
+	// Measure the capacity last, so that the probe packets for that do not count as baseline traffic.
 	for i, l := range m.links {
 		c, err := m.measureCapacity(ctx, i)
 		if err != nil {
@@ -124,7 +124,8 @@ func (m *floodMeter) receivedBits() (bits []float64, err error) {
 	return bits, nil
 }
 
-// offeredBits returns the total number of bits that the switch saw on the links, or 0 if it has no counters.
+// offeredBits returns the total number of bits that entered the virtual switch on the links, or 0 if the switch has no
+// counters.
 func (m *floodMeter) offeredBits() (bits float64) {
 	for _, l := range m.links {
 		from, to, err := m.b.ports(l)
@@ -153,7 +154,7 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := time.Since(from)
-	if len(m.spans) == 1 { // a new measurement: the first one, or other faults have changed
+	if len(m.spans) == 1 { // start over, because this is the first measurement or other faults have changed
 		m.totals = floodTotals{received: make([]float64, len(m.receivers))}
 	}
 	m.totals.elapsed += took

@@ -21,8 +21,8 @@ type portFlow struct {
 	cluster.Flow
 }
 
-// injectHalfOpen makes the switch drop the packets of the connections that are established now. Each flow has its
-// own ledger entry, so that two such faults compose.
+// injectHalfOpen makes the virtual switch drop the packets of the connections that are currently established. Each flow
+// is tracked separately, so that two such faults can overlap.
 func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("idle_ns") {
 		return b.injectIdle(ctx, site, d, false)
@@ -52,9 +52,9 @@ func (b *Bench) cutFlows(ctx context.Context, flows []portFlow) (fault.Injection
 	return b.flowFaults.Inject(ctx, flows, nil, func(fault.Dose) (bool, error) { return true, nil })
 }
 
-// directions returns the flow f on a link, and its reverse unless the fault is one_way.
+// flowDirections returns the flow f on a link, and its reverse unless the fault is one_way.
 func (b *Bench) directions(l fault.Link, f cluster.Flow, d fault.Dose) []portFlow {
-	src, dst, _ := b.ports(l) // watchSelected has already validated the link
+	src, dst, _ := b.ports(l) // watchSelectedConns has already validated the link
 	if d.Bool("one_way") {
 		return []portFlow{{src, f}}
 	}
@@ -88,7 +88,7 @@ func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 	return flows
 }
 
-// setFlow makes the switch drop a flow as long as any fault requests it.
+// applyFlowDrop makes the virtual switch drop the packets of a flow as long as any fault requests that.
 func (b *Bench) setFlow(ctx context.Context, f portFlow, requests []bool) error {
 	if len(requests) == 0 {
 		return b.Cluster.Switch().HealFlow(f.Flow)
@@ -132,7 +132,8 @@ func meterHalfOpen(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 const (
 	dialInterval = 150 * time.Millisecond // time between connection attempts on each link
 	maxLateBytes = 2                      // bytes that may have arrived before the fault and be read only after it began
-	// fraction of UDP probes and connection attempts that must succeed if unaffected
+	// minHalfOpenPassRate is the fraction of the UDP probes and of the unaffected connection attempts that must
+	// succeed.
 	minHalfOpenPassRate = 0.8
 )
 
@@ -142,7 +143,7 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 	if err != nil {
 		return r, err
 	}
-	// Open the probe connections only after begin has counted the target's connections.
+	// Open the probe connections only after startProbing has counted the target's connections.
 	if m.established, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
 		return r, err
 	}

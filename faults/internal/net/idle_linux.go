@@ -10,8 +10,8 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// idlePollInterval returns the interval at which connections are checked. A connection is dropped at most two intervals
-// late, and never early.
+// idlePollInterval returns the interval at which connections are checked for being idle. A connection is dropped at
+// most two intervals late, and never early.
 func idlePollInterval(idle time.Duration) time.Duration {
 	return min(max(idle/50, 25*time.Millisecond), 100*time.Millisecond)
 }
@@ -24,14 +24,14 @@ type idleConn struct {
 	idleFor time.Duration
 }
 
-// expire updates the table with the current connections, elapsed after the previous call. It returns the connections
-// that have just reached the idle timeout.
+// expire updates the table with the current connections; elapsed is the time since the previous call. It returns the
+// connections that have just reached the idle timeout.
 func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (expired []linkConn) {
 	alive := map[uint64]bool{}
 	for _, c := range conns {
 		alive[c.Cookie] = true
 		switch was := t[c.Cookie]; {
-		case was != nil && was.idleFor >= timeout: // already dropped
+		case was != nil && was.idleFor >= timeout: // the connection has already been dropped
 		case was == nil || was.packets != c.Packets:
 			t[c.Cookie] = &idleConn{packets: c.Packets}
 		default:
@@ -45,7 +45,8 @@ func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (exp
 	return expired
 }
 
-// An idleTimeout resets or blackholes idle connections. It needs no lock: heal runs only after run has returned.
+// An idleConnDropper resets or blackholes idle connections. It needs no lock, because heal runs only after run has
+// returned.
 type idleTimeout struct {
 	b          *Bench
 	watch      *tcpWatch
@@ -78,14 +79,14 @@ func (x *idleTimeout) run(ctx context.Context) {
 		polled := time.Now()
 		for _, c := range conns {
 			hole, ok := x.blackholes[flowOf(c)]
-			// A new connection has reused the ports of a blackholed one.
+			// A new connection has reused the ports of a blackholed connection.
 			if ok && hole.socket != c.Cookie && hole.Heal(ctx) == nil {
 				delete(x.blackholes, flowOf(c))
 			}
 		}
 		for _, c := range table.expire(conns, elapsed, idle) {
 			if x.drop(ctx, c) != nil {
-				delete(table, c.Cookie) // either the connection has closed, or the meter sees that it survived
+				delete(table, c.Cookie) // either the connection has closed, or the meter will report that it survived
 			}
 		}
 		if !fault.Sleep(ctx, idlePollInterval(idle)) {

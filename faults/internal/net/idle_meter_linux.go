@@ -13,8 +13,8 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// An idleMeter verifies that silent probe connections are dropped: first one that was opened before the fault, and then
-// new ones, one at a time. The [connFilterMeter] that wraps it checks that busy connections survive.
+// An idleMeter verifies that silent probe connections are dropped: first a connection that was opened before the fault,
+// and then new connections, one at a time. The [connFilterMeter] that wraps it checks that busy connections survive.
 type idleMeter struct {
 	linkMeter
 	idle          time.Duration
@@ -25,9 +25,10 @@ type idleMeter struct {
 	probing       sync.WaitGroup
 }
 
-// A silentProbe holds the silent connections of one link and their outcomes. Only the link's goroutine uses next.
+// A silentProbe holds the silent connections of one link and counts their outcomes. Only the link's goroutine uses the
+// field current.
 type silentProbe struct {
-	next, spare       *quietConn // next is the connection under test; spare stays silent until the heal
+	next, spare       *quietConn // current is the connection under test; spare stays silent until the heal
 	dropped, survived atomic.Int64
 }
 
@@ -84,7 +85,7 @@ func (m *idleMeter) probe(ctx context.Context, l fault.Link, p *silentProbe) {
 			p.survived.Add(1)
 		}
 		p.next.close()
-		p.next, _ = m.openQuietConn(ctx, l) // another fault may prevent connecting; next is then nil
+		p.next, _ = m.openQuietConn(ctx, l) // another fault may prevent connecting; current is then nil
 	}
 }
 

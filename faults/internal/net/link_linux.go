@@ -12,21 +12,21 @@ import (
 	"brownout/internal/wire"
 )
 
-// A linkProvider injects a fault by impairing links on the switch.
+// A linkProvider injects a fault by impairing links on the cluster's virtual switch.
 type linkProvider struct {
 	b             *Bench
 	probe         func(context.Context) error
-	needsEmulator bool // the fault needs the userspace link emulator, which Probe starts in advance
+	needsEmulator bool // true if the fault needs the userspace link emulator, which Probe starts in advance
 	impairment    func(fault.Dose) (wire.Impairment, error)
 }
 
-// newWire returns a constructor of providers that use the wire, the userspace link emulator.
+// emulatorProviderFor returns a constructor of providers that apply an impairment with the userspace link emulator.
 func newWire(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &linkProvider{b, cluster.ProbeWire, true, impairment} }
 }
 
-// newPartition returns a provider that uses the switch's own BPF program, which drops packets at the sender's port. It
-// needs no helper process that could fail open.
+// newPartitionProvider returns a provider that uses the virtual switch's own BPF program, which drops packets at the
+// sender's port. It needs no helper process whose failure could let packets through.
 func newPartition(b *Bench) fault.Provider {
 	return &linkProvider{b, cluster.ProbeSwitch, false, dropOf}
 }
@@ -50,7 +50,7 @@ func delayOf(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-const minQueueBytes = 3000 // smallest queue that a queue_time can result in
+const minQueueBytes = 3000 // lower limit on a queue size that is computed from queue_time
 
 // rateOf converts the parameters of net.rate to an impairment.
 func rateOf(d fault.Dose) (wire.Impairment, error) {
@@ -89,7 +89,7 @@ func (f *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {
 	return f.b.prepareFilter(ctx, d)
 }
 
-// impair applies impairments to a link, on top of its fault-free state, and reads the result back.
+// applyImpairments applies impairments to a link, on top of its fault-free state, and reads the result back.
 func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	whole, filtered := splitByFilter(imps)
 	imp := wire.Compose(append(whole, b.healthy(l))...)
@@ -106,14 +106,14 @@ func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment
 	return b.Cluster.Switch().ImpairMatching(ctx, from, to, filtered)
 }
 
-// healthyLink returns the impairment that the scenario's network settings give a link without any fault.
+// networkImpairment returns the impairment that the scenario's network settings give a link without any fault.
 func healthyLink(n plan.Network) wire.Impairment {
 	return wire.Impairment{
 		Delay: n.Delay, Jitter: n.Jitter, Ordered: n.Jitter > 0, RateBitsPerSec: n.Rate, QueueBytes: n.Queue,
 	}
 }
 
-// healthy returns the impairment of a link without any fault.
+// faultFreeImpairment returns the impairment of a link without any fault.
 func (b *Bench) healthy(l fault.Link) wire.Impairment {
 	if lifted, _ := b.lifted.Load(l); lifted == true {
 		return wire.Impairment{}
@@ -131,7 +131,7 @@ func (b *Bench) endpoint(name string) plan.Endpoint {
 	return plan.Endpoint{Name: name}
 }
 
-// ApplyProfile applies the baseline network profile to all links.
+// ApplyProfile applies the scenario's fault-free delay and bandwidth settings to all links.
 func (b *Bench) ApplyProfile(ctx context.Context) error {
 	bare := func(l fault.Link) bool { return b.healthy(l) == wire.Impairment{} }
 	return b.linkFaults.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
@@ -201,7 +201,7 @@ type netemProvider struct {
 	impairment func(fault.Dose) (wire.Impairment, error)
 }
 
-// newNetem is like [newWire] for providers that use netem.
+// netemProviderFor is like [emulatorProviderFor] for providers that use netem.
 func newNetem(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &netemProvider{b, impairment} }
 }
@@ -225,8 +225,9 @@ func (f *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	})
 }
 
-// emulate applies impairments to a link with netem, and reads the result back. netem cannot include a link's fault-free
-// impairment, which the userspace link emulator applies. The switch returns an error for a link that has one.
+// applyWithNetem applies impairments to a link with netem, and reads the result back. netem cannot include a link's
+// fault-free impairment, which the userspace link emulator applies. The virtual switch returns an error for a link that
+// has such an impairment.
 func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	from, to, err := b.ports(l)
 	if err != nil {

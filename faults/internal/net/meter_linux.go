@@ -16,36 +16,36 @@ import (
 	"brownout/internal/wire"
 )
 
-// A linkMeter is the common part of network meters. From the baseline on, it sends UDP probes on the fault's links and
-// on control links that must stay unaffected.
+// A linkMeter is the common part of the meters that verify network faults. From the baseline on, it sends UDP probes on
+// the fault's links and on control links that must stay unaffected.
 type linkMeter struct {
 	b            *Bench
 	links        []fault.Link // the links with the fault, or a sample of them
 	controlLinks []fault.Link // links without the fault, which must stay unaffected
-	// converts the fault's parameters to an impairment; nil if the fault is not an impairment
+	// impairmentOf converts the fault's parameters to an impairment. It is nil if the fault is not an impairment.
 	impairmentOf func(fault.Dose) (wire.Impairment, error)
 	filter       wire.Filter // the fault's packet filter
-	// the protocol, port and size of the probes, as filters see them; see probePacket
+	// packet holds the protocol, port and size of the probes, which filters test; see chooseProbePacket.
 	packet         wire.Packet
 	probes         *prober
 	baselineDelays [][]time.Duration // probe delays at the baseline, by link
 	baselineLoss   []proportion      // lost probes at the baseline, by link
 	tcp            *tcpWatch
-	// spans are the time ranges in which the fault was measured.
+	// measuredSpans are the time ranges in which the fault was measured.
 	spans            fault.Spans
 	wakeupLatencies  []time.Duration // the host's wake-up latencies during the measurement
-	overlaps         []overlap       // all impairments of each probed link, in the order of probes.links
+	overlaps         []overlap       // the impairments of each probed link, in the order of probes.links
 	began            time.Time
 	baselineEnd      time.Time    // when the baseline ended
-	baselineComplete bool         // every baseline probe has had the time to arrive
-	maxCatchUp       int          // value for prober.maxCatchUp
-	maxKept          int          // value for prober.maxKept; 0 for the default
+	baselineComplete bool         // true once every baseline probe has had the time to arrive
+	maxCatchUp       int          // copied to prober.maxCatchUpTicks when probing starts
+	maxKept          int          // copied to prober.maxKeptProbes when probing starts; 0 for the default
 	paths            []fault.Link // all links that the fault depends on, which Undone checks
-	nextPath         int          // index in paths of the next link that Undone checks
+	nextPath         int          // index in allFaultLinks of the next link that Undone checks
 	delayDists       map[wire.Impairment]fault.Distribution
 }
 
-// delayDist returns distributionOf(imp). It caches the result, which can be slow to compute.
+// delayDist returns delayDistribution(imp). It caches the result, which can be slow to compute.
 func (m *linkMeter) delayDist(imp wire.Impairment) fault.Distribution {
 	l, ok := m.delayDists[imp]
 	if !ok {
@@ -84,7 +84,8 @@ const (
 	healCheckDuration = 200 * time.Millisecond
 	arrivalTimeout    = 100 * time.Millisecond // longer than a packet takes on a healthy link on a busy host
 
-	sparseReadInterval = 100 * time.Millisecond // a run sends only a few hundred probes in this time
+	// read interval under load, when only a few hundred probes are sent in this time
+	sparseReadInterval = 100 * time.Millisecond
 	linksPerTick       = 4
 )
 
@@ -193,7 +194,7 @@ func (m *linkMeter) open() (err error) {
 		return err
 	}
 	watched := m.links
-	// reading each sender's connections walks the host's whole connection table
+	// Watch only a few links, because reading a sender's connections walks the host's whole connection table.
 	if m.impairmentOf != nil && len(m.paths) > maxFullyProbedLinks {
 		watched = watched[:min(maxTCPWatchedLinks, len(watched))]
 	}
@@ -211,11 +212,12 @@ func (m *linkMeter) Close() error {
 	return nil
 }
 
-// linksPerCheck is how many links one call of Undone checks. Each takes a few tenths of a millisecond.
+// linksPerRevertCheck is how many links one call of Undone checks. Each link takes a few tenths of a millisecond.
 const linksPerCheck = 2
 
-// Undone checks that the links still pass through the switch and its impairments. Probes alone cannot show this: if the
-// fault is reverted near its end, most of them have already been counted, and a lost probe may have any cause.
+// Undone returns a reason if the links no longer pass through the virtual switch and its impairments, and "" otherwise.
+// Probes alone cannot show this: if the fault is reverted near its end, most probes have already been counted, and a
+// lost probe may have any cause.
 func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 	for range min(linksPerCheck, len(m.paths)) {
 		l := m.paths[m.nextPath%len(m.paths)]
@@ -231,8 +233,8 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 	return ""
 }
 
-// observe waits until ctx ends, and records that time in m.spans and the links' impairments in m.overlaps. If the
-// impairments have changed since the previous call, it discards the earlier spans.
+// observe waits until ctx ends, and records that time range in m.measuredSpans and the links' impairments in
+// m.impairments. If the impairments have changed since the previous call, it discards the earlier time ranges.
 func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 	from := time.Now()
 	<-ctx.Done()
@@ -263,19 +265,19 @@ func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 		m.wakeupLatencies = nil
 	}
 	if last := len(m.spans) - 1; last >= 0 && m.unchanged(m.spans[last].From, to) {
-		m.spans[last].To = to // merge the spans, since a packet may take longer than either of them
+		m.spans[last].To = to // merge the time ranges, since a packet's delay may be longer than either range
 		return
 	}
 	m.spans.Add(from, to)
 }
 
-// unchanged reports whether the impairments of the fault's links stayed the same between from and to.
+// impairmentsUnchanged reports whether the impairments of the fault's links stayed the same between from and to.
 func (m *linkMeter) unchanged(from, to time.Time) bool {
 	return !slices.ContainsFunc(m.links, func(l fault.Link) bool { return len(m.impairmentHistory(l, from, to)) != 1 })
 }
 
-// hostDelay returns the delay of link i that no impairment causes: the baseline minus the delay requested at that time.
-// It compares quantile by quantile, since the distribution may have several modes.
+// hostDelay returns the delay of link i that no impairment causes: the baseline delay minus the delay that was
+// requested during the baseline. It compares quantile by quantile, since the distribution may have several modes.
 func (m *linkMeter) hostDelay(i int) time.Duration {
 	sorted := slices.Sorted(slices.Values(m.baselineDelays[i]))
 	requested := m.delayDist(m.overlaps[i].atBaseline)
@@ -302,8 +304,8 @@ func (m *linkMeter) expectedFaultDelay(i int) fault.Distribution {
 	return func(q float64) time.Duration { return all(q) - others }
 }
 
-// noise returns the extra tolerance for delays on link i. It covers the host's own jitter, and the uncertainty of a
-// baseline that was taken with the jitter of other faults.
+// noiseTolerance returns the extra tolerance for delays on link i. It covers the host's own jitter, and the uncertainty
+// of a baseline that was taken with the jitter of other faults.
 func (m *linkMeter) noise(i int) time.Duration {
 	requested := m.delayDist(m.overlaps[i].atBaseline)
 	spread := stats.Quantile(m.baselineDelays[i], 0.9) - stats.Quantile(m.baselineDelays[i],
@@ -322,12 +324,12 @@ func judgeWithFindings(
 	return findings.Answer(v, why)
 }
 
-// Tolerances of one-way delays, and probe rates. The link emulator is late by tens of microseconds, and the probes' own
-// path varies as much on a busy host.
+// The tolerances of one-way delays, and the probe rates. The tolerances are needed because the link emulator is late by
+// tens of microseconds, and the probes' own path varies as much on a busy host.
 const (
 	delayRelTolerance = 0.05
 	delayAbsTolerance = 300 * time.Microsecond
-	maxControlDelay   = time.Millisecond // added delay that a control link may have
+	maxControlDelay   = time.Millisecond // largest added delay that is accepted on a link without the fault
 	probeRate         = 200              // probes per second on one link
 	idleProbeRate     = 1000             // probes per second on one link if the cluster has no load
 	minProbeRate      = 10
@@ -359,7 +361,8 @@ func fitsDistribution(
 ) (string, bool) {
 	got = slices.Sorted(slices.Values(got))
 	qs := []float64{0.5, 0.25, 0.75}
-	if want(0.9)-want(0.1) > absTol { // want has a spread: check more quantiles, but not the top, which host noise blurs
+	// the delay varies, so check more quantiles, but not the top ones, which host noise distorts
+	if want(0.9)-want(0.1) > absTol {
 		qs = []float64{0.5, 0.02, 0.1, 0.25, 0.75, 0.9}
 	}
 	n := float64(len(got)) * (1 - corr) / (1 + corr)
@@ -406,7 +409,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	wakeups := fault.StartWakeupProbe(true) // real-time priority, like the link emulator
+	wakeups := fault.StartWakeupProbe(true) // sample at real-time priority, which the link emulator also has
 	m.observe(ctx, d)
 	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
 	var sum []time.Duration
@@ -580,8 +583,8 @@ func (m *linkMeter) checkDelayHealed(
 		"latency %s over baseline (p50, n=%d)", fault.Signed(stats.Quantile(sum, 0.5)), len(sum))
 }
 
-// A partitionMeter checks that no packet passes a partitioned link, and that packets pass all other links. So it probes
-// every pair of endpoints.
+// A partitionMeter checks that no packet passes a partitioned link, and that packets pass all other links. It therefore
+// probes every pair of endpoints.
 type partitionMeter struct{ linkMeter }
 
 func meterPartition(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -616,11 +619,11 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	findings := &fault.Findings{}
 	for i, l := range m.probes.links {
 		timeout := max(arrivalTimeout/2, 2*stats.Quantile(m.baselineDelays[i], 1))
-		if i < len(m.links) { // a dropped probe never arrives, and a leaked one arrives at once
+		if i < len(m.links) { // a short timeout is enough, because a probe that is not dropped arrives at once
 			timeout = partitionLeakTimeout + m.delayDist(m.overlaps[i].atBaseline)(0.999)
 		}
 		if i >= len(m.links) {
-			if len(m.baselineDelays[i]) == 0 { // another fault cut this link at the baseline
+			if len(m.baselineDelays[i]) == 0 { // another fault partitioned this link during the baseline
 				continue
 			}
 			seen := m.faultFreeProbes(i, timeout)
@@ -670,7 +673,7 @@ func (m *partitionMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 	return m.checkDelayHealed(ctx, 10*time.Millisecond)
 }
 
-// A proportion is a count of k out of n probes.
+// A proportion is the number of probes with some property (k) out of all counted probes (n).
 type proportion struct{ k, n int }
 
 func countProbes(ps []datagram, match func(*datagram) bool) (s proportion) {

@@ -17,7 +17,7 @@ const testTick = time.Millisecond
 
 func noHostNoise(float64) time.Duration { return 0 }
 
-// emulatedDelays returns the delays that the link emulator gives n packets, in virtual time.
+// emulatedDelays returns the delays that the link emulator applies to n packets, in virtual time.
 func emulatedDelays(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	t.Helper()
 	e := wire.New(7, 1<<30)
@@ -39,8 +39,8 @@ func emulatedDelays(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	return out
 }
 
-// TestEmulatorAcceptsEveryValidDelayTrace checks that a trace that is too long for the link emulator is already
-// rejected when the scenario is parsed.
+// TestLinkEmulatorAcceptsEveryDelayListThatAScenarioAccepts checks that a list of delays that is too long for the link
+// emulator is already rejected when the scenario is parsed.
 func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
 	for n := 1000; ; n += 1000 {
 		trace := "59s" + strings.Repeat(", 59s", n-1)
@@ -56,12 +56,12 @@ func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
 	}
 }
 
-// TestExpectedDelaysMatchEmulator checks that the emulator's delays fit the distribution that a meter expects, and no
-// other.
+// TestEmulatedDelaysFitOnlyTheRequestedDistribution checks that the link emulator's delays fit the distribution that a
+// meter expects, and no other distribution.
 func TestExpectedDelaysMatchEmulator(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {
-		// the larger jitter makes the normal distribution clip at zero
+		// The larger jitter makes the normal distribution clip at zero.
 		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} {
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
 				got := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
@@ -195,8 +195,8 @@ func TestSNMPCounters(t *testing.T) {
 	}
 }
 
-// TestTrainCountsOnlyIfItArrivesWithinTheSpan checks that a train counts however long it was queued, but not if the
-// span, and with it the rate limit, ended before its last packet arrived.
+// TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds checks that a packet train counts however long it was
+// queued, but not if the measurement, and with it the rate limit, ended before its last packet arrived.
 func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 	const gap = 500 * time.Microsecond
 	m := &rateMeter{
@@ -213,8 +213,8 @@ func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 				datagram{sent: sent, sentWall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
 		}
 	}
-	send(10*testTick, 700*testTick)  // queued for most of the span
-	send(200*testTick, 799*testTick) // the last packet arrives after the span
+	send(10*testTick, 700*testTick)  // this train is queued for most of the measurement
+	send(200*testTick, 799*testTick) // the last packet of this train arrives after the measurement
 	send(990*testTick, 900*testTick)
 	var span fault.Spans
 	span.Add(begin, begin.Add(time.Second))
@@ -224,8 +224,8 @@ func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 	}
 }
 
-// TestDistributionOfCombinedImpairments covers combinations of traces, jitter and reordering, which have no closed
-// formula. The expected distribution must match what the link emulator produces.
+// TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator covers combinations of traces, jitter and reordering, which
+// have no closed formula. The expected distribution must match what the link emulator produces.
 func TestDistributionOfCombinedImpairments(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{

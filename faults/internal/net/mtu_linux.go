@@ -10,7 +10,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// dropOf converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
+// dropImpairment converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
 func dropOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Partition: true}
 	if d.Bool("icmp") {
@@ -45,7 +45,8 @@ func (r icmpMTUInjection) Heal(ctx context.Context) error {
 	return nil
 }
 
-// An mtuMeter verifies that packets one byte above the size are lost, and that their senders get ICMP if requested.
+// An mtuMeter verifies that packets that exceed the fault's size limit by one byte are lost, and that their senders get
+// an ICMP message if the fault requests that.
 type mtuMeter struct{ partitionMeter }
 
 func meterMTU(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {

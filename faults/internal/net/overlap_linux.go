@@ -9,28 +9,28 @@ import (
 	"brownout/internal/wire"
 )
 
-// A meter sees the effect of all faults on a link, not only of its own. Other faults may begin together with its fault,
-// or be active at the baseline and then end. So the meter looks up their impairments, and expects the combined effect
-// as [wire.Compose] computes it.
+// A meter measures the effect of all faults on a link, not only of its own fault. Other faults may begin together with
+// that fault, or be active at the baseline and then end. The meter therefore looks up their impairments, and expects
+// the combined effect as [wire.Compose] computes it.
 
-// An overlap holds the impairments of one link at the baseline and during the measurement of a fault.
+// A linkImpairments holds the impairments of one link at the baseline and during the measurement of a fault.
 type overlap struct {
 	atBaseline wire.Impairment // the fault-free impairment combined with the other faults at the baseline
 	others     wire.Impairment // the fault-free impairment combined with the other faults during the measurement
-	combined   wire.Impairment // others combined with the meter's own fault
+	combined   wire.Impairment // the impairment in the field others combined with the meter's own fault
 }
 
-// masked reports whether another fault partitions the link.
+// partitionedByOthers reports whether another fault partitions the link.
 func (c overlap) masked() bool { return c.others.Partition }
 
-// impairmentHistory returns the impairments that faults requested on a link between from and to, as stretches without a
-// change.
+// impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
+// in which they did not change.
 func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
 	return fault.Together(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
 }
 
-// longestStable returns the longest period between from and to in which the impairments of a link did not change, and
-// those impairments.
+// longestStablePeriod returns the longest period between from and to in which the impairments of a link did not change,
+// and those impairments.
 func (b *Bench) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(b.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
@@ -43,7 +43,8 @@ func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.
 	return m.affectingProbes(m.b.impairmentHistory(l, from, to))
 }
 
-// longestStable is like [Bench.longestStable], but only for the faults whose filters select the meter's probes.
+// longestStablePeriod is like [Bench.longestStablePeriod], but only for the faults whose filters select the meter's
+// probes.
 func (m *linkMeter) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(m.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
@@ -52,7 +53,7 @@ func (m *linkMeter) longestStable(l fault.Link, from, to time.Time) (start, end 
 	return from, from, m.affectingProbes([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
 }
 
-// affectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
+// keepAffectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
 func (m *linkMeter) affectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
 	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
@@ -63,8 +64,8 @@ func (m *linkMeter) affectingProbes(all []fault.Stretch[wire.Impairment]) []faul
 	return all
 }
 
-// omitRequests returns a copy of the stretches without the requests for which omit returns true. Adjacent stretches
-// that differ only in those requests are merged.
+// omitRequests returns a copy of the periods without the requested values for which omit returns true. Adjacent periods
+// that differ only in those values are merged.
 func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
 	for i, s := range all {
 		omitted := i > 0 && (slices.ContainsFunc(s.Asked, omit) || slices.ContainsFunc(all[i-1].Asked, omit))
@@ -78,16 +79,16 @@ func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out 
 	return out
 }
 
-// An overlapPeriod is a time range in which all packets sent on a link had the same impairment.
+// An impairmentPeriod is a time range in which all packets sent on a link had the same impairment.
 type overlapPeriod struct {
 	fault.Spans
 	impairment wire.Impairment // the fault-free impairment combined with the active faults
 	faultFree  bool            // true if no fault was active
 }
 
-// periods returns the periods of constant impairment on probed link i between from and to. It leaves out the time just
-// before a change, because packets sent then may be affected by the change. It also leaves out the time after a change
-// in which packets queue behind those that an ended fault still delays.
+// impairmentPeriods returns the periods of constant impairment on probed link i between from and to. It leaves out the
+// time just before a change, because packets sent then may be affected by the change. It also leaves out the time after
+// a change in which packets queue behind the packets that an ended fault still delays.
 func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
@@ -131,7 +132,7 @@ func (b *Bench) composeImpairments(
 ) (others, all wire.Impairment) {
 	healthy := b.healthy(l)
 	i := slices.Index(requests, own)
-	if i < 0 || own == (wire.Impairment{}) { // own is not among the requests if its provider did nothing
+	if i < 0 || own == (wire.Impairment{}) { // own is missing from the requests if its provider failed to apply it
 		return wire.Compose(append(slices.Clone(requests), healthy)...), wire.Compose(append(slices.Clone(requests),
 			own, healthy)...)
 	}
@@ -147,15 +148,15 @@ func (b *Bench) linkDelay(l fault.Link) time.Duration {
 	return distributionOf(imp)(0.999)
 }
 
-// distributionOf returns the distribution of the delay that an impairment causes.
+// delayDistribution returns the distribution of the delay that an impairment causes.
 func distributionOf(imp wire.Impairment) fault.Distribution {
 	spread := func(q float64) time.Duration { // quantile function of the jitter, centered on the mean
 		q = min(max(q, 1e-6), 1-1e-6)
-		var deviation float64 // in multiples of imp.Jitter
+		var deviation float64 // distance from the mean, in multiples of imp.Jitter
 		switch imp.Dist {
 		case wire.Normal:
 			deviation = math.Sqrt2 * math.Erfinv(2*q-1)
-		case wire.Pareto: // shape 3, normalized to mean 0 and standard deviation 1
+		case wire.Pareto: // a Pareto distribution with shape 3, normalized to mean 0 and standard deviation 1
 			deviation = (math.Cbrt(1/(1-q)) - 1.5) / (math.Sqrt(3) / 2)
 		default:
 			deviation = 2*q - 1
@@ -209,8 +210,8 @@ func jitterReorders(imp wire.Impairment) bool {
 	return !imp.Ordered && (imp.Jitter > 0 || imp.Trace != "")
 }
 
-// burstiness returns the factor by which bursty loss increases the standard error of a loss rate, since consecutive
-// packets are then correlated.
+// burstErrorFactor returns the factor by which bursty loss increases the standard error of a loss rate, since
+// consecutive packets are then correlated.
 func burstiness(imp wire.Impairment) float64 {
 	if imp.GE.ToBad <= 0 {
 		return 1

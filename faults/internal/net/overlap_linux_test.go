@@ -11,7 +11,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// TestLongestStableFindsLongestUnchangedPeriod checks that, if another fault changes during a baseline, the longest
+// TestLongestPeriodWithUnchangedLinkFaultsIsFound checks that, if another fault changes during a baseline, the longest
 // unchanged part is returned together with its impairments.
 func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
@@ -42,8 +42,8 @@ func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 	}
 }
 
-// TestComposeImpairmentsSeparatesOwnFaultFromOthers checks that the meter's own fault is part of the expected total and
-// not of the others, even if its provider never applied it.
+// TestMeasuredFaultIsSeparatedFromOtherFaultsOnTheLink checks that the meter's own fault is part of the expected total
+// and not of the other faults, even if its provider never applied it.
 func TestComposeImpairmentsSeparatesOwnFaultFromOthers(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
@@ -55,8 +55,8 @@ func TestComposeImpairmentsSeparatesOwnFaultFromOthers(t *testing.T) {
 	}
 }
 
-// TestExpectedRatesDistinguishFaultFromItsAbsence simulates random packet loss. It also checks that a sample that is
-// too small is recognized.
+// TestPacketLossFaultIsDistinguishedFromBackgroundLoss simulates random packet loss. It also checks that a sample that
+// is too small is recognized.
 func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -108,8 +108,8 @@ func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
 	}
 }
 
-// TestMissingLossIsDetectedAcrossManyLinks uses links that each have too few probes for a conclusion, but enough
-// together.
+// TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks uses links that each have too few probes for a
+// conclusion, but enough probes together.
 func TestMissingLossIsDetectedAcrossManyLinks(t *testing.T) {
 	m := &packetEffectMeter{effect: effectLost}
 	m.baselineLoss = []proportion{{0, 100}}
@@ -134,8 +134,8 @@ func TestMissingLossIsDetectedAcrossManyLinks(t *testing.T) {
 	}
 }
 
-// TestMeanSlopeOfReorderedTrainsGivesPacketGap checks that the mean slope of many trains is right, although jitter
-// makes each single one unreliable.
+// TestPacketSpacingIsEstimatedFromManyBurstsDespiteJitter checks that the mean slope of the arrival times of many
+// packet trains is right, although jitter makes each single train unreliable.
 func TestMeanSlopeOfReorderedTrainsGivesPacketGap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200

@@ -16,8 +16,8 @@ import (
 
 // A Place is an endpoint of links: a node or the client.
 type Place struct {
-	Index int        // port on the switch
-	NetNS *os.File   // network namespace
+	Index int        // number of the endpoint's port on the virtual switch
+	NetNS *os.File   // the endpoint's network namespace
 	IP4   netip.Addr // static address; if zero, the address is derived from Index
 }
 
@@ -35,24 +35,28 @@ func (p Places) Endpoint(name string) (int, *os.File, error) {
 
 // A Path holds the latency, loss and goodput measured on one directed link.
 type Path struct {
-	From       string  `json:"from"`
-	To         string  `json:"to"`
-	Sent       int     `json:"sent"`
-	Lost       int     `json:"lost"`
-	Duplicated int     `json:"duplicated"`
-	Overtaken  int     `json:"overtaken"` // probes that arrived out of order
-	Damaged    int     `json:"damaged"`   // corrupted probes that no checksum caught
-	Min        int64   `json:"min_ns"`
-	P50        int64   `json:"p50_ns"`
-	P90        int64   `json:"p90_ns"`
-	P99        int64   `json:"p99_ns"`
-	Max        int64   `json:"max_ns"`
-	Deviation  int64   `json:"sd_ns"`
-	Goodput    float64 `json:"goodput_bits_per_s,omitempty"` // goodput of one TCP connection
-	Unmeasured string  `json:"goodput_why,omitempty"`        // why goodput was not measured
-	Measured   int64   `json:"goodput_over_ns,omitempty"`
-	Retrans    int     `json:"goodput_retrans,omitempty"` // retransmits of that connection
-	// RTT of that connection, including the queueing that it causes
+	From       string `json:"from"`
+	To         string `json:"to"`
+	Sent       int    `json:"sent"`
+	Lost       int    `json:"lost"`
+	Duplicated int    `json:"duplicated"`
+	Overtaken  int    `json:"overtaken"` // number of probes that arrived out of order
+	Damaged    int    `json:"damaged"`   // number of corrupted probes that no checksum caught
+	Min        int64  `json:"min_ns"`
+	P50        int64  `json:"p50_ns"`
+	P90        int64  `json:"p90_ns"`
+	P99        int64  `json:"p99_ns"`
+	Max        int64  `json:"max_ns"`
+	Deviation  int64  `json:"sd_ns"`
+	// payload throughput of one TCP connection, in bits per second
+	Goodput    float64 `json:"goodput_bits_per_s,omitempty"`
+	Unmeasured string  `json:"goodput_why,omitempty"` // the reason if Goodput was not measured
+	// Measured is the length of time over which Goodput was measured, in nanoseconds.
+	Measured int64 `json:"goodput_over_ns,omitempty"`
+	// number of retransmits of the connection that measured Goodput
+	Retrans int `json:"goodput_retrans,omitempty"`
+	// RTT is the round-trip time of the connection that measured Goodput, including the queueing that this connection
+	// causes.
 	RTT int64 `json:"goodput_rtt_ns,omitempty"`
 }
 
@@ -99,7 +103,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		if opt.Goodput <= 0 {
 			break
 		}
-		// A link that carries no TCP is a valid result, so go on to measure the other link.
+		// Record the error and go on to the other link, since a link that carries no TCP is a valid result.
 		if err := out[i].measureGoodput(ctx, at, l, opt.Goodput); err != nil {
 			if ctx.Err() != nil {
 				return out, context.Cause(ctx)

@@ -10,7 +10,7 @@ import (
 
 // A probeSocket is a prober's socket at one endpoint. All sockets of a prober have the same type.
 type probeSocket interface {
-	// send sends frames to the socket to. The frames are consecutive slices of the buffer all.
+	// send sends frames to the socket named by the parameter to. The frames are consecutive slices of the buffer all.
 	send(to probeSocket, all []byte, frames [][]byte)
 	Receive(func(datagram []byte, at time.Duration))
 	Close() error
@@ -24,7 +24,8 @@ func (s udpSocket) send(to probeSocket, all []byte, frames [][]byte) {
 	}
 }
 
-// A craftedSocket sends probes with the protocol and the port that a filter needs.
+// A craftedSocket sends probes with hand-built headers, so that they have the protocol and the port that a packet
+// filter selects.
 type craftedSocket struct{ *stamp.Crafted }
 
 func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
@@ -58,10 +59,12 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 	if err != nil {
 		return nil, err
 	}
-	return udpSocket{s}, s.MarkProbe() // the mark lets probes pass even if the node has lost power
+	// the socket mark lets probes pass even during a simulated power loss of the node
+	return udpSocket{s}, s.MarkProbe()
 }
 
-// trainsFor calls the function trainsFor with the minimum and maximum size that probes like p can have on this bench.
+// trainShapeFor calls the function trainShapeFor with the minimum and maximum size that probes like p can have on this
+// cluster.
 func (b *Bench) trainsFor(limit float64, queue int, p wire.Packet) trainShape {
 	minSize := minProbeSize
 	if p.Port != 0 {

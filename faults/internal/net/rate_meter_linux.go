@@ -15,50 +15,50 @@ import (
 	"brownout/internal/wire"
 )
 
-// A rateMeter measures the rate of a link by the dispersion of packet trains:
-// packets sent back to back leave a queue at its rate, whatever else is in it
-// (C. Dovrolis et al., IEEE/ACM Trans. Networking 12(6), 2004).
+// A rateMeter measures the bandwidth of a link by the dispersion of packet trains. A train is a series of packets that
+// are sent back to back. They leave a queue at its rate, whatever else is in it (C. Dovrolis et al., IEEE/ACM Trans.
+// Networking 12(6), 2004).
 type rateMeter struct {
 	linkMeter
 	limit        float64 // requested rate limit, in bits per second
 	baselineRate float64 // bandwidth of the slowest link at the baseline, in bits per second
 	trainShape
-	tick   func(link int) // sends the periodic train on a link; called from one goroutine
+	tick   func(link int) // sends the periodic packet train on a link; called from one goroutine
 	trains [][]train
 	mu     sync.Mutex // guards trains
 	sendMu sync.Mutex // ensures that only one train is sent at a time
 }
 
-// A trainShape describes the packet trains that measure one rate.
+// A trainShape describes the packet trains (series of back-to-back probes) that measure one bandwidth.
 type trainShape struct {
 	size, count int     // payload bytes per packet, and packets per train
 	perSecond   float64 // trains per second on each link
 }
 
-// A train is a series of probes that were sent back to back on one link. first is the sequence number of its first
-// probe.
+// A packetTrain is a series of probes that were sent back to back on one link. firstSeq is the sequence number of its
+// first probe.
 type train struct {
 	sent  time.Time
 	first uint32
 }
 
-// Parameters of packet trains. A train lasts long enough to be timed to within 1 %, if the queue can hold it. Trains
-// use at most 5 % of a link's rate, or 10 % on a slow link.
+// The parameters of packet trains, which are series of back-to-back probes. A train lasts long enough to be timed to
+// within 1 %, if the queue can hold it. Trains use at most 5 % of a link's rate, or 10 % on a slow link.
 const (
 	trainDuration        = 5 * time.Millisecond
-	minTrainPackets      = 4 // minimum length of a train
+	minTrainPackets      = 4 // smallest number of packets in a train
 	maxTrainBytes        = 1 << 20
 	maxTrainLoad         = 0.05
-	minTrainRate         = 2.0 // trains per second, unless that exceeds maxTrainLoadSlowLink
+	minTrainRate         = 2.0 // packet trains per second, unless they would exceed maxTrainLoadSlowLink
 	maxTrainLoadSlowLink = 0.1
 	rateTolerance        = 0.05
-	minTrains            = 3                      // fewest trains that allow a conclusion
+	minTrains            = 3                      // smallest number of packet trains that allows a conclusion
 	maxRateError         = 0.35                   // a measurement with a larger relative error is inconclusive
 	trainTimingError     = 100 * time.Microsecond // timing error of a train's first or last packet
 )
 
-// trainsFor returns the shape of the trains for a link with a rate of limit bits per second and a queue of queue bytes.
-// Each packet has between minSize and maxSize bytes of payload.
+// trainShapeFor returns the shape of the packet trains for a link with a rate of limit bits per second and a queue of
+// queue bytes. Each packet has between minSize and maxSize bytes of payload.
 func trainsFor(limit float64, queue, minSize, maxSize int) trainShape {
 	bytes := limit * trainDuration.Seconds() / 8
 	s := trainShape{size: min(maxSize, max(int(bytes/8)-frameHeaders, minSize))} // aim for eight packets per train
@@ -106,7 +106,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.sendTrains()
 	m.sendTrains() // send twice, so that there is a baseline even if periodic trains are rare
 	perSecond := m.perSecond * float64(len(m.links))
-	// Before the limit applies, trains of this size are a negligible load, so the baseline sends extra ones.
+	// Before the limit applies, packet trains of this size are a negligible load, so the baseline sends extra trains.
 	m.probes.start(perSecond, func(n int) { m.tick(n % len(m.links)) })
 	for range 3 {
 		if !fault.Sleep(ctx, baselineDuration/4) {
@@ -137,7 +137,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: values}, nil
 }
 
-// sendTrains sends one train on every link.
+// sendTrains sends one train of back-to-back probes on every link.
 func (m *rateMeter) sendTrains() {
 	for i := range m.links {
 		m.sendTrain(i)
@@ -157,8 +157,8 @@ func (m *rateMeter) sendTrain(i int) {
 	m.trains[i] = append(m.trains[i], t)
 }
 
-// trainsIn returns the trains of link i that were sent and received within one span of w. It does not matter how long
-// they were queued.
+// trainsIn returns the packet trains of link i that were sent and received within one of the time ranges w. It does not
+// matter how long they were queued.
 func (m *rateMeter) trainsIn(i int, w fault.Spans) (out [][]datagram) {
 	m.mu.Lock()
 	starts := slices.Clone(m.trains[i])
@@ -179,7 +179,7 @@ func (m *rateMeter) trainsIn(i int, w fault.Spans) (out [][]datagram) {
 	return out
 }
 
-// trainRates returns the rate in bits per second that each train of link i measured within w.
+// trainRates returns the rate in bits per second that each packet train of link i measured within the time ranges w.
 func (m *rateMeter) trainRates(i int, w fault.Spans) (out []float64) {
 	for _, run := range m.trainsIn(i, w) {
 		if r, ok := dispersion(run, m.size+frameHeaders); ok {
@@ -192,12 +192,13 @@ func (m *rateMeter) trainRates(i int, w fault.Spans) (out []float64) {
 // A rateEstimate is the measured bandwidth of a link.
 type rateEstimate struct {
 	bits, sd float64 // the rate and its standard deviation, in bits per second
-	relError float64 // relative error that bits may have
-	n        int     // number of usable trains
+	relError float64 // relative error that bitsPerSec may have
+	n        int     // number of packet trains that could be used
 }
 
-// estimateRate returns the bandwidth of link i, from its trains within w. If packets are reordered, the dispersion of a
-// train is meaningless. It then fits a line to each train's arrival times, and uses the mean slope.
+// estimateRate returns the bandwidth of link i, from its packet trains within the time ranges w. If packets are
+// reordered, the dispersion of a train is meaningless. In that case estimateRate fits a line to each train's arrival
+// times, and uses the mean slope.
 func (m *rateMeter) estimateRate(i int, w fault.Spans) rateEstimate {
 	imp := m.overlaps[i].combined
 	// Duplicates also use up the limited rate, and so do packets that are corrupted after the queue.
@@ -232,8 +233,8 @@ func (m *rateMeter) estimateRate(i int, w fault.Spans) rateEstimate {
 	return rateEstimate{bits / mean, bits / mean * math.Sqrt(sum/(n-1)) / mean, rateTolerance + off/mean, len(slopes)}
 }
 
-// slope returns the time between consecutive packets of a train in nanoseconds, by a least-squares fit. Like
-// dispersion, it assumes that lost packets never entered the queue.
+// fitPacketGap returns the time between consecutive packets of a train in nanoseconds, by a least-squares fit. Like
+// arrivalRate, it assumes that lost packets never entered the queue.
 func slope(run []datagram) (ns float64, ok bool) {
 	var xs, ys []float64
 	for _, p := range run {
@@ -256,8 +257,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 	return xy / xx, true
 }
 
-// dispersion returns the rate at which the packets of a train arrived; frame is their size in bytes. It ignores lost
-// packets: a full queue drops them on entry, and the others still leave at the link's rate.
+// arrivalRate returns the rate at which the packets of a train arrived; frame is their size in bytes. It ignores lost
+// packets: a full queue drops them on entry, and the other packets still leave at the link's rate.
 func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 	var arrived int
 	var first, last time.Duration
@@ -274,12 +275,12 @@ func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 	if arrived < 3 || arrived*2 < len(run) {
 		return 0, false
 	}
-	const minSpread = time.Microsecond // the kernel may deliver a train as one packet
+	const minSpread = time.Microsecond // the kernel may deliver all packets of a train at the same instant
 	return float64((arrived-1)*frame*8) / max(last-first, minSpread).Seconds(), true
 }
 
-// robustStdDev estimates the standard deviation from the interquartile range, assuming a normal distribution. So trains
-// that a busy host has interrupted do not affect it.
+// robustStdDev estimates the standard deviation from the interquartile range, assuming a normal distribution. Outliers,
+// such as packet trains that a busy host has interrupted, therefore do not affect it.
 func robustStdDev(xs []float64) float64 {
 	if len(xs) < 4 {
 		return 0
@@ -288,8 +289,8 @@ func robustStdDev(xs []float64) float64 {
 	return (fault.Nearest(xs, 0.75) - fault.Nearest(xs, 0.25)) / 1.349
 }
 
-// tolerance returns the relative error that the median of the train rates got may have. It allows for their scatter,
-// and for the timing error of a short train.
+// relativeTolerance returns the relative error that the median of the measured rates got may have. It allows for their
+// scatter, and for the timing error of a short packet train.
 func (m *rateMeter) tolerance(got []float64) float64 {
 	trainSeconds := float64((m.count-1)*(m.size+frameHeaders)*8) / m.limit
 	scatter := 4 * 1.25 * robustStdDev(got) / math.Sqrt(float64(max(len(got), 1))) / m.limit
@@ -300,8 +301,8 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	m.limit = d.Float("limit_bits_per_s")
 	var early sync.WaitGroup
 	if len(m.spans) == 0 && m.perSecond < minTrainRate {
-		// Send some trains at once: on such a slow link the store soon fills the queue, and later trains are dropped or
-		// outlast the fault.
+		// Send some packet trains at once. On such a slow link, the system under test soon fills the queue, and later
+		// trains are dropped or arrive after the fault.
 		early.Go(func() {
 			for i := 0; i <= minTrains && fault.Sleep(ctx, trainDuration); i++ {
 				m.sendTrains()
@@ -355,7 +356,7 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
-// timeForTrains returns how long it takes until enough trains have passed a full queue of queue bytes.
+// timeForTrains returns how long it takes until enough packet trains have passed a full queue of queue bytes.
 func (m *rateMeter) timeForTrains(queue int) time.Duration {
 	return time.Duration(((minTrains+1)/m.perSecond + float64(8*queue)/m.limit) * float64(time.Second))
 }
@@ -402,7 +403,8 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 // Again resets the meter for the next fault on the same links.
 func (m *rateMeter) Again() { m.reset() }
 
-// Raised sends trains until every link is clearly faster than the old limit, or until ctx ends.
+// Raised verifies that the rate limit was raised. It sends packet trains until every link is clearly faster than the
+// old limit, or until ctx ends.
 func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	const pause = 100 * time.Millisecond
 	from := time.Now()

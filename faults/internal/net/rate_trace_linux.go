@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// atPeak converts the parameters of a bandwidth trace to those of a constant limit at the trace's peak. It returns
-// parameters without a trace unchanged.
+// paramsAtPeakRate converts the parameters of a bandwidth trace to those of a constant limit at the trace's peak. It
+// returns parameters without a trace unchanged.
 func atPeak(d fault.Dose) fault.Dose {
 	trace, err := plan.ParseRates(d.String("trace"))
 	if err != nil {
@@ -25,8 +25,8 @@ func atPeak(d fault.Dose) fault.Dose {
 	return d
 }
 
-// atRate returns the parameters for one step of a trace. A rate of 0 becomes 1 bit/s, because 0 would mean no limit.
-// Packets then wait in the queue, and leave at the rate of the next step.
+// paramsAtRate returns the parameters for one step of a bandwidth trace. A rate of 0 becomes 1 bit/s, because 0 would
+// mean no limit. Packets then wait in the queue, and leave at the rate of the next step.
 func atRate(peak fault.Dose, bits int64) fault.Dose {
 	d := peak.Clone()
 	d["limit_bits_per_s"] = max(bits, 1)
@@ -56,7 +56,8 @@ func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 		for _, end := trace.At(0); fault.Sleep(ctx, end-time.Since(began)); {
 			var step plan.RateStep
 			step, end = trace.At(time.Since(began))
-			_ = limit.Set(ctx, atRate(peak, step.Bits)) // the meter detects a step that failed
+			// the error can be ignored, because the meter detects a step that failed
+			_ = limit.Set(ctx, atRate(peak, step.Bits))
 		}
 	}), nil
 }

@@ -17,10 +17,11 @@ import (
 	"brownout/internal/wire"
 )
 
-// A traceMeter compares the dispersion of each probe train with the rate that the trace specifies when the train
-// arrives. It tracks the position in the trace itself, from the time of the injection.
+// A rateTraceMeter verifies a bandwidth limit that follows a trace. It compares the arrival rate of each train of probe
+// packets with the rate that the trace specifies when the train arrives. It tracks the position in the trace itself,
+// from the time of the injection.
 type traceMeter struct {
-	fault.Meter // the same meter as rate; provides Baseline and Close
+	fault.Meter // the same meter as the field rate; provides Baseline and Close
 	rate        *rateMeter
 	trace       plan.RateTrace
 	peak        fault.Dose
@@ -28,11 +29,14 @@ type traceMeter struct {
 }
 
 const (
-	traceStepSlack       = 30 * time.Millisecond // how late a step may begin
-	maxTraceTrainRate    = 17.0                  // per second; an odd rate, so that trains do not synchronize with the steps
-	maxWrongStepFraction = 0.1                   // fraction of the steps that may be wrong, since each has few trains
-	outageTrainRate      = 100e3                 // rate in bit/s that sizes the trains while the trace's rate is 0
-	maxStepsShown        = 6                     // number of steps that the summary lists
+	traceStepSlack = 30 * time.Millisecond // how late a step of the trace may begin
+	// packet trains per second; odd, so that they do not synchronize with the trace's steps
+	maxTraceTrainRate = 17.0
+	// fraction of the trace's steps that may be wrong, since each step has few samples
+	maxWrongStepFraction = 0.1
+	// rate in bit/s for which packet trains are sized while the trace's rate is 0
+	outageTrainRate = 100e3
+	maxStepsShown   = 6 // number of steps that the summary lists
 )
 
 func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
@@ -40,7 +44,7 @@ func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	t := &traceMeter{Meter: m, rate: m, trace: trace, peak: d}
 	usual := m.trainShape
 	m.perSecond = maxTraceTrainRate
-	due := make([]float64, len(m.links)) // trains that are due on each link, including fractions
+	due := make([]float64, len(m.links)) // number of packet trains that are due on each link, including fractions
 	m.tick = func(i int) {
 		shape := usual
 		if fired := t.fired.Load(); fired != nil {
@@ -65,19 +69,19 @@ func (t *traceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return t.rate.Healed(ctx)
 }
 
-// A stepReading holds the rates that trains measured during one step of a trace on one link.
+// A stepReading holds the rates that packet trains measured during one step of a bandwidth trace on one link.
 type stepReading struct {
 	plan.RateStep
 	rates    []float64
-	outliers int // number of trains outside the tolerance
+	outliers int // number of rates that are outside the tolerance
 }
 
-// contradicted reports whether most of the step's trains are outside the tolerance. Single trains are ignored, because
-// an interrupted sender stretches them.
+// isOutsideTolerance reports whether most of the step's measured rates are outside the tolerance. Single outliers are
+// ignored, because an interrupted sender spreads out the packets of a train.
 func (s *stepReading) contradicted() bool { return 2*s.outliers > len(s.rates) }
 
-// readSteps assigns trains to the steps of a trace that began at fired. others is the link's impairment without the
-// trace.
+// measureTraceSteps assigns the packet trains in probes to the steps of a bandwidth trace that began at fired. others
+// is the link's impairment without the trace.
 func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others wire.Impairment) []*stepReading {
 	steps := map[time.Duration]*stepReading{}
 	add := func(step plan.RateStep, bits float64, off bool) {
@@ -127,8 +131,8 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 	return slices.SortedFunc(maps.Values(steps), func(a, b *stepReading) int { return cmp.Compare(a.At, b.At) })
 }
 
-// otherImpairments returns the longest span since the injection in which only the trace changed on a link, and the
-// link's impairment without the trace during that span.
+// otherImpairments returns the longest time range since the injection in which only the trace changed on a link, and
+// the link's impairment without the trace during that range.
 func (t *traceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
 	own := map[wire.Impairment]bool{}
 	limit, _ := rateOf(t.peak) // the parameters were injected, so they are valid

@@ -60,7 +60,7 @@ func (r *resetInjection) run(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
-			_ = r.reset() // the meter detects a missing reset
+			_ = r.reset() // the error can be ignored, because the meter detects a missing reset
 		case <-ctx.Done():
 			return
 		}
@@ -83,7 +83,7 @@ func (r *resetInjection) reset() error {
 // Set does nothing, since a reset has no intensity.
 func (r *resetInjection) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal stops the periodic resets. Reconnecting is up to the target.
+// Heal stops the periodic resets. The system under test has to reconnect by itself.
 func (r *resetInjection) Heal(ctx context.Context) error {
 	r.cancel()
 	select {
@@ -119,7 +119,8 @@ func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.tcp = watchTCP(m.b, m.links)
 	m.tcp.filter = m.filter
 	values := map[string]any{"n": len(m.links)}
-	m.tcp.recordBaseline(values) // before opening probe connections, so that only the target's are counted
+	// do this before opening probe connections, so that only the target's connections are counted
+	m.tcp.recordBaseline(values)
 	var err error
 	m.conns, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0])
 	return fault.Reading{Values: values}, err
@@ -188,7 +189,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values, why, bad)
 }
 
-// minEndings returns the lowest number of ended connections that any canary has seen.
+// minClosedConns returns the lowest number of ended connections that any of the probes has recorded.
 func (m *resetMeter) minEndings() int {
 	fewest := -1
 	for _, c := range m.conns.canaries {
@@ -201,8 +202,8 @@ func (m *resetMeter) minEndings() int {
 	return fewest
 }
 
-// Relapse waits for one more interval and reports a reset in it. It does so only if resets are so rare that Healed may
-// have checked between two of them.
+// Relapse waits for one more interval, and describes a reset that occurred in it or returns "". It waits only if resets
+// are so rare that Healed may have checked between two resets.
 func (m *resetMeter) Relapse(ctx context.Context) string {
 	if m.interval <= time.Second/2 {
 		return ""

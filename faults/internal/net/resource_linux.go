@@ -9,7 +9,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// Resources returns the entries of the network's topology, each with the links that it applies to.
+// Resources returns the fault-free delays that the network's topology configures, each with the links that it applies
+// to.
 func (b *Bench) Resources() (all []fault.Resource) {
 	top := b.Network.Topology
 	if top == nil {
@@ -60,7 +61,7 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			host); !ok {
 			found.Wrong("%s: %s (n=%d)", l, why, len(got))
 		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
-			// the tolerance alone would accept a short delay that is missing
+			// The tolerance alone would accept a link that lacks a short requested delay.
 			found.Wrong("%s: p50 %s (n=%d)", l, fault.Short(p50), len(got))
 		}
 	}

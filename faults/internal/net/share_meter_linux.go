@@ -18,11 +18,11 @@ import (
 )
 
 // A packetEffectMeter measures an effect on a fraction of the packets: loss, duplication, reordering or corruption. It
-// counts probes, which it sends in bursts so that the emulator that delays them wakes up less often.
+// counts probes, which it sends in bursts so that the link emulator wakes up less often.
 type packetEffectMeter struct {
 	linkMeter
 	effect    packetEffect
-	own       wire.Impairment  // the fault's impairment, from the latest call of requestedRate
+	own       wire.Impairment  // the fault's impairment, from the latest call of requestedFraction
 	rate      float64          // probes per second on each link
 	checksums *checksumCounter // nil unless the meter measures corruption
 }
@@ -61,7 +61,7 @@ var (
 )
 
 // countReordered counts the probes that arrived before an earlier probe of the same burst. The first probe of a burst
-// cannot overtake any, and is left out.
+// cannot overtake another probe, and is left out.
 func countReordered(ps []datagram) (s proportion) {
 	var latest time.Duration // latest arrival in this burst so far
 	for i, p := range ps {
@@ -91,17 +91,17 @@ func visibleReorderRate(p float64) (mean float64) {
 	return mean
 }
 
-// Probe rates and limits of a packetEffectMeter. It aims at targetHitsPerSecond affected probes, within a minimum and a
-// maximum rate per link and a total for all links. Rates are in probes per second.
+// The probe rates and limits of a packetEffectMeter. The meter aims at targetHitsPerSecond affected probes, within a
+// minimum and a maximum rate per link and a total for all links. Rates are in probes per second.
 const (
 	targetHitsPerSecond = 40.0
 	maxBurstProbeRate   = 2000
 	minBurstProbeRate   = 400
 	totalBurstProbeRate = 4000
 	idleBurstProbeRate  = 16_000  // probe rate per link if the cluster has no load
-	idleMaxCatchUp      = 32      // without load: missed bursts that are sent at once to catch up
-	idleMaxKeptProbes   = 1 << 19 // without load: probes kept per link, enough for all of them
-	minExpectedHits     = 8       // fewest expected hits that allow a conclusion
+	idleMaxCatchUp      = 32      // number of missed bursts that are sent at once if the cluster has no load
+	idleMaxKeptProbes   = 1 << 19 // probes kept per link if the cluster has no load; enough for a whole measurement
+	minExpectedHits     = 8       // smallest expected number of affected probes that allows a conclusion
 	hostNoiseFraction   = 0.002   // fraction of probes that a busy host may affect without any fault
 )
 
@@ -128,8 +128,8 @@ func newPacketEffectMeter(
 	return s, nil
 }
 
-// requestedRate returns the fraction of packets that the parameters d affect, and the factor by which bursts increase
-// its standard error. It also stores the impairment in m.own.
+// requestedFraction returns the fraction of packets that the parameters d affect, and the factor by which bursts
+// increase its standard error. It also stores the impairment in m.ownImpairment.
 func (m *packetEffectMeter) requestedRate(d fault.Dose) (want, errorFactor float64, err error) {
 	imp, err := m.impairmentOf(d)
 	if err != nil {
@@ -160,12 +160,12 @@ func (m *packetEffectMeter) Baseline(ctx context.Context) (fault.Reading, error)
 // standard error of each.
 type expectedRates struct{ withFault, withoutFault, stdErrWith, stdErrWithout float64 }
 
-// expect returns the expected rates for n probes on link i.
+// expectedRatesFor returns the expected fractions of affected probes for n probes on link i.
 func (m *packetEffectMeter) expect(i, n int) (e expectedRates) {
 	c := m.overlaps[i]
 	hostLoss := 0.0
 	err := 0.0
-	// allow for the host's own loss, and for the error with which the baseline measured it
+	// Allow for the host's own packet loss, and for the error with which the baseline measured that loss.
 	if m.effect.adjective == effectLost.adjective {
 		was := m.baselineLoss[i]
 		err = lossStdErr(c.atBaseline, was.fraction(), was.n)
@@ -198,7 +198,7 @@ func (e expectedRates) merge(count int, f expectedRates, n int) expectedRates {
 	}
 }
 
-// distinguishable reports whether the standard errors are small enough to tell the fault from its absence.
+// distinguishable reports whether the standard errors are small enough to distinguish the fault from its absence.
 func (e expectedRates) distinguishable() bool {
 	return e.withFault-e.withoutFault >= 2*(e.stdErrWith+e.stdErrWithout)
 }
@@ -256,7 +256,8 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 		allDelays = append(allDelays, delays(seen)...)
 		damaged += float64(s.n) * m.overlaps[i].combined.Corrupt * (1 - e.withoutFault)
 		tol := 4*e.stdErrWith + hostNoiseFraction
-		against, _ := e.evaluate(s, m.effect.adjective) // too few probes are checked below, for all links together
+		// whether there are too few probes is checked below, for all links together
+		against, _ := e.evaluate(s, m.effect.adjective)
 		switch {
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
@@ -376,7 +377,7 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 		return fault.CannotTell(run.Overlapped, values.Values,
 			"other faults partition its links or change them too often")
 	}
-	// Zero hits prove nothing if far fewer probes than planned were sent.
+	// Finding no affected probe proves nothing if far fewer probes than planned were sent.
 	planned := min(minExpectedHits, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.withFault - sum.withoutFault); all.k == 0 && all.n > 0 && due < planned {
 		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
@@ -386,8 +387,8 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 	return values, fault.Answer{Yes: all.n > 0 && all.fraction() <= (sum.withFault+sum.withoutFault)/2, Why: why}, nil
 }
 
-// expectWithOthers returns the expected rates for n probes on link i, if the link's impairment without the fault is
-// others. It updates m.overlaps[i].
+// expectedRatesWithOthers returns the expected fractions of affected probes for n probes on link i, if the link's
+// impairment without the fault is others. It updates m.impairments[i].
 func (m *packetEffectMeter) expectWithOthers(i, n int, others wire.Impairment) expectedRates {
 	m.overlaps[i].others, m.overlaps[i].combined = others, wire.Compose(others, m.own)
 	return m.expect(i, n)
@@ -403,7 +404,8 @@ func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	return newPacketEffectMeter(b, site, effectReordered, reorderOf, d)
 }
 
-// MeterCorrupt measures corruption as loss, and checks that checksum errors explain it.
+// MeterCorrupt returns a meter that measures corruption as packet loss, and checks that checksum errors explain the
+// loss.
 func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newPacketEffectMeter(b, site, effectLost, corruptOf, d)
 	if err != nil {
@@ -413,7 +415,7 @@ func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	return m, nil
 }
 
-// MeterLoss measures the mean loss rate.
+// MeterLoss returns a meter for the mean rate of packet loss.
 func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	imp, err := lossOf(d)
 	if err != nil {
@@ -427,9 +429,9 @@ func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newPacketEffectMeter(b, site, effectLost, lossOf, d)
 }
 
-// A firstLossMeter verifies a fault that drops only the first packets of a link. Some of these packets may be the
-// link's own traffic. So at least one probe and at most the requested number must be lost, and the losses must stop
-// early.
+// A firstLossMeter verifies a fault that drops only the first packets of a link. Some of these packets may be other
+// traffic than probes. Therefore at least one probe and at most the requested number must be lost, and the losses must
+// stop early.
 type firstLossMeter struct {
 	linkMeter
 	requestedLosses int
@@ -525,7 +527,8 @@ func (b *Bench) receivers(links []fault.Link) (all []receiver, err error) {
 
 func (d *checksumCounter) count() (sum int64, err error) {
 	for _, p := range d.receivers {
-		// the kernel does not verify the checksums of crafted probes
+		// The kernel does not verify the checksums of probes with hand-built headers, so their socket counts the
+		// errors.
 		if s, ok := d.probes.sockets[p.name].(craftedSocket); ok {
 			sum += s.Corrupted.Load()
 			continue
@@ -539,8 +542,8 @@ func (d *checksumCounter) count() (sum int64, err error) {
 	return sum, nil
 }
 
-// check appends to bad if the checksum errors since the baseline are fewer than half of the expected number of
-// corrupted probes.
+// check appends a message to bad if the checksum errors since the baseline are fewer than half of the expected number
+// of corrupted probes.
 func (d *checksumCounter) check(expected float64, values map[string]any, bad *[]string) {
 	now, err := d.count()
 	if err != nil {

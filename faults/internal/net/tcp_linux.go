@@ -12,8 +12,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// A tcpWatch reads the kernel's statistics of the real TCP connections on links. They add to the evidence of the
-// probes, but do not verify an impairment, because the target may not use a link. A nil tcpWatch can be closed.
+// A tcpWatcher reads the kernel's statistics of the real TCP connections on links. The statistics add to the evidence
+// of the probes, but cannot verify an impairment, because the system under test may not use a link. A nil tcpWatcher
+// can be closed.
 type tcpWatch struct {
 	links         []tcpLink
 	filter        wire.Filter // selects connections by port
@@ -24,7 +25,7 @@ type tcpWatch struct {
 
 type tcpLink struct {
 	fault.Link
-	peers []netip.Addr // addresses of the other end
+	peers []netip.Addr // addresses of the link's receiving end
 }
 
 func watchTCP(at endpoints, links []fault.Link) *tcpWatch {
@@ -58,7 +59,7 @@ type linkConn struct {
 	link fault.Link
 }
 
-// onLinks returns the established connections on the links.
+// linkConns returns the established connections on the links.
 func (w *tcpWatch) onLinks() (out []linkConn) {
 	for from, s := range w.diag {
 		all, _ := s.Conns() // an error only means that this evidence is missing
@@ -77,7 +78,7 @@ func (w *tcpWatch) onLinks() (out []linkConn) {
 	return out
 }
 
-// conns is like onLinks, but returns the connections without their links.
+// conns is like linkConns, but returns the connections without their links.
 func (w *tcpWatch) conns() (out []tcpdiag.Conn) {
 	for _, c := range w.onLinks() {
 		out = append(out, c.Conn)
@@ -107,8 +108,9 @@ func (w *tcpWatch) recordBaseline(values map[string]any) {
 	}
 }
 
-// summarize adds to values the RTT of the baseline's connections and their retransmits since the baseline, and returns
-// the same as a suffix for a message. If the baseline had no connections, it uses the current ones.
+// summarize adds to values the RTT of the connections that existed at the baseline and their retransmits since then,
+// and returns the same as a suffix for a message. If there were no connections at the baseline, it uses the current
+// connections.
 func (w *tcpWatch) summarize(values map[string]any) string {
 	all := w.conns()
 	cs := w.surviving(all)
@@ -130,7 +132,7 @@ func (w *tcpWatch) summarize(values map[string]any) string {
 		fault.Short(rtt), fault.Short(w.rtt), retransmits)
 }
 
-// surviving returns the connections in all that already existed at the baseline.
+// survivingConns returns the connections in all that already existed at the baseline.
 func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
 	return slices.DeleteFunc(slices.Clone(all),
 		func(c tcpdiag.Conn) bool { _, was := w.baselineConns[c.Cookie]; return !was })

@@ -16,45 +16,45 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A canary is a probe TCP connection between the namespaces of a link. A fault affects it like the target's
-// connections. The near (dialing) end sends a byte periodically, and the far (listening) end echoes it.
+// A tcpProbe is a test connection between the namespaces of a link. A fault affects it like the connections of the
+// system under test. The near (dialing) end sends a byte periodically, and the far (listening) end echoes it.
 type canary struct {
 	link     fault.Link
-	ns       *os.File // network namespace of the near end
-	port     uint16   // local port of the near end; 0 for any
+	ns       *os.File // network namespace of the dialing end
+	port     uint16   // local port of the dialing end; 0 for any
 	listener net.Listener
 	// dialTimeout is the timeout of one attempt to connect.
 	dialTimeout time.Duration
 
 	mu        sync.Mutex
 	connected bool
-	delivered []time.Time // when bytes arrived at the far end
-	echoed    []time.Time // when their echoes arrived at the near end
+	delivered []time.Time // when bytes arrived at the listening end
+	echoed    []time.Time // when the echoed bytes arrived back at the dialing end
 	endings   []connEnding
 
 	unanswered atomic.Int64 // bytes sent since the last echo arrived
 }
 
-// A connEnding records when and how a canary's connection ended.
+// A connEnding records when and how the connection of a tcpProbe ended.
 type connEnding struct {
 	at        time.Time
-	near, far error // the errors that the two ends received
+	near, far error // the errors that the dialing and the listening end received
 }
 
-// isReset reports whether the far end got an RST rather than an orderly close. If the fault resets both ends, the far
-// end's own kernel may have aborted the connection first, which also counts.
+// isReset reports whether the listening end got an RST rather than an orderly close. If the fault resets both ends, the
+// kernel of the listening end may have aborted the connection first, which also counts.
 func (e connEnding) isReset(both bool) bool {
 	return errors.Is(e.far, syscall.ECONNRESET) || (both && errors.Is(e.far, syscall.ECONNABORTED))
 }
 
 const (
 	canarySendInterval  = 20 * time.Millisecond
-	canaryDialTimeout   = 300 * time.Millisecond // on a link without delay
+	canaryDialTimeout   = 300 * time.Millisecond // timeout for connecting on a link without delay
 	canaryRedialDelay   = 5 * time.Millisecond
-	maxCanaryTimestamps = 1 << 14 // arrival times kept per direction
+	maxCanaryTimestamps = 1 << 14 // number of arrival times that are kept per direction
 )
 
-// newCanary returns a canary that listens at the far end of a link, but is not connected yet.
+// newTCPProbe returns a tcpProbe that listens at the receiving end of a link, but is not connected yet.
 func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error) {
 	_, near, err := at.Endpoint(l.From)
 	if err != nil {
@@ -196,15 +196,15 @@ func (c *canary) recordArrival(times *[]time.Time) {
 	*times = append(*times, time.Now())
 }
 
-// intact reports whether the first connection is still up and echoes.
+// isIntact reports whether the probe's first connection is still up and still returns echoes.
 func (c *canary) intact() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.endings) == 0 && time.Duration(c.unanswered.Load())*canarySendInterval < c.dialTimeout
 }
 
-// A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. So its retransmission
-// timer has not backed off by the time it is used to verify a heal.
+// A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. Its retransmission
+// timer has therefore not backed off by the time it is used to verify a heal.
 type quietConn struct {
 	c         *canary
 	near, far *net.TCPConn
@@ -251,14 +251,14 @@ func (f *quietConn) close() {
 	}
 }
 
-// A canarySet holds one canary for each of several links.
+// A tcpProbeSet holds one tcpProbe for each of several links.
 type canarySet struct {
 	canaries []*canary
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 }
 
-// openCanaries starts a canary on every link, and returns when all are connected.
+// startTCPProbes starts a tcpProbe on every link, and returns when all are connected.
 func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port uint16) (_ *canarySet, err error) {
 	f := &canarySet{}
 	runCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -24,16 +24,18 @@ import (
 // number. The arrival time comes from the receiving kernel (SO_TIMESTAMPNS), so it does not matter how late this
 // process reads the probe. Send and arrival times both use the host's clock.
 const (
-	probeMagic        = 0xb0b0_0001
-	probeHeaderSize   = 12                    // bytes of payload that identify the probe; the rest is a fixed pattern
-	probeSize         = 64                    // default payload size in bytes
-	maxProbes         = 1 << 16               // default number of probes kept per link; older ones are dropped
-	inFlightMargin    = time.Millisecond      // the end of a measurement that is ignored, since probes are in flight
+	probeMagic      = 0xb0b0_0001
+	probeHeaderSize = 12      // bytes of payload that identify the probe; the rest is a fixed pattern
+	probeSize       = 64      // default payload size in bytes
+	maxProbes       = 1 << 16 // default number of probes kept per link; older probes are discarded
+	// time at the end of a measurement that is ignored, since probes are in flight
+	inFlightMargin    = time.Millisecond
 	probeReadInterval = 10 * time.Millisecond // interval at which received probes are read
-	probeBufferSize   = 4 << 20               // receive buffer, which holds the probes between two reads
-	// Trains of this many bytes or more are sent with few system calls, since a busy host would interrupt them.
+	probeBufferSize   = 4 << 20               // size of the receive buffer, which holds the probes between two reads
+	// Back-to-back probes of minSegmentedBytes or more in total are sent with few system calls, since a busy host would
+	// otherwise interrupt them.
 	minSegmentedBytes = 32 << 10
-	// frameHeaders is the size of a probe's Ethernet, IPv4 and UDP headers.
+	// frameHeadersLen is the total size in bytes of a probe's Ethernet, IPv4 and UDP headers.
 	frameHeaders = 14 + ipUDPHeaders
 	ipUDPHeaders = 20 + 8
 	minProbeSize = 60 - frameHeaders // payload of the shortest Ethernet frame
@@ -51,37 +53,37 @@ type prober struct {
 	firstSeq []uint32     // sequence number of the oldest probe in sent, per link
 	bytes    int64        // total bytes sent, including Ethernet headers
 
-	// maxCatchUp is how many missed ticks are sent at once after this process was delayed.
+	// maxCatchUpTicks is how many missed ticks are sent at once after this process was delayed.
 	maxCatchUp int
 
-	readInterval time.Duration // must be short enough that the receive buffers do not overflow
+	readInterval time.Duration // time between reads; must be short enough that the receive buffers do not overflow
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// A datagram records one probe: when it was sent, and whether and when it arrived.
+// A probeRecord records one UDP probe: when it was sent, and whether and when it arrived.
 type datagram struct {
 	sent      time.Time     // send time on the monotonic clock
 	sentWall  time.Duration // send time on CLOCK_REALTIME
 	arrived   time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
 	copies    int
 	size      int32 // bytes of payload
-	corrupted bool  // the probe arrived with a changed payload
+	corrupted bool  // true if the probe arrived with a changed payload
 }
 
 func (p *datagram) lost() bool           { return p.arrived == 0 }
 func (p *datagram) delay() time.Duration { return p.arrived - p.sentWall }
 
-// endpoints looks up the ends of links, which are nodes or the client, by name.
+// An endpointResolver looks up the ends of links, which are nodes or the client, by name.
 type endpoints interface {
 	// Endpoint returns the port on the switch and the namespace of a node or of the client.
 	Endpoint(name string) (index int, ns *os.File, err error)
-	// addrs returns an endpoint's addresses as [cluster.Node.ReservedAddrs] does; nil for an unknown name.
+	// addrs returns an endpoint's addresses as [cluster.Node.ReservedAddrs] does, or nil for an unknown name.
 	addrs(name string) []netip.Addr
 }
 
-// openProbes returns a prober with a socket at every endpoint of links. It opens the sockets concurrently.
+// newProber returns a prober with a socket at every endpoint of links. It opens the sockets concurrently.
 func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, err error) {
 	p := &prober{
 		links: links, sockets: map[string]probeSocket{},
@@ -134,7 +136,8 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	})
 	p.wg.Go(func() {
 		every := time.Duration(float64(time.Second) / perSecond)
-		// not beat.New: with aligned ticks, the trains of two meters on one link would always collide
+		// Use a plain ticker rather than beat.New, whose ticks are aligned. With aligned ticks, the probes of two
+		// meters on one link would always collide.
 		t := time.NewTicker(every)
 		defer t.Stop()
 		due := time.Now().Add(every)
@@ -164,7 +167,8 @@ func (p *prober) close() {
 	p.wg.Wait()
 	for _, s := range p.sockets {
 		if s != nil {
-			p.wg.Go(func() { s.Close() }) // concurrently, since closing a packet socket waits for an RCU grace period
+			// close concurrently, since closing a packet socket waits for an RCU grace period
+			p.wg.Go(func() { s.Close() })
 		}
 	}
 	p.wg.Wait()
@@ -244,8 +248,8 @@ func (p *prober) recordArrival(name string, d []byte, at time.Duration) {
 	}
 }
 
-// completedIn returns the probes of link i that were sent within one of the spans, at least timeout before its end.
-// Including later probes would bias the result, since only the fast ones would arrive in time.
+// completedIn returns the probes of link i that were sent within one of the time ranges w, at least timeout before the
+// end of that range. Including later probes would bias the result, since only the fast ones would arrive in time.
 func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
 	p.read()
 	p.mu.Lock()
@@ -258,7 +262,7 @@ func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out [
 	return out
 }
 
-// sentIn returns the probes of link i that were sent within one of the spans, at least timeout ago.
+// sentIn returns the probes of link i that were sent within one of the time ranges w, at least timeout ago.
 func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
 	last := time.Now().Add(-timeout)
 	p.read()
@@ -291,7 +295,7 @@ func subtractDelay(ds []time.Duration, base time.Duration) []time.Duration {
 	return out
 }
 
-// addrOf returns the main IPv4 address of a node or the client; the zero address for an unknown name.
+// addrOf returns the main IPv4 address of a node or the client, or the zero address for an unknown name.
 func addrOf(at endpoints, name string) netip.Addr { return cmp.Or(at.addrs(name)...) }
 
 func (b *Bench) addrs(name string) []netip.Addr { return b.Cluster.ReservedAddrs(name) }
