@@ -21,12 +21,12 @@ func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.
 
 // connFilterOf is like [packetFilterOf] for a fault on TCP connections, for which only the ports matter.
 func connFilterOf(d fault.Dose) (wire.Filter, error) {
-	f, err := filterOf(d)
+	f, err := packetFilterOf(d)
 	return wire.Filter{Ports: f.Ports}, err
 }
 
 // watchSelectedConns returns a watcher for the TCP connections on links that the fault's parameters d select.
-func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, error) {
+func (b *Bench) watchSelectedConns(links []fault.Link, d fault.Dose) (*tcpWatcher, error) {
 	f, err := connFilterOf(d)
 	if err != nil {
 		return nil, err
@@ -34,10 +34,10 @@ func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, erro
 	if len(links) == 0 {
 		return nil, errors.New("no links")
 	}
-	w := watchTCP(b, links)
+	w := newTCPWatcher(b, links)
 	w.filter = f
 	for _, l := range links {
-		if _, _, err = b.ports(l); err == nil && w.diag[l.From] == nil {
+		if _, _, err = b.switchPorts(l); err == nil && w.diagSockets[l.From] == nil {
 			err = fmt.Errorf("cannot list the connections of %s", l.From)
 		}
 		if err != nil {
@@ -60,38 +60,38 @@ func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err err
 // connDropCounts counts the effects of faults on TCP connections. For a key with an idle time, it counts the dropped
 // connections of the system under test. For a key without an idle time, it counts how often all selected connections
 // were dropped together.
-type dropCounts struct {
-	mu sync.Mutex
-	n  map[dropKey]int
+type connDropCounts struct {
+	mu     sync.Mutex
+	counts map[connDropKey]int
 }
 
-type dropKey struct {
+type connDropKey struct {
 	link   fault.Link
 	filter wire.Filter
 	idle   time.Duration
 }
 
-func (c *dropCounts) add(k dropKey) {
+func (c *connDropCounts) add(k connDropKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.n == nil {
-		c.n = map[dropKey]int{}
+	if c.counts == nil {
+		c.counts = map[connDropKey]int{}
 	}
-	c.n[k]++
+	c.counts[k]++
 }
 
 // addDropOfAll counts one drop of all the connections that w selects.
-func (c *dropCounts) addRound(w *tcpWatch) {
+func (c *connDropCounts) addDropOfAll(w *tcpWatcher) {
 	for _, l := range w.links {
-		c.add(dropKey{link: l.Link, filter: w.filter})
+		c.add(connDropKey{link: l.Link, filter: w.filter})
 	}
 }
 
-func (c *dropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration) (n int) {
+func (c *connDropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration) (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range links {
-		n += c.n[dropKey{l, f, idle}]
+		n += c.counts[connDropKey{l, f, idle}]
 	}
 	return n
 }
@@ -101,28 +101,28 @@ func (c *dropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration
 // drop.
 type connFilterMeter struct {
 	meterWrapper
-	idle             time.Duration
-	watch            *tcpWatch
-	maxSelected      int // highest number of matching connections that the target had open at one time
-	controlConns     *canarySet
-	began            time.Time
-	roundsAtBaseline int // result of countUnfilteredDrops at the baseline
+	idleTimeout      time.Duration
+	watcher          *tcpWatcher
+	maxMatchingConns int // highest number of matching connections that the target had open at one time
+	controlConns     *tcpProbeSet
+	startTime        time.Time
+	dropsAtBaseline  int // result of countUnfilteredDrops at the baseline
 }
 
 // withConnFilter wraps the constructor create so that its meters also verify that the fault drops only the connections
 // that its port and idle parameters select.
-func withConnFilter(create meterFunc) meterFunc {
+func withConnFilter(create meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
 		if err != nil || (!d.Has("port") && !d.Has("idle_ns")) {
 			return inner, err
 		}
-		watch, err := b.watchSelected(site.Links, d)
+		watch, err := b.watchSelectedConns(site.Links, d)
 		if err != nil {
 			return nil, err
 		}
 		w := meterWrapper{inner, b, site.Links, watch.filter}
-		return &connFilterMeter{meterWrapper: w, idle: d.Duration("idle"), watch: watch}, nil
+		return &connFilterMeter{meterWrapper: w, idleTimeout: d.Duration("idle"), watcher: watch}, nil
 	}
 }
 
@@ -130,38 +130,38 @@ func (m *connFilterMeter) Baseline(ctx context.Context) (r fault.Reading, err er
 	if r, err = m.Meter.Baseline(ctx); err != nil {
 		return r, err
 	}
-	m.began = time.Now()
-	m.roundsAtBaseline = m.unfilteredRounds()
+	m.startTime = time.Now()
+	m.dropsAtBaseline = m.countUnfilteredDrops()
 	var port uint16
-	if m.idle > 0 {
+	if m.idleTimeout > 0 {
 		port = m.filter.Ports[0]
 	}
-	m.controlConns, err = openCanaries(ctx, m.b, m.links, port)
-	m.countSelected()
+	m.controlConns, err = startTCPProbes(ctx, m.bench, m.links, port)
+	m.updateMaxMatchingConns()
 	return r, err
 }
 
 // countUnfilteredDrops returns how often faults without a filter have dropped all connections on the meter's links.
-func (m *connFilterMeter) unfilteredRounds() int {
-	return m.b.drops.count(bothWays(m.links), wire.Filter{}, 0)
+func (m *connFilterMeter) countUnfilteredDrops() int {
+	return m.bench.connDrops.count(withReverseLinks(m.links), wire.Filter{}, 0)
 }
 
-func (m *connFilterMeter) countSelected() {
-	conns := slices.DeleteFunc(m.watch.onLinks(), func(c linkConn) bool { return !isTargetConn(c) })
-	m.maxSelected = max(m.maxSelected, len(conns))
+func (m *connFilterMeter) updateMaxMatchingConns() {
+	conns := slices.DeleteFunc(m.watcher.linkConns(), func(c linkConn) bool { return !isTargetConn(c) })
+	m.maxMatchingConns = max(m.maxMatchingConns, len(conns))
 }
 
 func (m *connFilterMeter) Fires() {
-	m.maxSelected = 0
-	m.countSelected()
+	m.maxMatchingConns = 0
+	m.updateMaxMatchingConns()
 	m.meterWrapper.Fires()
 }
 
 // hitByOtherFault reports whether another fault may have stopped the probe connection c.
-func (m *connFilterMeter) disturbed(c *canary) bool {
-	view := linkMeter{b: m.b, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
-	for _, l := range bothWays([]fault.Link{c.link}) {
-		for _, s := range view.impairmentHistory(l, m.began, time.Now()) {
+func (m *connFilterMeter) hitByOtherFault(c *tcpProbe) bool {
+	probeMeter := linkMeter{b: m.bench, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
+	for _, l := range withReverseLinks([]fault.Link{c.link}) {
+		for _, s := range probeMeter.impairmentHistory(l, m.startTime, time.Now()) {
 			if imp := wire.Compose(s.Asked...); imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0 {
 				return true
 			}
@@ -172,10 +172,10 @@ func (m *connFilterMeter) disturbed(c *canary) bool {
 
 func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var sampling sync.WaitGroup
-	if m.idle > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
+	if m.idleTimeout > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
 		sampling.Go(func() {
-			for m.maxSelected == 0 && fault.Sleep(ctx, fault.WatchEvery) {
-				m.countSelected()
+			for m.maxMatchingConns == 0 && fault.Sleep(ctx, fault.WatchEvery) {
+				m.updateMaxMatchingConns()
 			}
 		})
 	}
@@ -185,30 +185,30 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 		return r, answer, err
 	}
 	name := "probe connections on another port"
-	if m.idle > 0 {
+	if m.idleTimeout > 0 {
 		name = "busy probe connections"
 	}
 	var bad []string
-	spared := 0
-	overlapped := m.unfilteredRounds() > m.roundsAtBaseline
-	for _, c := range m.controlConns.canaries {
+	unaffected := 0
+	overlapped := m.countUnfilteredDrops() > m.dropsAtBaseline
+	for _, c := range m.controlConns.probes {
 		switch {
-		case c.intact():
-			spared++
-		case !overlapped && !m.disturbed(c):
+		case c.isIntact():
+			unaffected++
+		case !overlapped && !m.hitByOtherFault(c):
 			bad = append(bad, fmt.Sprintf("%s: %s should be unaffected, but one was dropped", c.link, name))
 		}
 	}
-	r.Values["control_n"] = spared
-	if bad == nil && m.maxSelected == 0 && m.b.Played {
-		return m.noMatch(r, "had no "+describeFilter(m.filter, "TCP connection"))
+	r.Values["control_n"] = unaffected
+	if bad == nil && m.maxMatchingConns == 0 && m.bench.Played {
+		return m.reportNoMatch(r, "had no "+describeFilter(m.filter, "TCP connection"))
 	}
-	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, spared, len(m.controlConns.canaries), name)
+	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, unaffected, len(m.controlConns.probes), name)
 	return fault.Judge(r.Values, why, bad)
 }
 
 func (m *connFilterMeter) Close() error {
 	m.controlConns.close()
-	m.watch.close()
+	m.watcher.close()
 	return m.Meter.Close()
 }

@@ -14,14 +14,14 @@ import (
 // A Bench holds the state of network faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	linkFaults  fault.Ledger[fault.Link, wire.Impairment]
-	netemFaults fault.Ledger[fault.Link, wire.Impairment]
-	flowFaults  fault.Ledger[portFlow, bool]
-	lifts       fault.Ledger[fault.Link, bool]
-	lifted      sync.Map // maps a link to whether [Bench.Lift] has removed its baseline delay and limit
+	linkFaults       fault.Ledger[fault.Link, wire.Impairment]
+	netemFaults      fault.Ledger[fault.Link, wire.Impairment]
+	flowFaults       fault.Ledger[portFlow, bool]
+	baselineRemovals fault.Ledger[fault.Link, bool]
+	baselineRemoved  sync.Map // maps a link to whether [Bench.Lift] has removed its baseline delay and limit
 
 	plannedFilters plannedFilters
-	drops          dropCounts
+	connDrops      connDropCounts
 }
 
 // At returns the state of the network faults that is stored in b, and creates it on first use.
@@ -29,17 +29,17 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
-	b.linkFaults.Apply = b.impair
-	b.netemFaults.Apply = b.emulate
-	b.flowFaults.Apply = b.setFlow
-	b.lifts.Apply = b.setLifted
+	b.linkFaults.Apply = b.applyImpairments
+	b.netemFaults.Apply = b.applyWithNetem
+	b.flowFaults.Apply = b.applyFlowDrop
+	b.baselineRemovals.Apply = b.setBaselineRemoved
 	return b
 }
 
 // Faults lists the kinds of network faults, each with its providers, its meter and its calibration settings.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "net.reset", Meter: withConnFilter(meterReset),
+		Kind: "net.reset", Meter: withConnFilter(newResetMeter),
 		Sources: []fault.Source[Bench]{fault.Via("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500),
@@ -47,48 +47,48 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.halfopen", Meter: withConnFilter(meterHalfOpen),
+		Kind: "net.halfopen", Meter: withConnFilter(newHalfOpenMeter),
 		Sources: []fault.Source[Bench]{fault.Via("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
 		Trial: fault.Trial[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: calibrationLinks,
+			Hold: 1500 * time.Millisecond, Doses: halfOpenCalibrationParams, Links: calibrationLinks,
 			Print: printHalfOpen,
 		},
 	},
 	{
-		Kind: "net.flood", Meter: meterFlood,
+		Kind: "net.flood", Meter: newFloodMeter,
 		Sources: []fault.Source[Bench]{fault.Via("flows", nil, (*Bench).injectFlood, nil)},
 		Trial: fault.Trial[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: calibrationLinks,
+			Hold: 1500 * time.Millisecond, Doses: floodCalibrationParams, Links: calibrationLinks,
 			Print: printFlood,
 		},
 	},
 	{
-		Kind: "net.delay", Meter: withPacketFilter(meterDelay),
+		Kind: "net.delay", Meter: withPacketFilter(newDelayMeter),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newWire(delayOf)),
-			fault.By("netem", newNetem(delayOf)),
+			fault.By("wire", emulatorProviderFor(delayImpairment)),
+			fault.By("netem", netemProviderFor(delayImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: delayDoses, Links: calibrationLinks,
+			Hold: 1500 * time.Millisecond, Doses: delayCalibrationParams, Links: calibrationLinks,
 			Print: printDelay,
 		},
 	},
 	{
 		Kind: "net.loss", Meter: withPacketFilter(MeterLoss),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newWire(lossOf)),
-			fault.By("netem", newNetem(lossOf)),
+			fault.By("wire", emulatorProviderFor(lossImpairment)),
+			fault.By("netem", netemProviderFor(lossImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: lossDoses, Links: calibrationLinks,
+			Hold: 3200 * time.Millisecond, Doses: lossCalibrationParams, Links: calibrationLinks,
 			Share: lossSampling, Print: printPacketEffect,
 		},
 	},
 	{
 		Kind: "net.duplicate", Meter: withPacketFilter(MeterDuplicate),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newWire(duplicateOf)),
-			fault.By("netem", newNetem(duplicateOf)),
+			fault.By("wire", emulatorProviderFor(duplicateImpairment)),
+			fault.By("netem", netemProviderFor(duplicateImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
@@ -98,19 +98,19 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reorder", Meter: withPacketFilter(MeterReorder),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newWire(reorderOf)),
-			fault.By("netem", newNetem(reorderOf)),
+			fault.By("wire", emulatorProviderFor(reorderImpairment)),
+			fault.By("netem", netemProviderFor(reorderImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: reorderDoses(5, 10, 25, 50, 75),
+			Hold: 3200 * time.Millisecond, Doses: reorderCalibrationParams(5, 10, 25, 50, 75),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
 	{
 		Kind: "net.corrupt", Meter: withPacketFilter(MeterCorrupt),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newWire(corruptOf)),
-			fault.By("netem", newNetem(corruptOf)),
+			fault.By("wire", emulatorProviderFor(corruptImpairment)),
+			fault.By("netem", netemProviderFor(corruptImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
@@ -118,26 +118,26 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.rate", Meter: withPacketFilter(meterRate),
+		Kind: "net.rate", Meter: withPacketFilter(newRateMeter),
 		Sources: []fault.Source[Bench]{
-			fault.By("wire", newRate),
-			fault.By("netem", newNetem(rateOf)),
+			fault.By("wire", newRateProvider),
+			fault.By("netem", netemProviderFor(rateImpairment)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Doses: rateDoses(1e6, 10e6, 100e6, 500e6, 1e9),
+			Hold: 2 * time.Second, Doses: rateCalibrationParams(1e6, 10e6, 100e6, 500e6, 1e9),
 			Links: calibrationLinks, Print: printRate,
 		},
 	},
 	{
-		Kind: "net.mtu", Meter: withPacketFilter(meterMTU),
-		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartition)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: mtuDoses, Links: calibrationLinks, Print: printMTU},
+		Kind: "net.mtu", Meter: withPacketFilter(newMTUMeter),
+		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartitionProvider)},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks, Print: printMTU},
 	},
 	{
-		Kind: "net.partition", Meter: withPacketFilter(meterPartition),
-		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartition)},
+		Kind: "net.partition", Meter: withPacketFilter(newPartitionMeter),
+		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartitionProvider)},
 		Trial: fault.Trial[Bench]{
-			Hold: time.Second, Doses: partitionDoses, Links: calibrationLinks,
+			Hold: time.Second, Doses: partitionCalibrationParams, Links: calibrationLinks,
 			Print: printPartition,
 		},
 	},
@@ -145,11 +145,11 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 
 // The parameter sets with which network faults are calibrated.
 var (
-	delayDoses = append(fault.Times("add", 1, 5, 10, 50, 100),
+	delayCalibrationParams = append(fault.Times("add", 1, 5, 10, 50, 100),
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "normal"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "pareto"})
-	lossDoses = []fault.Dose{
+	lossCalibrationParams = []fault.Dose{
 		{"percent": 1.0},
 		{"percent": 5.0},
 		{"percent": 10.0},
@@ -159,31 +159,31 @@ var (
 		{"every": int64(10)},
 		{"first": int64(500)},
 	}
-	partitionDoses = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
-	halfOpenDoses  = []fault.Dose{
+	partitionCalibrationParams = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
+	halfOpenCalibrationParams  = []fault.Dose{
 		{"new": "pass"},
 		{"new": "pass", "one_way": true},
 		{"new": "drop"},
 		{"new": "drop", "one_way": true},
 	}
-	floodDoses = []fault.Dose{
-		floodDose(10e6, 20), floodDose(50e6, 20), floodDose(100e6, 20), floodDose(50e6, 0),
-		floodDose(50e6, 100),
+	floodCalibrationParams = []fault.Dose{
+		floodParams(10e6, 20), floodParams(50e6, 20), floodParams(100e6, 20), floodParams(50e6, 0),
+		floodParams(50e6, 100),
 	}
 )
 
-func floodDose(bits int64, udp float64) fault.Dose {
+func floodParams(bits int64, udp float64) fault.Dose {
 	return fault.Dose{"limit_bits_per_s": bits, "flows": int64(4), "udp": udp}
 }
 
-func reorderDoses(percents ...float64) (out []fault.Dose) {
+func reorderCalibrationParams(percents ...float64) (out []fault.Dose) {
 	for _, p := range percents {
 		out = append(out, fault.Dose{"percent": p, "add_ns": int64(5 * time.Millisecond)})
 	}
 	return out
 }
 
-func rateDoses(bits ...int64) (out []fault.Dose) {
+func rateCalibrationParams(bits ...int64) (out []fault.Dose) {
 	for _, b := range bits {
 		// The queue must hold a train of probe packets that is long enough to be timed.
 		out = append(out, fault.Dose{"limit_bits_per_s": b, "queue_bytes": max(int64(256<<10), b/8/100)})
@@ -217,8 +217,8 @@ func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 // lossSampling is like packetSampling, for net.loss. It returns zeros if the loss is not random.
 func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 	m := packetEffectMeter{effect: effectLost}
-	m.impairmentOf = lossOf
-	share, errorFactor, err := m.requestedRate(d)
+	m.impairmentOf = lossImpairment
+	share, errorFactor, err := m.requestedFraction(d)
 	if d.Has("every") || err != nil {
 		return 0, 0, 0
 	}
@@ -226,8 +226,8 @@ func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 }
 
 func printDelay(r *fault.Row, d, v fault.Dose) {
-	own, _ := delayOf(d) // d was injected, so it is valid
-	want := distributionOf(own)(0.5)
+	own, _ := delayImpairment(d) // d was injected, so it is valid
+	want := delayDistribution(own)(0.5)
 	r.Requested = fault.Short(d.Duration("add"))
 	if d.Duration("jitter") > 0 {
 		r.Requested += " ± " + fault.Short(d.Duration("jitter")) + " " + d.String("dist")

@@ -12,11 +12,11 @@ import (
 	"brownout/internal/wire"
 )
 
-var protocols = map[string]uint8{"tcp": wire.TCP, "udp": wire.UDP}
+var protocolNumbers = map[string]uint8{"tcp": wire.TCP, "udp": wire.UDP}
 
 // packetFilterOf returns the filter for the packets that a fault's parameters select.
-func filterOf(d fault.Dose) (wire.Filter, error) {
-	f := wire.Filter{Protocol: protocols[d.String("protocol")], Above: int(d.Float("size_bytes"))}
+func packetFilterOf(d fault.Dose) (wire.Filter, error) {
+	f := wire.Filter{Protocol: protocolNumbers[d.String("protocol")], Above: int(d.Float("size_bytes"))}
 	if !d.Has("port") {
 		return f, nil
 	}
@@ -32,7 +32,7 @@ type impairmentFunc = func(fault.Dose) (wire.Impairment, error)
 func withFilter(impairment impairmentFunc) impairmentFunc {
 	return func(d fault.Dose) (imp wire.Impairment, err error) {
 		if imp, err = impairment(d); err == nil {
-			imp.Match, err = filterOf(d)
+			imp.Match, err = packetFilterOf(d)
 		}
 		return imp, err
 	}
@@ -82,7 +82,7 @@ func (p *plannedFilters) list() []wire.Filter {
 // prepareFilter records the packet filter of a planned fault, if it has one, and prepares the virtual switch for that
 // filter.
 func (b *Bench) prepareFilter(ctx context.Context, d fault.Dose) error {
-	f, err := filterOf(d)
+	f, err := packetFilterOf(d)
 	if err != nil || f == (wire.Filter{}) {
 		return err
 	}
@@ -106,7 +106,7 @@ func unlistedPort(filters []wire.Filter) uint16 {
 
 // chooseProbePacket returns a packet that matches the filter own and as few of the planned filters as possible. Port 0
 // stands for an ordinary UDP socket, which is preferred if own is empty.
-func probePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
+func chooseProbePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 	var candidates []wire.Packet
 	if own == (wire.Filter{}) {
 		candidates = append(candidates, wire.Packet{Protocol: wire.UDP})
@@ -135,5 +135,5 @@ func (b *Bench) maxProbeSize() int {
 			size = min(size, f.Above)
 		}
 	}
-	return size - ipUDPHeaders
+	return size - ipUDPHeadersLen
 }

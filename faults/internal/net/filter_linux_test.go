@@ -10,7 +10,7 @@ import (
 	"brownout/internal/wire"
 )
 
-func TestIdleTableExpiresOnlySilentConnections(t *testing.T) {
+func TestOnlyConnectionsWithoutTrafficReachTheIdleTimeout(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		packets []uint32 // the connection's packet counter at each poll
@@ -33,20 +33,20 @@ func TestIdleTableExpiresOnlySilentConnections(t *testing.T) {
 	}
 }
 
-func TestConstantRateMatchesOnlyOneStepOfTrace(t *testing.T) {
+func TestConstantBandwidthMatchesOnlyOneStepOfAVaryingLimit(t *testing.T) {
 	trace := plan.RateTrace{{Bits: 8e6}, {At: time.Second, Bits: 4e6}, {At: 2 * time.Second}}
 	fired := time.Now()
-	var probes []datagram
+	var probes []probeRecord
 	for _, step := range trace {
 		at := step.At + time.Second/2
 		for i := range time.Duration(8) { // a train of 1000 bytes per millisecond, or 8 Mbit/s
 			probes = append(probes,
-				datagram{sent: fired.Add(at), sentWall: at, arrived: at + i*time.Millisecond, size: 1000 - frameHeaders})
+				probeRecord{sentAt: fired.Add(at), sentWall: at, arrivedWall: at + i*time.Millisecond, size: 1000 - frameHeadersLen})
 		}
 	}
 	var wrong []bool
-	for _, s := range readSteps(trace, fired, probes, wire.Impairment{}) {
-		wrong = append(wrong, s.contradicted())
+	for _, s := range measureTraceSteps(trace, fired, probes, wire.Impairment{}) {
+		wrong = append(wrong, s.isOutsideTolerance())
 	}
 	if want := []bool{false, true, true}; !slices.Equal(wrong, want) {
 		t.Errorf("steps contradicted: %v, want %v", wrong, want)

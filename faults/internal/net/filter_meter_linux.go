@@ -14,13 +14,13 @@ import (
 )
 
 // A meterConstructor creates the meter of a fault.
-type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
+type meterConstructor = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // A meterWrapper is the common part of the meters that add the checks of a filter to another meter. The embedded meter
 // measures the traffic that the filter selects.
 type meterWrapper struct {
 	fault.Meter
-	b      *Bench
+	bench  *Bench
 	links  []fault.Link
 	filter wire.Filter
 }
@@ -48,23 +48,23 @@ func (w *meterWrapper) Relapse(ctx context.Context) string {
 
 // reportNoMatch returns the measurement result of a fault whose filter selected none of the traffic of the system under
 // test.
-func (w *meterWrapper) noMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
+func (w *meterWrapper) reportNoMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
-	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUse())
+	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUseHint())
 	return found.Answer(r.Values, "")
 }
 
 // portsInUseHint returns a hint that lists the server ports of the target's connections on the links. It returns "" if
 // the filter has no ports.
-func (w *meterWrapper) portsInUse() string {
+func (w *meterWrapper) portsInUseHint() string {
 	if len(w.filter.PortList()) == 0 {
 		return ""
 	}
-	watch := watchTCP(w.b, bothWays(w.links))
+	watch := newTCPWatcher(w.bench, withReverseLinks(w.links))
 	defer watch.close()
 	var ports []uint16
-	conns := watch.onLinks()
-	for node, diag := range watch.diag {
+	conns := watch.linkConns()
+	for node, diag := range watch.diagSockets {
 		listening, _ := diag.Listening() // after an error, these ports are left out of the hint
 		for _, at := range listening {
 			accepted := func(c linkConn) bool {
@@ -83,7 +83,7 @@ func (w *meterWrapper) portsInUse() string {
 }
 
 // withReverseLinks returns links together with the opposite direction of each link.
-func bothWays(links []fault.Link) []fault.Link {
+func withReverseLinks(links []fault.Link) []fault.Link {
 	all := slices.Clone(links)
 	for _, l := range links {
 		all = fault.AppendLinks(all, []string{l.To}, []string{l.From})
@@ -102,25 +102,25 @@ type filterMeter struct {
 // A controlProbe sends packets that fail one condition of a filter, and so must stay unaffected.
 type controlProbe struct {
 	linkMeter
-	name        string
-	size, batch int
+	name                   string
+	payloadSize, batchSize int
 }
 
 // withPacketFilter wraps create so that its meters also verify the fault's filter, if it has one.
-func withPacketFilter(create meterFunc) meterFunc {
+func withPacketFilter(create meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
-		f, _ := filterOf(d) // create has already validated the filter
+		f, _ := packetFilterOf(d) // create has already validated the filter
 		if err != nil || f == (wire.Filter{}) {
 			return inner, err
 		}
 		m := &filterMeter{meterWrapper: meterWrapper{inner, b, site.Links, f}}
-		matchingPacket := probePacket(f, b.plannedFilters.list())
-		size := max(probeSize, matchingPacket.Size-ipUDPHeaders)
+		matchingPacket := chooseProbePacket(f, b.plannedFilters.list())
+		size := max(probeSize, matchingPacket.Size-ipUDPHeadersLen)
 		batch := 1
 		// a rate limit delays only back-to-back packets, not a single packet
-		if limit, err := rateOf(atPeak(d)); err == nil {
-			shape := b.trainsFor(float64(limit.RateBitsPerSec), 0, matchingPacket)
+		if limit, err := rateImpairment(paramsAtPeakRate(d)); err == nil {
+			shape := b.trainShapeFor(float64(limit.RateBitsPerSec), 0, matchingPacket)
 			size = shape.size
 			batch = min(shape.count, maxControlTrainLen)
 		}
@@ -140,7 +140,7 @@ func withPacketFilter(create meterFunc) meterFunc {
 			add("another protocol", wire.TCP+wire.UDP-f.Protocol, matchingPacket.Port, size)
 		}
 		if f.Above > 0 {
-			add(fmt.Sprintf("%dB", f.Above), matchingPacket.Protocol, matchingPacket.Port, f.Above-ipUDPHeaders)
+			add(fmt.Sprintf("%dB", f.Above), matchingPacket.Protocol, matchingPacket.Port, f.Above-ipUDPHeadersLen)
 		}
 		return m, nil
 	}
@@ -153,8 +153,8 @@ func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	for _, c := range m.controls {
 		g.Go(func() error {
 			each := max(ratePerLink(len(c.controlLinks), minProbeRate, probeRate/2, totalProbeRate/2),
-				float64(minProbeRate*c.batch))
-			_, err := c.startProbing(ctx, each, c.batch, c.size)
+				float64(minProbeRate*c.batchSize))
+			_, err := c.startProbing(ctx, each, c.batchSize, c.payloadSize)
 			return err
 		})
 	}
@@ -170,8 +170,8 @@ func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 // matchedPackets returns how many packets on the links have matched the filter so far.
 func (m *filterMeter) matchedPackets() (packets uint64) {
 	for _, l := range m.links {
-		if from, to, err := m.b.ports(l); err == nil {
-			packets += m.b.Cluster.Switch().Matched(from, to, m.filter)
+		if from, to, err := m.bench.switchPorts(l); err == nil {
+			packets += m.bench.Cluster.Switch().Matched(from, to, m.filter)
 		}
 	}
 	return packets
@@ -188,7 +188,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	from := time.Now()
 	r, answer, err := m.Meter.Measure(ctx, d)
 	for _, c := range m.controls {
-		c.spans.Add(from, time.Now())
+		c.measuredSpans.Add(from, time.Now())
 	}
 	if err != nil || !answer.Yes {
 		return r, answer, err
@@ -197,10 +197,10 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	r.Values["matched_packets"] = int64(matched)
 	why := fmt.Sprintf("%s; the target sent %d %s", answer.Why, matched, describeFilter(m.filter, "packets"))
 	var bad []string
-	spared := 0
+	unaffected := 0
 	for _, c := range m.controls {
 		n, wrong := c.check()
-		spared += n
+		unaffected += n
 		for _, w := range wrong {
 			bad = append(bad, fmt.Sprintf("probes of %s: %s", c.name, w))
 		}
@@ -211,9 +211,9 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			why += fmt.Sprintf("; %d probes of %s were unaffected", n, c.name)
 		}
 	}
-	r.Values["control_n"] = spared
-	if bad == nil && matched == 0 && m.b.Played {
-		return m.noMatch(r, "sent no "+describeFilter(m.filter, "packets"))
+	r.Values["control_n"] = unaffected
+	if bad == nil && matched == 0 && m.bench.Played {
+		return m.reportNoMatch(r, "sent no "+describeFilter(m.filter, "packets"))
 	}
 	return fault.Judge(r.Values, why, bad)
 }
@@ -226,10 +226,10 @@ func (c *controlProbe) check() (n int, bad []string) {
 	}
 	c.checkControlDelays(&bad)
 	for i, l := range c.controlLinks {
-		healthy := c.b.healthy(l)
+		healthy := c.b.faultFreeImpairment(l)
 		seen := c.faultFreeProbes(i, arrivalTimeout+c.delayDist(healthy)(0.999))
 		n += len(seen)
-		s := countProbes(seen, func(p *datagram) bool { return p.copies != 1 })
+		s := countProbes(seen, func(p *probeRecord) bool { return p.copies != 1 })
 		if s.k > minProbes && s.fraction() > hostNoiseFraction && (healthy.RateBitsPerSec == 0 || s.k == s.n) {
 			bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost or duplicated %d of %d", l, s.k, s.n))
 		}

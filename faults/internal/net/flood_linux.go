@@ -23,7 +23,7 @@ import (
 
 // A floodConfig describes the sockets that the flood process inherits. For each link they are the sending and the
 // receiving UDP socket, followed by both ends of each TCP connection, sender first.
-type floodPlan struct {
+type floodConfig struct {
 	Links int     `json:"links"`
 	Flows int     `json:"flows"`
 	UDP   float64 `json:"udp_bits_per_s"` // rate of UDP traffic on each link, in bits per second
@@ -42,7 +42,7 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links to flood")
 	}
-	x := &floodInjection{b: b, links: site.Links}
+	x := &floodInjection{bench: b, links: site.Links}
 	if err := x.start(ctx, d); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 
 // A floodInjection is an active net.flood.
 type floodInjection struct {
-	b     *Bench
+	bench *Bench
 	links []fault.Link
 
 	mu     sync.Mutex
@@ -63,7 +63,7 @@ type floodInjection struct {
 func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	limit := d.Float("limit_bits_per_s")
 	udp := d.Float("udp") / 100
-	p := floodPlan{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
+	p := floodConfig{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
 	if limit <= 0 {
 		return fmt.Errorf("flood of %v bit/s: the rate must be above 0", limit)
 	}
@@ -103,15 +103,15 @@ func (x *floodInjection) openSockets(
 		}
 		return err
 	}
-	_, near, err := x.b.Endpoint(l.From)
+	_, near, err := x.bench.Endpoint(l.From)
 	if err != nil {
 		return nil, err
 	}
-	_, far, err := x.b.Endpoint(l.To)
+	_, far, err := x.bench.Endpoint(l.To)
 	if err != nil {
 		return nil, err
 	}
-	ip := addrOf(x.b, l.To)
+	ip := addrOf(x.bench, l.To)
 	in, err := netns.ListenPacket(ctx, far, "udp4", netip.AddrPortFrom(ip, 0).String(), nil)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (x *floodInjection) openSockets(
 	if err := errors.Join(keep(out.(*net.UDPConn)), keep(in.(*net.UDPConn))); err != nil {
 		return files, err
 	}
-	c, err := newCanary(ctx, x.b, l)
+	c, err := newTCPProbe(ctx, x.bench, l)
 	if err != nil {
 		return files, err
 	}
@@ -156,11 +156,11 @@ func (x *floodInjection) openSockets(
 
 // startSender starts the flood process in its own cgroup, and then signals it to send.
 func (x *floodInjection) startSender(ctx context.Context, plan string, files []*os.File) error {
-	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.linkFaults.ID()))
+	group, err := x.bench.Cluster.Group().Child(fmt.Sprintf("flood%d", x.bench.linkFaults.ID()))
 	if err != nil {
 		return err
 	}
-	sender, err := tenant.StartHelper(x.b.Bench, group, []string{"_flood", plan}, nil, files...)
+	sender, err := tenant.StartHelper(x.bench.Bench, group, []string{"_flood", plan}, nil, files...)
 	if err != nil {
 		return errors.Join(err, group.Delete(context.WithoutCancel(ctx)))
 	}
@@ -201,7 +201,7 @@ func (x *floodInjection) Heal(ctx context.Context) error {
 // FloodMain implements the internal command "brownout _flood". It sends and receives on its inherited sockets until
 // stdin is closed.
 func FloodMain(args []string) int {
-	var p floodPlan
+	var p floodConfig
 	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &p) != nil {
 		fmt.Fprintln(os.Stderr, "flood: missing plan argument")
 		return 2
@@ -236,13 +236,13 @@ func FloodMain(args []string) int {
 
 // sendUDP sends datagrams at a rate of bitsPerSec, including Ethernet headers. After a stall it catches up on at most a
 // few ticks.
-func sendUDP(c net.Conn, bits float64) {
-	if bits <= 0 {
+func sendUDP(c net.Conn, bitsPerSec float64) {
+	if bitsPerSec <= 0 {
 		return
 	}
 	buf := make([]byte, floodDatagramSize)
-	const frame = (floodDatagramSize + frameHeaders) * 8
-	gap := time.Duration(float64(frame) / bits * float64(time.Second))
+	const frame = (floodDatagramSize + frameHeadersLen) * 8
+	gap := time.Duration(float64(frame) / bitsPerSec * float64(time.Second))
 	next := time.Now()
 	for {
 		now := time.Now()

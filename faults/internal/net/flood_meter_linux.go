@@ -19,7 +19,7 @@ import (
 type floodMeter struct {
 	linkMeter
 	capacity      float64 // bandwidth of the slowest link in bits per second; 0 if unknown
-	shape         trainShape
+	trainShape    trainShape
 	receivers     []receiver
 	baselineRates []float64 // each receiver's traffic at the baseline, in bits per second
 	totals        floodTotals
@@ -27,21 +27,21 @@ type floodMeter struct {
 
 // floodTotals are the counts summed over all measurements of a flood.
 type floodTotals struct {
-	received []float64 // bits that arrived at each receiver
-	elapsed  time.Duration
-	sent     float64 // bits that the virtual switch forwarded or dropped on the links; 0 if it has no counters
+	receivedBits []float64 // bits that arrived at each receiver
+	elapsed      time.Duration
+	sentBits     float64 // bits that the virtual switch forwarded or dropped on the links; 0 if it has no counters
 }
 
-func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newFloodMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newLinkMeter(b, site, d)
 	if err != nil {
 		return nil, err
 	}
-	f := &floodMeter{linkMeter: m, shape: b.trainsFor(d.Float("limit_bits_per_s"), 0, m.packet)}
+	f := &floodMeter{linkMeter: m, trainShape: b.trainShapeFor(d.Float("limit_bits_per_s"), 0, m.packet)}
 	if f.receivers, err = b.receivers(m.links); err != nil {
 		return nil, err
 	}
-	f.totals.received = make([]float64, len(f.receivers))
+	f.totals.receivedBits = make([]float64, len(f.receivers))
 	return f, nil
 }
 
@@ -87,16 +87,16 @@ func (m *floodMeter) measureCapacity(ctx context.Context, i int) (float64, error
 	const tries = 3
 	var got []float64
 	for range tries {
-		first := m.probes.send(i, m.shape.size, m.shape.count)
+		first := m.probes.send(i, m.trainShape.size, m.trainShape.count)
 		for end := time.Now().Add(time.Second); ; {
 			m.probes.read()
 			m.probes.mu.Lock()
 			at := int(first - m.probes.firstSeq[i])
-			run := append([]datagram(nil), m.probes.sent[i][at:at+m.shape.count]...)
+			run := append([]probeRecord(nil), m.probes.sent[i][at:at+m.trainShape.count]...)
 			m.probes.mu.Unlock()
-			arrived := len(delays(run))
-			if arrived == len(run) || (arrived > 0 && time.Since(run[0].sent) > arrivalTimeout) {
-				if r, ok := dispersion(run, m.shape.size+frameHeaders); ok {
+			arrived := len(probeDelays(run))
+			if arrived == len(run) || (arrived > 0 && time.Since(run[0].sentAt) > arrivalTimeout) {
+				if r, ok := arrivalRate(run, m.trainShape.size+frameHeadersLen); ok {
 					got = append(got, r)
 				}
 				break
@@ -128,7 +128,7 @@ func (m *floodMeter) receivedBits() (bits []float64, err error) {
 // counters.
 func (m *floodMeter) offeredBits() (bits float64) {
 	for _, l := range m.links {
-		from, to, err := m.b.ports(l)
+		from, to, err := m.b.switchPorts(l)
 		if err != nil {
 			return 0
 		}
@@ -154,18 +154,18 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := time.Since(from)
-	if len(m.spans) == 1 { // start over, because this is the first measurement or other faults have changed
-		m.totals = floodTotals{received: make([]float64, len(m.receivers))}
+	if len(m.measuredSpans) == 1 { // start over, because this is the first measurement or other faults have changed
+		m.totals = floodTotals{receivedBits: make([]float64, len(m.receivers))}
 	}
 	m.totals.elapsed += took
-	m.totals.sent += m.offeredBits() - sent
+	m.totals.sentBits += m.offeredBits() - sent
 	links := map[string]int{}
 	for _, l := range m.links {
 		links[l.To]++
 	}
 	limit := d.Float("limit_bits_per_s")
 	capacity := m.capacity
-	for _, state := range m.overlaps { // a rate limit may have been injected since the baseline
+	for _, state := range m.impairments { // a rate limit may have been injected since the baseline
 		if r := float64(state.others.RateBitsPerSec); r > 0 {
 			capacity = min(capacity, r)
 		}
@@ -178,8 +178,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var goodput, expected float64
 	var bad []string
 	for i, p := range m.receivers {
-		m.totals.received[i] += after[i] - before[i]
-		got, want := m.totals.received[i]/seconds, ratePerFloodedLink*float64(links[p.name])
+		m.totals.receivedBits[i] += after[i] - before[i]
+		got, want := m.totals.receivedBits[i]/seconds, ratePerFloodedLink*float64(links[p.name])
 		extra := got - m.baselineRates[i]
 		if ratePerFloodedLink < limit {
 			extra = got // the flood shares the saturated link with the baseline traffic
@@ -194,14 +194,14 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var addedDelays []time.Duration
 	var lost proportion
 	for i := range m.links {
-		seen := m.probes.completedIn(i, m.spans, time.Second/2)
-		s := countProbes(seen, (*datagram).lost)
+		seen := m.probes.completedIn(i, m.measuredSpans, time.Second/2)
+		s := countProbes(seen, (*probeRecord).lost)
 		lost.k += s.k
 		lost.n += s.n
-		addedDelays = append(addedDelays, subtractDelay(delays(seen), stats.Quantile(m.baselineDelays[i], 0.5))...)
+		addedDelays = append(addedDelays, subtractDelay(probeDelays(seen), stats.Quantile(m.baselineDelays[i], 0.5))...)
 	}
 	values := map[string]any{
-		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sent / seconds,
+		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sentBits / seconds,
 		"capacity_bits_per_s": capacity,
 		"p50_ns":              int64(stats.Quantile(addedDelays, 0.5)), "p99_ns": int64(stats.Quantile(addedDelays,
 			0.99)), "lost_percent": 100 * lost.fraction(), "n": lost.n,
@@ -235,7 +235,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	for i, p := range m.receivers {
 		// After the heal, the target may send more than at the baseline for a while.
-		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.totals.received[i]/max(m.totals.elapsed.Seconds(), 1e-3); got > max(was, 2*m.baselineRates[i])/2+1e6 {
+		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.totals.receivedBits[i]/max(m.totals.elapsed.Seconds(), 1e-3); got > max(was, 2*m.baselineRates[i])/2+1e6 {
 			return fault.No(r.Values, "%s still receives %s", p.name, fault.Rate(got))
 		}
 	}

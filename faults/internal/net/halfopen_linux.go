@@ -27,34 +27,34 @@ func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dos
 	if d.Has("idle_ns") {
 		return b.injectIdle(ctx, site, d, false)
 	}
-	watch, err := b.watchSelected(site.Links, d)
+	watch, err := b.watchSelectedConns(site.Links, d)
 	if err != nil {
 		return nil, err
 	}
 	defer watch.close()
 	var flows []portFlow
-	for _, c := range watch.onLinks() {
-		flows = append(flows, b.directions(c.link, flowOf(c), d)...)
+	for _, c := range watch.linkConns() {
+		flows = append(flows, b.flowDirections(c.link, flowOf(c), d)...)
 	}
 	if d.String("new") == "drop" {
 		for _, l := range site.Links {
 			for _, f := range b.synFlows(l, watch.filter.PortList()) {
-				flows = append(flows, b.directions(l, f, d)...)
+				flows = append(flows, b.flowDirections(l, f, d)...)
 			}
 		}
 	}
 	slices.SortFunc(flows, func(a, b portFlow) int { return cmp.Or(a.Src.Compare(b.Src), a.Dst.Compare(b.Dst)) })
-	b.drops.addRound(watch)
-	return b.cutFlows(ctx, slices.Compact(flows))
+	b.connDrops.addDropOfAll(watch)
+	return b.dropFlows(ctx, slices.Compact(flows))
 }
 
-func (b *Bench) cutFlows(ctx context.Context, flows []portFlow) (fault.Injection, error) {
+func (b *Bench) dropFlows(ctx context.Context, flows []portFlow) (fault.Injection, error) {
 	return b.flowFaults.Inject(ctx, flows, nil, func(fault.Dose) (bool, error) { return true, nil })
 }
 
 // flowDirections returns the flow f on a link, and its reverse unless the fault is one_way.
-func (b *Bench) directions(l fault.Link, f cluster.Flow, d fault.Dose) []portFlow {
-	src, dst, _ := b.ports(l) // watchSelectedConns has already validated the link
+func (b *Bench) flowDirections(l fault.Link, f cluster.Flow, d fault.Dose) []portFlow {
+	src, dst, _ := b.switchPorts(l) // watchSelectedConns has already validated the link
 	if d.Bool("one_way") {
 		return []portFlow{{src, f}}
 	}
@@ -89,7 +89,7 @@ func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 }
 
 // applyFlowDrop makes the virtual switch drop the packets of a flow as long as any fault requests that.
-func (b *Bench) setFlow(ctx context.Context, f portFlow, requests []bool) error {
+func (b *Bench) applyFlowDrop(ctx context.Context, f portFlow, requests []bool) error {
 	if len(requests) == 0 {
 		return b.Cluster.Switch().HealFlow(f.Flow)
 	}
@@ -100,13 +100,13 @@ func (b *Bench) setFlow(ctx context.Context, f portFlow, requests []bool) error 
 // new connections can be opened.
 type halfOpenMeter struct {
 	linkMeter
-	dose        fault.Dose
-	established *canarySet
-	quietConns  []*quietConn
-	stop        context.CancelFunc
-	dialers     sync.WaitGroup
-	mu          sync.Mutex
-	dials       []dialAttempt
+	params           fault.Dose
+	establishedConns *tcpProbeSet
+	quietConns       []*quietConn
+	stop             context.CancelFunc
+	dialers          sync.WaitGroup
+	mu               sync.Mutex
+	dials            []dialAttempt
 }
 
 // A dialAttempt is one attempt to open a new connection.
@@ -116,17 +116,17 @@ type dialAttempt struct {
 	ok       bool
 }
 
-func meterHalfOpen(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newHalfOpenMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if d.Has("idle_ns") {
-		return meterIdle(b, site, d, false)
+		return newIdleMeter(b, site, d, false)
 	}
 	m, err := newConnMeter(b, site, d)
 	if !d.Bool("one_way") {
 		for _, l := range site.Links {
-			m.paths = append(slices.Clip(m.paths), fault.Link{From: l.To, To: l.From})
+			m.allFaultLinks = append(slices.Clip(m.allFaultLinks), fault.Link{From: l.To, To: l.From})
 		}
 	}
-	return &halfOpenMeter{linkMeter: m, dose: d}, err
+	return &halfOpenMeter{linkMeter: m, params: d}, err
 }
 
 const (
@@ -144,7 +144,7 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 		return r, err
 	}
 	// Open the probe connections only after startProbing has counted the target's connections.
-	if m.established, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
+	if m.establishedConns, err = startTCPProbes(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
 		return r, err
 	}
 	for _, l := range m.links {
@@ -180,12 +180,12 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	m.observe(ctx, d)
 	var bad []string
 	silent := 0
-	for _, c := range m.established.canaries {
+	for _, c := range m.establishedConns.probes {
 		// Ignore bytes that were in flight at the injection. On a slow link they take a while to arrive.
 		inFlightTime := m.b.linkDelay(c.link) + m.b.linkDelay(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
-		delivered := m.spans.Past(inFlightTime).Count(c.delivered)
-		echoed := m.spans.Past(inFlightTime).Count(c.echoed)
+		delivered := m.measuredSpans.Past(inFlightTime).Count(c.deliveryTimes)
+		echoed := m.measuredSpans.Past(inFlightTime).Count(c.echoTimes)
 		switch {
 		case delivered > maxLateBytes:
 			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, delivered))
@@ -193,7 +193,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			bad = append(bad, fmt.Sprintf("%s: an established connection still returned %d bytes", c.link, echoed))
 		case len(c.endings) > 0:
 			bad = append(bad, fmt.Sprintf("%s: an established connection was closed: %v locally, %v remotely", c.link,
-				c.endings[0].near, c.endings[0].far))
+				c.endings[0].nearErr, c.endings[0].farErr))
 		default:
 			silent++
 		}
@@ -203,7 +203,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	succeeded := 0
 	m.mu.Lock()
 	for _, at := range m.dials {
-		if m.spans.Hold(at.from, at.to) {
+		if m.measuredSpans.Hold(at.from, at.to) {
 			tried++
 			if at.ok {
 				succeeded++
@@ -214,7 +214,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	drop := d.String("new") == "drop"
 	switch {
 	case tried == 0:
-		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.spans.Length())))
+		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.measuredSpans.Length())))
 	case drop && succeeded > 0:
 		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", succeeded, tried))
 	case !drop && float64(succeeded) < minHalfOpenPassRate*float64(tried):
@@ -222,20 +222,20 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	}
 	var udp proportion
 	for i := range m.probes.links {
-		s := countProbes(m.faultFreeProbes(i, arrivalTimeout), func(p *datagram) bool { return !p.lost() })
+		s := countProbes(m.faultFreeProbes(i, arrivalTimeout), func(p *probeRecord) bool { return !p.lost() })
 		udp.k += s.k
 		udp.n += s.n
 	}
 	if udp.n > 0 && udp.fraction() < minHalfOpenPassRate {
 		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))
 	}
-	left := len(m.tcp.surviving(m.tcp.conns()))
+	left := len(m.tcp.survivingConns(m.tcp.conns()))
 	values := map[string]any{
-		"silent": silent, "n": len(m.established.canaries), "connects": succeeded, "connects_n": tried,
+		"silent": silent, "n": len(m.establishedConns.probes), "connects": succeeded, "connects_n": tried,
 		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.baselineConns), "tcp_open": left,
 	}
 	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, %d of %d UDP "+
-		"probes arrived; %d of the target's %d connections are still open", silent, len(m.established.canaries),
+		"probes arrived; %d of the target's %d connections are still open", silent, len(m.establishedConns.probes),
 		succeeded, tried,
 		udp.k, udp.n, left, len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
@@ -246,7 +246,7 @@ func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if err := f.echo(); err != nil {
 			return fault.No(map[string]any{"n": len(m.quietConns)},
 				"%s: a blackholed connection still carries no data: %v",
-				f.c.link, err)
+				f.probe.link, err)
 		}
 	}
 	why := fmt.Sprintf("all %d blackholed probe connections carry data again", len(m.quietConns))
@@ -258,7 +258,7 @@ func (m *halfOpenMeter) Close() error {
 		m.stop()
 	}
 	m.dialers.Wait()
-	m.established.close()
+	m.establishedConns.close()
 	for _, f := range m.quietConns {
 		f.close()
 	}

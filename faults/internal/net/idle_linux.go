@@ -47,40 +47,40 @@ func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (exp
 
 // An idleConnDropper resets or blackholes idle connections. It needs no lock, because heal runs only after run has
 // returned.
-type idleTimeout struct {
-	b          *Bench
-	watch      *tcpWatch
-	dose       fault.Dose
-	reset      bool
+type idleConnDropper struct {
+	bench      *Bench
+	watcher    *tcpWatcher
+	params     fault.Dose
+	sendReset  bool
 	blackholes map[cluster.Flow]blackhole
 }
 
 // A blackhole is the injection that drops the packets of one connection, with that connection's socket cookie.
 type blackhole struct {
 	fault.Injection
-	socket uint64
+	socketCookie uint64
 }
 
 func (b *Bench) injectIdle(ctx context.Context, site fault.Site, d fault.Dose, reset bool) (fault.Injection, error) {
-	watch, err := b.watchSelected(site.Links, d)
+	watch, err := b.watchSelectedConns(site.Links, d)
 	if err != nil {
 		return nil, err
 	}
-	x := &idleTimeout{b, watch, d, reset, map[cluster.Flow]blackhole{}}
-	return startLoop(ctx, x.heal, x.run), nil
+	x := &idleConnDropper{b, watch, d, reset, map[cluster.Flow]blackhole{}}
+	return startLoopInjection(ctx, x.heal, x.run), nil
 }
 
-func (x *idleTimeout) run(ctx context.Context) {
-	defer x.watch.close()
-	idle := x.dose.Duration("idle")
+func (x *idleConnDropper) run(ctx context.Context) {
+	defer x.watcher.close()
+	idle := x.params.Duration("idle")
 	table := idleTable{}
 	for elapsed := time.Duration(0); ; {
-		conns := x.watch.onLinks()
+		conns := x.watcher.linkConns()
 		polled := time.Now()
 		for _, c := range conns {
 			hole, ok := x.blackholes[flowOf(c)]
 			// A new connection has reused the ports of a blackholed connection.
-			if ok && hole.socket != c.Cookie && hole.Heal(ctx) == nil {
+			if ok && hole.socketCookie != c.Cookie && hole.Heal(ctx) == nil {
 				delete(x.blackholes, flowOf(c))
 			}
 		}
@@ -97,26 +97,26 @@ func (x *idleTimeout) run(ctx context.Context) {
 	}
 }
 
-func (x *idleTimeout) drop(ctx context.Context, c linkConn) error {
+func (x *idleConnDropper) drop(ctx context.Context, c linkConn) error {
 	l := c.link
-	if x.reset {
-		if err := x.watch.diag[l.From].Destroy(c.Conn); err != nil {
+	if x.sendReset {
+		if err := x.watcher.diagSockets[l.From].Destroy(c.Conn); err != nil {
 			return err
 		}
 	} else {
-		hole, err := x.b.cutFlows(ctx, x.b.directions(l, flowOf(c), x.dose))
+		hole, err := x.bench.dropFlows(ctx, x.bench.flowDirections(l, flowOf(c), x.params))
 		if err != nil {
 			return err
 		}
 		x.blackholes[flowOf(c)] = blackhole{hole, c.Cookie}
 	}
 	if _, counted := x.blackholes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
-		x.b.drops.add(dropKey{l, x.watch.filter, x.dose.Duration("idle")})
+		x.bench.connDrops.add(connDropKey{l, x.watcher.filter, x.params.Duration("idle")})
 	}
 	return nil
 }
 
-func (x *idleTimeout) heal(ctx context.Context) error {
+func (x *idleConnDropper) heal(ctx context.Context) error {
 	var errs []error
 	for _, hole := range x.blackholes {
 		errs = append(errs, hole.Heal(ctx))

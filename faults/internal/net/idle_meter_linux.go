@@ -17,38 +17,38 @@ import (
 // and then new connections, one at a time. The [connFilterMeter] that wraps it checks that busy connections survive.
 type idleMeter struct {
 	linkMeter
-	idle          time.Duration
-	reset         bool
-	silent        []*silentProbe
-	droppedBefore int // number of the target's connections that were dropped before this fault
-	stop          context.CancelFunc
-	probing       sync.WaitGroup
+	idleTimeout     time.Duration
+	expectReset     bool
+	silentProbes    []*silentProbe
+	droppedBefore   int // number of the target's connections that were dropped before this fault
+	stop            context.CancelFunc
+	probeGoroutines sync.WaitGroup
 }
 
 // A silentProbe holds the silent connections of one link and counts their outcomes. Only the link's goroutine uses the
 // field current.
 type silentProbe struct {
-	next, spare       *quietConn // current is the connection under test; spare stays silent until the heal
+	current, spare    *quietConn // current is the connection under test; spare stays silent until the heal
 	dropped, survived atomic.Int64
 }
 
 const idleReplyTimeout = 150 * time.Millisecond // how long to wait for a byte on a healthy link
 
-func meterIdle(b *Bench, site fault.Site, d fault.Dose, reset bool) (fault.Meter, error) {
+func newIdleMeter(b *Bench, site fault.Site, d fault.Dose, reset bool) (fault.Meter, error) {
 	m, err := newConnMeter(b, site, d)
-	return &idleMeter{linkMeter: m, idle: d.Duration("idle"), reset: reset}, err
+	return &idleMeter{linkMeter: m, idleTimeout: d.Duration("idle"), expectReset: reset}, err
 }
 
 // silenceTime returns how long a probe connection must stay silent to be certainly dropped.
 func (m *idleMeter) silenceTime() time.Duration {
-	return m.idle + 2*idlePollInterval(m.idle) + 250*time.Millisecond
+	return m.idleTimeout + 2*idlePollInterval(m.idleTimeout) + 250*time.Millisecond
 }
 
 func (m *idleMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	for _, l := range m.links {
 		p := new(silentProbe)
-		m.silent = append(m.silent, p)
-		if p.next, err = m.openQuietConn(ctx, l); err != nil {
+		m.silentProbes = append(m.silentProbes, p)
+		if p.current, err = m.openQuietConn(ctx, l); err != nil {
 			return r, err
 		}
 		if p.spare, err = m.openQuietConn(ctx, l); err != nil {
@@ -59,7 +59,7 @@ func (m *idleMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	return fault.Reading{Values: map[string]any{"n": len(m.links)}}, nil
 }
 
-func (m *idleMeter) Fires() { m.droppedBefore = m.b.drops.count(m.links, m.filter, m.idle) }
+func (m *idleMeter) Fires() { m.droppedBefore = m.b.connDrops.count(m.links, m.filter, m.idleTimeout) }
 
 // isDropped sends a byte, and reports whether the connection was dropped in the way the fault requests: reset or
 // blackholed.
@@ -67,25 +67,25 @@ func (m *idleMeter) isDropped(f *quietConn) bool {
 	_, _ = f.near.Write([]byte{1}) // the read at the far end shows the outcome
 	var err error
 	for range 2 { // retry once, since the first deadline may pass while this process is stalled
-		f.far.SetReadDeadline(time.Now().Add(idleReplyTimeout + m.b.linkDelay(f.c.link)))
+		f.far.SetReadDeadline(time.Now().Add(idleReplyTimeout + m.b.linkDelay(f.probe.link)))
 		if _, err = f.far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return m.reset && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ECONNABORTED))
+			return m.expectReset && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ECONNABORTED))
 		}
 	}
-	return !m.reset
+	return !m.expectReset
 }
 
-func (m *idleMeter) probe(ctx context.Context, l fault.Link, p *silentProbe) {
+func (m *idleMeter) runProbeLoop(ctx context.Context, l fault.Link, p *silentProbe) {
 	for fault.Sleep(ctx, m.silenceTime()+m.b.linkDelay(l)) {
 		switch {
-		case p.next == nil:
-		case m.isDropped(p.next):
+		case p.current == nil:
+		case m.isDropped(p.current):
 			p.dropped.Add(1)
 		default:
 			p.survived.Add(1)
 		}
-		p.next.close()
-		p.next, _ = m.openQuietConn(ctx, l) // another fault may prevent connecting; current is then nil
+		p.current.close()
+		p.current, _ = m.openQuietConn(ctx, l) // another fault may prevent connecting; current is then nil
 	}
 }
 
@@ -93,14 +93,14 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	if m.stop == nil {
 		probeCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 		m.stop = stop
-		for i, p := range m.silent {
-			m.probing.Go(func() { m.probe(probeCtx, m.links[i], p) })
+		for i, p := range m.silentProbes {
+			m.probeGoroutines.Go(func() { m.runProbeLoop(probeCtx, m.links[i], p) })
 		}
 	}
 	<-ctx.Done()
 	var found fault.Findings
 	var dropped, all int64
-	for i, p := range m.silent {
+	for i, p := range m.silentProbes {
 		gone := p.dropped.Load()
 		n := gone + p.survived.Load()
 		dropped += gone
@@ -111,16 +111,16 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			found.Wrong("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
 		}
 	}
-	target := m.b.drops.count(m.links, m.filter, m.idle) - m.droppedBefore
+	target := m.b.connDrops.count(m.links, m.filter, m.idleTimeout) - m.droppedBefore
 	return found.Answer(map[string]any{"silent": dropped, "n": all, "tcp_dropped": target},
 		fmt.Sprintf("dropped %d of the target's connections and %d of %d silent probes", target, dropped, all))
 }
 
 func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{"n": len(m.silent)}
-	for i, p := range m.silent {
+	values := map[string]any{"n": len(m.silentProbes)}
+	for i, p := range m.silentProbes {
 		var err error
-		if p.spare == nil || m.reset {
+		if p.spare == nil || m.expectReset {
 			p.spare.close()
 			p.spare, err = m.openQuietConn(ctx, m.links[i])
 		}
@@ -131,7 +131,7 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			return fault.No(values, "%s: a probe connection carries no data: %v", m.links[i], err)
 		}
 	}
-	return fault.Yes(values, "all %d probe connections carry data again", len(m.silent))
+	return fault.Yes(values, "all %d probe connections carry data again", len(m.silentProbes))
 }
 
 // Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.
@@ -139,7 +139,7 @@ func (m *idleMeter) Relapse(ctx context.Context) string {
 	if m.silenceTime() > fault.RelapseWithin || !fault.Sleep(ctx, m.silenceTime()) {
 		return ""
 	}
-	for i, p := range m.silent {
+	for i, p := range m.silentProbes {
 		if m.isDropped(p.spare) {
 			return fmt.Sprintf("%s: a silent probe connection was dropped after the heal", m.links[i])
 		}
@@ -151,9 +151,9 @@ func (m *idleMeter) Close() error {
 	if m.stop != nil {
 		m.stop()
 	}
-	m.probing.Wait()
-	for _, p := range m.silent {
-		p.next.close()
+	m.probeGoroutines.Wait()
+	for _, p := range m.silentProbes {
+		p.current.close()
 		p.spare.close()
 	}
 	return m.linkMeter.Close()

@@ -14,25 +14,25 @@ import (
 
 // A linkProvider injects a fault by impairing links on the cluster's virtual switch.
 type linkProvider struct {
-	b             *Bench
+	bench         *Bench
 	probe         func(context.Context) error
 	needsEmulator bool // true if the fault needs the userspace link emulator, which Probe starts in advance
 	impairment    func(fault.Dose) (wire.Impairment, error)
 }
 
 // emulatorProviderFor returns a constructor of providers that apply an impairment with the userspace link emulator.
-func newWire(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
+func emulatorProviderFor(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &linkProvider{b, cluster.ProbeWire, true, impairment} }
 }
 
 // newPartitionProvider returns a provider that uses the virtual switch's own BPF program, which drops packets at the
 // sender's port. It needs no helper process whose failure could let packets through.
-func newPartition(b *Bench) fault.Provider {
-	return &linkProvider{b, cluster.ProbeSwitch, false, dropOf}
+func newPartitionProvider(b *Bench) fault.Provider {
+	return &linkProvider{b, cluster.ProbeSwitch, false, dropImpairment}
 }
 
-// delayOf converts the parameters of net.delay to an impairment.
-func delayOf(d fault.Dose) (wire.Impairment, error) {
+// delayImpairment converts the parameters of net.delay to an impairment.
+func delayImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{
 		Delay: d.Duration("add"), Jitter: d.Duration("jitter"), Dist: wire.Dist(d.String("dist")),
 		Corr: d.Float("corr") / 100, Ordered: d.String("order") == "keep",
@@ -52,8 +52,8 @@ func delayOf(d fault.Dose) (wire.Impairment, error) {
 
 const minQueueBytes = 3000 // lower limit on a queue size that is computed from queue_time
 
-// rateOf converts the parameters of net.rate to an impairment.
-func rateOf(d fault.Dose) (wire.Impairment, error) {
+// rateImpairment converts the parameters of net.rate to an impairment.
+func rateImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{
 		RateBitsPerSec: int64(d.Float("limit_bits_per_s")),
 		QueueBytes:     int64(d.Float("queue_bytes")),
@@ -71,29 +71,29 @@ func (f *linkProvider) Probe(ctx context.Context) error {
 	if err := f.probe(ctx); err != nil {
 		return err
 	}
-	if f.b.Bench != nil && f.needsEmulator {
-		return f.b.Cluster.Switch().Prepare(ctx)
+	if f.bench.Bench != nil && f.needsEmulator {
+		return f.bench.Cluster.Switch().Prepare(ctx)
 	}
 	return nil
 }
 
 func (f *linkProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	inj, err := f.b.linkFaults.Inject(ctx, site.Links, d, withFilter(f.impairment))
+	inj, err := f.bench.linkFaults.Inject(ctx, site.Links, d, withFilter(f.impairment))
 	if err == nil && d.Bool("icmp") {
-		inj = icmpMTUInjection{inj, f.b, site.Links}
+		inj = icmpMTUInjection{inj, f.bench, site.Links}
 	}
 	return inj, err
 }
 
 func (f *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {
-	return f.b.prepareFilter(ctx, d)
+	return f.bench.prepareFilter(ctx, d)
 }
 
 // applyImpairments applies impairments to a link, on top of its fault-free state, and reads the result back.
-func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
+func (b *Bench) applyImpairments(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	whole, filtered := splitByFilter(imps)
-	imp := wire.Compose(append(whole, b.healthy(l))...)
-	from, to, err := b.ports(l)
+	imp := wire.Compose(append(whole, b.faultFreeImpairment(l))...)
+	from, to, err := b.switchPorts(l)
 	if err != nil {
 		return err
 	}
@@ -107,21 +107,21 @@ func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment
 }
 
 // networkImpairment returns the impairment that the scenario's network settings give a link without any fault.
-func healthyLink(n plan.Network) wire.Impairment {
+func networkImpairment(n plan.Network) wire.Impairment {
 	return wire.Impairment{
 		Delay: n.Delay, Jitter: n.Jitter, Ordered: n.Jitter > 0, RateBitsPerSec: n.Rate, QueueBytes: n.Queue,
 	}
 }
 
 // faultFreeImpairment returns the impairment of a link without any fault.
-func (b *Bench) healthy(l fault.Link) wire.Impairment {
-	if lifted, _ := b.lifted.Load(l); lifted == true {
+func (b *Bench) faultFreeImpairment(l fault.Link) wire.Impairment {
+	if lifted, _ := b.baselineRemoved.Load(l); lifted == true {
 		return wire.Impairment{}
 	}
 	if b.Network.Topology == nil {
-		return healthyLink(b.Network)
+		return networkImpairment(b.Network)
 	}
-	return healthyLink(b.Network.Link(b.endpoint(l.From), b.endpoint(l.To)))
+	return networkImpairment(b.Network.Link(b.endpoint(l.From), b.endpoint(l.To)))
 }
 
 func (b *Bench) endpoint(name string) plan.Endpoint {
@@ -133,12 +133,12 @@ func (b *Bench) endpoint(name string) plan.Endpoint {
 
 // ApplyProfile applies the scenario's fault-free delay and bandwidth settings to all links.
 func (b *Bench) ApplyProfile(ctx context.Context) error {
-	bare := func(l fault.Link) bool { return b.healthy(l) == wire.Impairment{} }
+	bare := func(l fault.Link) bool { return b.faultFreeImpairment(l) == wire.Impairment{} }
 	return b.linkFaults.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
 }
 
-// lossOf converts the parameters of net.loss to an impairment.
-func lossOf(d fault.Dose) (wire.Impairment, error) {
+// lossImpairment converts the parameters of net.loss to an impairment.
+func lossImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{LossEvery: int64(d.Float("every")), LossFirst: int64(d.Float("first"))}
 	share := func(name string, absent float64) float64 {
 		if !d.Has(name) {
@@ -164,23 +164,23 @@ func lossOf(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-func duplicateOf(d fault.Dose) (wire.Impairment, error) {
+func duplicateImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Duplicate: d.Float("percent") / 100}
 	return imp, imp.Validate()
 }
 
-func reorderOf(d fault.Dose) (wire.Impairment, error) {
+func reorderImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Reorder: d.Float("percent") / 100, Delay: d.Duration("add")}
 	return imp, imp.Validate()
 }
 
-func corruptOf(d fault.Dose) (wire.Impairment, error) {
+func corruptImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Corrupt: d.Float("percent") / 100}
 	return imp, imp.Validate()
 }
 
-// ports returns the switch ports at the ends of a link.
-func (b *Bench) ports(l fault.Link) (from, to int, err error) {
+// switchPorts returns the switch ports at the ends of a link.
+func (b *Bench) switchPorts(l fault.Link) (from, to int, err error) {
 	from, _, err = b.Endpoint(l.From)
 	to, _, errTo := b.Endpoint(l.To)
 	return from, to, cmp.Or(err, errTo)
@@ -197,12 +197,12 @@ func (b *Bench) allLinks() []fault.Link {
 
 // A netemProvider impairs links with netem, the kernel's network emulator.
 type netemProvider struct {
-	b          *Bench
+	bench      *Bench
 	impairment func(fault.Dose) (wire.Impairment, error)
 }
 
 // netemProviderFor is like [emulatorProviderFor] for providers that use netem.
-func newNetem(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
+func netemProviderFor(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &netemProvider{b, impairment} }
 }
 
@@ -212,11 +212,11 @@ func (f *netemProvider) Probe(ctx context.Context) error {
 }
 
 func (f *netemProvider) Prepare(ctx context.Context, d fault.Dose) error {
-	return f.b.prepareFilter(ctx, d)
+	return f.bench.prepareFilter(ctx, d)
 }
 
 func (f *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
+	return f.bench.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
 		imp, err := withFilter(f.impairment)(d)
 		if err == nil {
 			err = cluster.Emulable(imp)
@@ -228,8 +228,8 @@ func (f *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 // applyWithNetem applies impairments to a link with netem, and reads the result back. netem cannot include a link's
 // fault-free impairment, which the userspace link emulator applies. The virtual switch returns an error for a link that
 // has such an impairment.
-func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
-	from, to, err := b.ports(l)
+func (b *Bench) applyWithNetem(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
+	from, to, err := b.switchPorts(l)
 	if err != nil {
 		return err
 	}

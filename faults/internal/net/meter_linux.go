@@ -30,18 +30,18 @@ type linkMeter struct {
 	probes         *prober
 	baselineDelays [][]time.Duration // probe delays at the baseline, by link
 	baselineLoss   []proportion      // lost probes at the baseline, by link
-	tcp            *tcpWatch
+	tcp            *tcpWatcher
 	// measuredSpans are the time ranges in which the fault was measured.
-	spans            fault.Spans
-	wakeupLatencies  []time.Duration // the host's wake-up latencies during the measurement
-	overlaps         []overlap       // the impairments of each probed link, in the order of probes.links
-	began            time.Time
+	measuredSpans    fault.Spans
+	wakeupLatencies  []time.Duration   // the host's wake-up latencies during the measurement
+	impairments      []linkImpairments // the impairments of each probed link, in the order of probes.links
+	startTime        time.Time
 	baselineEnd      time.Time    // when the baseline ended
 	baselineComplete bool         // true once every baseline probe has had the time to arrive
-	maxCatchUp       int          // copied to prober.maxCatchUpTicks when probing starts
-	maxKept          int          // copied to prober.maxKeptProbes when probing starts; 0 for the default
-	paths            []fault.Link // all links that the fault depends on, which Undone checks
-	nextPath         int          // index in allFaultLinks of the next link that Undone checks
+	maxCatchUpTicks  int          // copied to prober.maxCatchUpTicks when probing starts
+	maxKeptProbes    int          // copied to prober.maxKeptProbes when probing starts; 0 for the default
+	allFaultLinks    []fault.Link // all links that the fault depends on, which Undone checks
+	nextLinkToCheck  int          // index in allFaultLinks of the next link that Undone checks
 	delayDists       map[wire.Impairment]fault.Distribution
 }
 
@@ -52,7 +52,7 @@ func (m *linkMeter) delayDist(imp wire.Impairment) fault.Distribution {
 		if m.delayDists == nil {
 			m.delayDists = map[wire.Impairment]fault.Distribution{}
 		}
-		l = distributionOf(imp)
+		l = delayDistribution(imp)
 		m.delayDists[imp] = l
 	}
 	return l
@@ -60,10 +60,10 @@ func (m *linkMeter) delayDist(imp wire.Impairment) fault.Distribution {
 
 // newLinkMeter returns a meter for the site's links, with their reverse directions as control links.
 func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
-	f, err := filterOf(d)
+	f, err := packetFilterOf(d)
 	m := linkMeter{
-		b: b, links: site.Links, paths: site.Links, filter: f,
-		packet: probePacket(f, b.plannedFilters.list()),
+		b: b, links: site.Links, allFaultLinks: site.Links, filter: f,
+		packet: chooseProbePacket(f, b.plannedFilters.list()),
 	}
 	if err != nil {
 		return m, err
@@ -92,13 +92,13 @@ const (
 // startProbing opens the probes and takes the baseline. It sends perLink probes per second on each link, in batches of
 // batch probes with size bytes of payload.
 func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, size int) (fault.Reading, error) {
-	m.packet.Size = size + ipUDPHeaders
-	if err := m.open(); err != nil {
+	m.packet.Size = size + ipUDPHeadersLen
+	if err := m.openProbes(); err != nil {
 		return fault.Reading{}, err
 	}
 	all := len(m.probes.links)
-	m.probes.maxCatchUp = m.maxCatchUp
-	m.probes.maxKept = cmp.Or(m.maxKept, maxProbes)
+	m.probes.maxCatchUpTicks = m.maxCatchUpTicks
+	m.probes.maxKeptProbes = cmp.Or(m.maxKeptProbes, maxProbes)
 	if !m.b.Idle {
 		m.probes.readInterval = sparseReadInterval
 	}
@@ -130,10 +130,10 @@ func (m *linkMeter) computeBaseline() {
 	now := time.Now()
 	m.baselineDelays = nil
 	m.baselineLoss = nil
-	m.overlaps = nil
+	m.impairments = nil
 	m.baselineComplete = true
 	for i, l := range m.probes.links {
-		start, end, asked := m.longestStable(l, m.began, m.baselineEnd)
+		start, end, asked := m.longestStablePeriod(l, m.startTime, m.baselineEnd)
 		atBaseline, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
 		timeout := baselineDuration/8 + m.delayDist(atBaseline)(0.999)
 		if last := now.Add(-timeout); end.After(last) {
@@ -142,9 +142,9 @@ func (m *linkMeter) computeBaseline() {
 		}
 		w := fault.Spans{{From: start, To: end}}
 		seen := m.probes.completedIn(i, w, 0)
-		m.baselineDelays = append(m.baselineDelays, delays(seen))
-		m.baselineLoss = append(m.baselineLoss, countProbes(seen, (*datagram).lost))
-		m.overlaps = append(m.overlaps, overlap{atBaseline: atBaseline})
+		m.baselineDelays = append(m.baselineDelays, probeDelays(seen))
+		m.baselineLoss = append(m.baselineLoss, countProbes(seen, (*probeRecord).lost))
+		m.impairments = append(m.impairments, linkImpairments{atBaseline: atBaseline})
 	}
 }
 
@@ -179,28 +179,28 @@ func sampleLinks(links []fault.Link) (some []fault.Link) {
 // describeProbed formats a count of n probed links. If the links are a sample, it adds the fault's total, as in "50 of
 // 600 links".
 func (m *linkMeter) describeProbed(n int, noun string) string {
-	if len(m.links) < len(m.paths) {
-		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.paths), noun))
+	if len(m.links) < len(m.allFaultLinks) {
+		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.allFaultLinks), noun))
 	}
 	return fault.Plural(n, noun)
 }
 
-func (m *linkMeter) open() (err error) {
+func (m *linkMeter) openProbes() (err error) {
 	if m.impairmentOf != nil { // an impairment is the same on each link, so a sample is enough; Undone checks all
 		m.links = sampleLinks(m.links)
 		m.controlLinks = sampleLinks(m.controlLinks)
 	}
-	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.controlLinks), m.probeFlow()); err != nil {
+	if m.probes, err = newProber(m.b, slices.Concat(m.links, m.controlLinks), m.probeFlow()); err != nil {
 		return err
 	}
 	watched := m.links
 	// Watch only a few links, because reading a sender's connections walks the host's whole connection table.
-	if m.impairmentOf != nil && len(m.paths) > maxFullyProbedLinks {
+	if m.impairmentOf != nil && len(m.allFaultLinks) > maxFullyProbedLinks {
 		watched = watched[:min(maxTCPWatchedLinks, len(watched))]
 	}
-	m.tcp = watchTCP(m.b, watched)
+	m.tcp = newTCPWatcher(m.b, watched)
 	m.tcp.filter = m.filter
-	m.began = time.Now()
+	m.startTime = time.Now()
 	return nil
 }
 
@@ -213,22 +213,22 @@ func (m *linkMeter) Close() error {
 }
 
 // linksPerRevertCheck is how many links one call of Undone checks. Each link takes a few tenths of a millisecond.
-const linksPerCheck = 2
+const linksPerRevertCheck = 2
 
 // Undone returns a reason if the links no longer pass through the virtual switch and its impairments, and "" otherwise.
 // Probes alone cannot show this: if the fault is reverted near its end, most probes have already been counted, and a
 // lost probe may have any cause.
 func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
-	for range min(linksPerCheck, len(m.paths)) {
-		l := m.paths[m.nextPath%len(m.paths)]
-		from, to, err := m.b.ports(l)
+	for range min(linksPerRevertCheck, len(m.allFaultLinks)) {
+		l := m.allFaultLinks[m.nextLinkToCheck%len(m.allFaultLinks)]
+		from, to, err := m.b.switchPorts(l)
 		if err != nil {
 			return ""
 		}
 		if why := cluster.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
 			return why // the next call checks the same link again
 		}
-		m.nextPath++
+		m.nextLinkToCheck++
 	}
 	return ""
 }
@@ -247,32 +247,32 @@ func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 	if m.impairmentOf != nil {
 		own, _ = m.impairmentOf(d) // d was injected, so it is valid
 	}
-	if m.overlaps == nil {
-		m.overlaps = make([]overlap, len(m.links))
+	if m.impairments == nil {
+		m.impairments = make([]linkImpairments, len(m.links))
 	}
 	same := true
 	for i, l := range m.links {
-		start, end, asked := m.longestStable(l, from, to)
+		start, end, asked := m.longestStablePeriod(l, from, to)
 		if end.After(start) {
 			from, to = fault.Latest(from, start), fault.Earliest(to, end)
 		}
-		was := m.overlaps[i]
-		m.overlaps[i].others, m.overlaps[i].combined = m.b.composeImpairments(l, asked, own)
-		same = same && m.overlaps[i] == was
+		was := m.impairments[i]
+		m.impairments[i].others, m.impairments[i].combined = m.b.composeImpairments(l, asked, own)
+		same = same && m.impairments[i] == was
 	}
 	if !same {
-		m.spans = nil
+		m.measuredSpans = nil
 		m.wakeupLatencies = nil
 	}
-	if last := len(m.spans) - 1; last >= 0 && m.unchanged(m.spans[last].From, to) {
-		m.spans[last].To = to // merge the time ranges, since a packet's delay may be longer than either range
+	if last := len(m.measuredSpans) - 1; last >= 0 && m.impairmentsUnchanged(m.measuredSpans[last].From, to) {
+		m.measuredSpans[last].To = to // merge the time ranges, since a packet's delay may be longer than either range
 		return
 	}
-	m.spans.Add(from, to)
+	m.measuredSpans.Add(from, to)
 }
 
 // impairmentsUnchanged reports whether the impairments of the fault's links stayed the same between from and to.
-func (m *linkMeter) unchanged(from, to time.Time) bool {
+func (m *linkMeter) impairmentsUnchanged(from, to time.Time) bool {
 	return !slices.ContainsFunc(m.links, func(l fault.Link) bool { return len(m.impairmentHistory(l, from, to)) != 1 })
 }
 
@@ -280,7 +280,7 @@ func (m *linkMeter) unchanged(from, to time.Time) bool {
 // requested during the baseline. It compares quantile by quantile, since the distribution may have several modes.
 func (m *linkMeter) hostDelay(i int) time.Duration {
 	sorted := slices.Sorted(slices.Values(m.baselineDelays[i]))
-	requested := m.delayDist(m.overlaps[i].atBaseline)
+	requested := m.delayDist(m.impairments[i].atBaseline)
 	if len(sorted) == 0 {
 		return 0
 	}
@@ -294,20 +294,20 @@ func (m *linkMeter) hostDelay(i int) time.Duration {
 // faultDelays returns the part of each delay on link i that is due to the meter's fault. It subtracts the host's delay
 // and the median delay of the other impairments.
 func (m *linkMeter) faultDelays(i int, ds []time.Duration) []time.Duration {
-	return subtractDelay(ds, m.hostDelay(i)+m.delayDist(m.overlaps[i].others)(0.5))
+	return subtractDelay(ds, m.hostDelay(i)+m.delayDist(m.impairments[i].others)(0.5))
 }
 
 // expectedFaultDelay returns the distribution that the results of [linkMeter.faultDelays] should have on link i.
 func (m *linkMeter) expectedFaultDelay(i int) fault.Distribution {
-	all := m.delayDist(m.overlaps[i].combined)
-	others := m.delayDist(m.overlaps[i].others)(0.5)
+	all := m.delayDist(m.impairments[i].combined)
+	others := m.delayDist(m.impairments[i].others)(0.5)
 	return func(q float64) time.Duration { return all(q) - others }
 }
 
 // noiseTolerance returns the extra tolerance for delays on link i. It covers the host's own jitter, and the uncertainty
 // of a baseline that was taken with the jitter of other faults.
-func (m *linkMeter) noise(i int) time.Duration {
-	requested := m.delayDist(m.overlaps[i].atBaseline)
+func (m *linkMeter) noiseTolerance(i int) time.Duration {
+	requested := m.delayDist(m.impairments[i].atBaseline)
 	spread := stats.Quantile(m.baselineDelays[i], 0.9) - stats.Quantile(m.baselineDelays[i],
 		0.5) - (requested(0.9) - requested(0.5))
 	uncertainty := 3.5 * 1.25 * float64(requested(0.84)-requested(0.16)) / 2 / math.Sqrt(float64(max(len(m.baselineDelays[i]), 1)))
@@ -384,12 +384,12 @@ func fitsDistribution(
 // A delayMeter measures one-way delays and their distribution.
 type delayMeter struct {
 	linkMeter
-	dose fault.Dose
+	params fault.Dose
 }
 
-func meterDelay(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newDelayMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newLinkMeter(b, site, d)
-	m.impairmentOf = delayOf
+	m.impairmentOf = delayImpairment
 	return &delayMeter{m, d}, err
 }
 
@@ -405,7 +405,7 @@ func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 const minProbes = 3
 
 func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	own, err := delayOf(d)
+	own, err := delayImpairment(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -419,13 +419,13 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	masked := 0
 	host := fault.DoubleWakeupJitter(m.wakeupLatencies)
 	for i, l := range m.links {
-		state := m.overlaps[i]
-		if state.masked() {
+		state := m.impairments[i]
+		if state.partitionedByOthers() {
 			masked++
 			continue
 		}
-		seen := m.probes.completedIn(i, m.spans, m.delayDist(state.combined)(0.999)+arrivalTimeout)
-		extra := m.faultDelays(i, delays(seen))
+		seen := m.probes.completedIn(i, m.measuredSpans, m.delayDist(state.combined)(0.999)+arrivalTimeout)
+		extra := m.faultDelays(i, probeDelays(seen))
 		lost := proportion{len(seen) - len(extra), len(seen)}
 		totalLost.k += lost.k
 		totalLost.n += lost.n
@@ -436,16 +436,16 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		case len(seen) < minProbes:
 			each := m.delayDist(state.combined)(0.999) + arrivalTimeout
 			findings.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
-				l, len(seen), fault.Short(max(m.spans.Length(), 0)), fault.Short(each))
+				l, len(seen), fault.Short(max(m.measuredSpans.Length(), 0)), fault.Short(each))
 		case len(extra) < minProbes:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen),
-				fault.Short(m.spans.Length())))
+				fault.Short(m.measuredSpans.Length())))
 		case m.hasUnexpectedLoss(i, lost):
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes were lost, although no loss was requested", l, lost.k,
 				lost.n))
 		default:
 			if why, ok := fitsDistribution(m.expectedFaultDelay(i), extra, delayCorrelation(state.combined),
-				state.combined.Ordered, delayRelTolerance, delayAbsTolerance+m.noise(i), host); !ok {
+				state.combined.Ordered, delayRelTolerance, delayAbsTolerance+m.noiseTolerance(i), host); !ok {
 				bad = append(bad, fmt.Sprintf("%s: %s (n=%d)", l, why, len(extra)))
 			}
 		}
@@ -493,7 +493,7 @@ func (m *linkMeter) noteIfAllMasked(findings *fault.Findings, masked int) *fault
 // false under a rate limit, whose full queue drops packets.
 func (m *linkMeter) hasUnexpectedLoss(i int, lost proportion) bool {
 	const tolerance = 0.05
-	state := m.overlaps[i]
+	state := m.impairments[i]
 	if state.combined.RateBitsPerSec > 0 {
 		return false
 	}
@@ -508,10 +508,10 @@ func (m *linkMeter) checkControlDelays(bad *[]string) time.Duration {
 	var sum []time.Duration
 	for j, l := range m.controlLinks {
 		i := len(m.links) + j
-		healthy := m.delayDist(m.b.healthy(l))(0.5)
-		extra := subtractDelay(delays(m.faultFreeProbes(i, arrivalTimeout)), m.hostDelay(i)+healthy)
+		healthy := m.delayDist(m.b.faultFreeImpairment(l))(0.5)
+		extra := subtractDelay(probeDelays(m.faultFreeProbes(i, arrivalTimeout)), m.hostDelay(i)+healthy)
 		sum = append(sum, extra...)
-		if got := stats.Quantile(extra, 0.5); len(extra) >= minProbes && got > maxControlDelay+m.noise(i) {
+		if got := stats.Quantile(extra, 0.5); len(extra) >= minProbes && got > maxControlDelay+m.noiseTolerance(i) {
 			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.Short(got)))
 		}
 	}
@@ -519,7 +519,7 @@ func (m *linkMeter) checkControlDelays(bad *[]string) time.Duration {
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	own, err := delayOf(m.dose)
+	own, err := delayImpairment(m.params)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -530,7 +530,7 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 func (m *linkMeter) maxDelay() (d time.Duration) {
 	now := time.Now()
 	for _, l := range m.links {
-		_, _, asked := m.longestStable(l, now, now)
+		_, _, asked := m.longestStablePeriod(l, now, now)
 		imp, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
 		d = max(d, m.delayDist(imp)(0.999))
 	}
@@ -552,13 +552,13 @@ func (m *linkMeter) checkDelayHealed(
 	for i, l := range m.links {
 		var extra []time.Duration
 		var sent, pass, jitter float64
-		for _, s := range m.periods(i, from, to) {
+		for _, s := range m.impairmentPeriods(i, from, to) {
 			if s.impairment.Partition {
 				continue
 			}
 			seen := m.probes.sentIn(i, s.Spans, timeout)
 			expected := m.delayDist(s.impairment)
-			extra = append(extra, subtractDelay(delays(seen), m.hostDelay(i)+expected(0.5))...)
+			extra = append(extra, subtractDelay(probeDelays(seen), m.hostDelay(i)+expected(0.5))...)
 			sent += float64(len(seen))
 			pass += float64(len(seen)) * (1 - lossRate(s.impairment))
 			jitter = max(jitter, float64(expected(0.84)-expected(0.16))/2)
@@ -570,7 +570,7 @@ func (m *linkMeter) checkDelayHealed(
 		}
 		sum = append(sum, extra...)
 		values := fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(extra, 0.5)), "n": len(extra)}}
-		tol := tolerance + m.noise(i) + time.Duration(3.5*1.25*jitter/math.Sqrt(float64(max(len(extra), 1))))
+		tol := tolerance + m.noiseTolerance(i) + time.Duration(3.5*1.25*jitter/math.Sqrt(float64(max(len(extra), 1))))
 		switch got := stats.Quantile(extra, 0.5); {
 		case float64(len(extra))*2 <= pass:
 			return fault.No(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
@@ -587,13 +587,13 @@ func (m *linkMeter) checkDelayHealed(
 // probes every pair of endpoints.
 type partitionMeter struct{ linkMeter }
 
-func meterPartition(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newPartitionMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newLinkMeter(b, site, d)
 	if err != nil {
 		return nil, err
 	}
 	m.controlLinks = slices.DeleteFunc(b.allLinks(), func(l fault.Link) bool { return slices.Contains(m.links, l) })
-	m.impairmentOf = dropOf
+	m.impairmentOf = dropImpairment
 	return &partitionMeter{m}, nil
 }
 
@@ -603,7 +603,7 @@ const (
 )
 
 func (m *partitionMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	size := max(probeSize, m.filter.Above+1-ipUDPHeaders)
+	size := max(probeSize, m.filter.Above+1-ipUDPHeadersLen)
 	return m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate),
 		1, size)
 }
@@ -620,14 +620,14 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	for i, l := range m.probes.links {
 		timeout := max(arrivalTimeout/2, 2*stats.Quantile(m.baselineDelays[i], 1))
 		if i < len(m.links) { // a short timeout is enough, because a probe that is not dropped arrives at once
-			timeout = partitionLeakTimeout + m.delayDist(m.overlaps[i].atBaseline)(0.999)
+			timeout = partitionLeakTimeout + m.delayDist(m.impairments[i].atBaseline)(0.999)
 		}
 		if i >= len(m.links) {
 			if len(m.baselineDelays[i]) == 0 { // another fault partitioned this link during the baseline
 				continue
 			}
 			seen := m.faultFreeProbes(i, timeout)
-			arrived := len(delays(seen))
+			arrived := len(probeDelays(seen))
 			pass += arrived
 			passN += len(seen)
 			if lost := len(seen) - arrived; lost > minProbes && float64(arrived) < minPassRate*float64(len(seen)) {
@@ -636,24 +636,24 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			}
 			continue
 		}
-		seen := m.probes.completedIn(i, m.spans, timeout)
-		arrived := len(delays(seen))
+		seen := m.probes.completedIn(i, m.measuredSpans, timeout)
+		arrived := len(probeDelays(seen))
 		n += len(seen)
 		leaked += arrived
 		switch {
 		case arrived > 0:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived", l, arrived, len(seen)))
-		case m.overlaps[i].masked() || m.overlaps[i].atBaseline.Partition:
+		case m.impairments[i].partitionedByOthers() || m.impairments[i].atBaseline.Partition:
 			masked++
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline either", l))
 		case len(seen) < 3:
-			findings.TooFew(fault.LongEnough(m.spans.Length(), float64(len(seen)), minProbes)+timeout,
-				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.spans.Length(), 0)))
+			findings.TooFew(fault.LongEnough(m.measuredSpans.Length(), float64(len(seen)), minProbes)+timeout,
+				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.measuredSpans.Length(), 0)))
 		}
 	}
 	values := map[string]any{
-		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass,
+		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.allFaultLinks), "passed": pass,
 		"passed_n": passN,
 	}
 	noun := "partitioned link"
@@ -676,7 +676,7 @@ func (m *partitionMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 // A proportion is the number of probes with some property (k) out of all counted probes (n).
 type proportion struct{ k, n int }
 
-func countProbes(ps []datagram, match func(*datagram) bool) (s proportion) {
+func countProbes(ps []probeRecord, match func(*probeRecord) bool) (s proportion) {
 	for i := range ps {
 		s.n++
 		if match(&ps[i]) {
@@ -690,7 +690,7 @@ func (s proportion) fraction() float64 { return float64(s.k) / float64(max(s.n, 
 
 // reset discards the measurements of the previous fault, but keeps the baseline.
 func (m *linkMeter) reset() {
-	m.spans = nil
+	m.measuredSpans = nil
 	m.wakeupLatencies = nil
 	if m.tcp != nil {
 		for _, c := range m.tcp.conns() {

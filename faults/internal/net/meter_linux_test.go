@@ -41,7 +41,7 @@ func emulatedDelays(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 
 // TestLinkEmulatorAcceptsEveryDelayListThatAScenarioAccepts checks that a list of delays that is too long for the link
 // emulator is already rejected when the scenario is parsed.
-func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
+func TestLinkEmulatorAcceptsEveryDelayListThatAScenarioAccepts(t *testing.T) {
 	for n := 1000; ; n += 1000 {
 		trace := "59s" + strings.Repeat(", 59s", n-1)
 		if _, err := plan.ParseDurations(trace); err != nil {
@@ -50,7 +50,7 @@ func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
 			}
 			return
 		}
-		if _, err := delayOf(fault.Dose{"trace": trace}); err != nil {
+		if _, err := delayImpairment(fault.Dose{"trace": trace}); err != nil {
 			t.Fatalf("a plan takes a trace of %d delays, the wire: %v", n, err)
 		}
 	}
@@ -58,7 +58,7 @@ func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
 
 // TestEmulatedDelaysFitOnlyTheRequestedDistribution checks that the link emulator's delays fit the distribution that a
 // meter expects, and no other distribution.
-func TestExpectedDelaysMatchEmulator(t *testing.T) {
+func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {
 		// The larger jitter makes the normal distribution clip at zero.
@@ -66,7 +66,7 @@ func TestExpectedDelaysMatchEmulator(t *testing.T) {
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
 				got := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
 				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
-					return distributionOf(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
+					return delayDistribution(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
 				}
 				if why, ok := fitsDistribution(dose(add, jitter, dist), got, 0, false, delayRelTolerance,
 					delayAbsTolerance, noHostNoise); !ok {
@@ -102,29 +102,29 @@ func TestExpectedDelaysMatchEmulator(t *testing.T) {
 		host  fault.Distribution
 		want  bool
 	}{{add, busy, true}, {add, noHostNoise, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
-		if why, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false,
+		if why, ok := fitsDistribution(delayDistribution(wire.Impairment{Delay: tt.asked}), blurred, 0, false,
 			delayRelTolerance, delayAbsTolerance,
 			tt.host); ok != tt.want {
 			t.Errorf("%v of a busy host, %v asked: %v, want %v; %s", add, tt.asked, ok, tt.want, why)
 		}
 	}
 	uniform := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: 15 * testTick}, 2000)
-	if _, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}),
+	if _, ok := fitsDistribution(delayDistribution(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}),
 		uniform, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); ok {
 		t.Error("a uniform distribution is taken for a normal one of the same deviation")
 	}
 }
 
-func TestCountReorderedMatchesVisibleReorderRate(t *testing.T) {
+func TestCountOfReorderedProbesMatchesThePredictedFraction(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.05, 0.25, 0.8} {
-		var all []datagram
+		var all []probeRecord
 		for b := range 3000 {
 			at := time.Duration(b+1) * 20 * testTick
 			for i := range burstLen {
-				d := datagram{sentWall: at, arrived: at + 5*testTick + time.Duration(i)}
+				d := probeRecord{sentWall: at, arrivedWall: at + 5*testTick + time.Duration(i)}
 				if rng.Float64() < p {
-					d.arrived = at + time.Duration(i)
+					d.arrivedWall = at + time.Duration(i)
 				}
 				all = append(all, d)
 			}
@@ -137,19 +137,19 @@ func TestCountReorderedMatchesVisibleReorderRate(t *testing.T) {
 	}
 }
 
-func TestDispersion(t *testing.T) {
-	train := func(lost ...int) (ps []datagram) {
+func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
+	train := func(lost ...int) (ps []probeRecord) {
 		for i := range 10 {
-			ps = append(ps, datagram{arrived: time.Duration(i+1) * testTick})
+			ps = append(ps, probeRecord{arrivedWall: time.Duration(i+1) * testTick})
 		}
 		for _, i := range lost {
-			ps[i].arrived = 0
+			ps[i].arrivedWall = 0
 		}
 		return ps
 	}
 	for _, tt := range []struct {
 		name string
-		ps   []datagram
+		ps   []probeRecord
 		want float64
 		ok   bool
 	}{
@@ -157,36 +157,36 @@ func TestDispersion(t *testing.T) {
 		{"the end dropped by the queue", train(7, 8, 9), 1e6, true},
 		{"too little came", train(1, 2, 3, 4, 5, 6), 0, false},
 		{"nothing came", train(0, 1, 2, 3, 4, 5, 6, 7, 8, 9), 0, false},
-		{"all at once", []datagram{{arrived: 1}, {arrived: 1}, {arrived: 1}}, 2e9, true},
+		{"all at once", []probeRecord{{arrivedWall: 1}, {arrivedWall: 1}, {arrivedWall: 1}}, 2e9, true},
 	} {
-		if got, ok := dispersion(tt.ps, 125); ok != tt.ok || math.Abs(got-tt.want) > 1 {
+		if got, ok := arrivalRate(tt.ps, 125); ok != tt.ok || math.Abs(got-tt.want) > 1 {
 			t.Errorf("%s: %v, %v; want %v, %v", tt.name, got, ok, tt.want, tt.ok)
 		}
 	}
 }
 
-func TestPacketTrainsFitLinkRateAndQueue(t *testing.T) {
+func TestBandwidthProbesFitInTheQueueAndUseLittleOfTheLink(t *testing.T) {
 	for _, limit := range []float64{8e3, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10} {
 		for _, queue := range []int{3000, 256 << 10, 64 << 20} {
-			s := trainsFor(limit, queue, minProbeSize, mtu-ipUDPHeaders)
-			frame := s.size + frameHeaders
+			s := trainShapeFor(limit, queue, minProbeSize, mtu-ipUDPHeadersLen)
+			frame := s.size + frameHeadersLen
 			if s.count < minTrainPackets || s.size < 18 || frame > mtu+14 {
 				t.Errorf("%s, queue %d: %+v", fault.Rate(limit), queue, s)
 			}
 			if bytes := s.count * frame; bytes > queue && s.count > minTrainPackets {
 				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.Rate(limit), bytes, queue)
 			}
-			if load := s.perSecond * float64(s.count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
+			if load := s.trainsPerSecond * float64(s.count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
 				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.Rate(limit), queue, load)
 			}
-			if limit >= 1e6 && limit <= 1e9 && queue >= 256<<10 && s.perSecond < 2 {
-				t.Errorf("%s, queue %d: %.2f trains a second", fault.Rate(limit), queue, s.perSecond)
+			if limit >= 1e6 && limit <= 1e9 && queue >= 256<<10 && s.trainsPerSecond < 2 {
+				t.Errorf("%s, queue %d: %.2f trains a second", fault.Rate(limit), queue, s.trainsPerSecond)
 			}
 		}
 	}
 }
 
-func TestSNMPCounters(t *testing.T) {
+func TestSNMPCounterIsParsedByGroupAndName(t *testing.T) {
 	const text = "Ip: Forwarding DefaultTTL InHdrErrors\nIp: 2 64 7\nIcmp: InMsgs\nIcmp: 0\nUdp: InDatagrams NoPorts InErrors InCsumErrors\nUdp: 1 2 3 4\nUdpLite: InErrors\nUdpLite: 9\n"
 	for name, want := range map[[2]string]int64{{"Ip", "InHdrErrors"}: 7, {"Udp", "InErrors"}: 3, {"Udp", "Nothing"}: 0, {"Tcp", "InErrs"}: 0} {
 		if got := snmpCounter(text, name[0], name[1]); got != want {
@@ -197,20 +197,20 @@ func TestSNMPCounters(t *testing.T) {
 
 // TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds checks that a packet train counts however long it was
 // queued, but not if the measurement, and with it the rate limit, ended before its last packet arrived.
-func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
+func TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds(t *testing.T) {
 	const gap = 500 * time.Microsecond
 	m := &rateMeter{
-		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]datagram, 1), firstSeq: make([]uint32, 1)}},
-		trainShape: trainShape{size: 83, count: 5}, trains: make([][]train, 1),
+		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]probeRecord, 1), firstSeq: make([]uint32, 1)}},
+		trainShape: trainShape{size: 83, count: 5}, trains: make([][]packetTrain, 1),
 	}
 	begin := time.Now()
 	send := func(at, waits time.Duration) {
 		sent := begin.Add(at)
-		m.trains[0] = append(m.trains[0], train{sent, uint32(len(m.probes.sent[0]))})
+		m.trains[0] = append(m.trains[0], packetTrain{sent, uint32(len(m.probes.sent[0]))})
 		for k := range m.count {
 			wall := time.Duration(sent.UnixNano())
 			m.probes.sent[0] = append(m.probes.sent[0],
-				datagram{sent: sent, sentWall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
+				probeRecord{sentAt: sent, sentWall: wall, arrivedWall: wall + waits + time.Duration(k)*gap, copies: 1})
 		}
 	}
 	send(10*testTick, 700*testTick)  // this train is queued for most of the measurement
@@ -218,7 +218,7 @@ func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 	send(990*testTick, 900*testTick)
 	var span fault.Spans
 	span.Add(begin, begin.Add(time.Second))
-	const want = (83 + frameHeaders) * 8 / 500e-6
+	const want = (83 + frameHeadersLen) * 8 / 500e-6
 	if got := m.trainRates(0, span); len(got) != 1 || math.Abs(got[0]-want) > 1 {
 		t.Errorf("rates %v, want %v once", got, want)
 	}
@@ -226,7 +226,7 @@ func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 
 // TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator covers combinations of traces, jitter and reordering, which
 // have no closed formula. The expected distribution must match what the link emulator produces.
-func TestDistributionOfCombinedImpairments(t *testing.T) {
+func TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{
 		"a jitter on a distant link": wire.Compose(
@@ -242,19 +242,19 @@ func TestDistributionOfCombinedImpairments(t *testing.T) {
 			wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
 	} {
 		got := emulatedDelays(t, imp, 3000)
-		if why, ok := fitsDistribution(distributionOf(imp), got, 0, false, delayRelTolerance, delayAbsTolerance,
+		if why, ok := fitsDistribution(delayDistribution(imp), got, 0, false, delayRelTolerance, delayAbsTolerance,
 			noHostNoise); !ok {
 			t.Errorf("%s: %s", name, why)
 		}
 		off := imp
 		off.Delay += 3 * testTick
-		if _, ok := fitsDistribution(distributionOf(off), got, 0, false, 0.01, delayAbsTolerance, noHostNoise); ok {
+		if _, ok := fitsDistribution(delayDistribution(off), got, 0, false, 0.01, delayAbsTolerance, noHostNoise); ok {
 			t.Errorf("%s: 3 ms more are taken for it", name)
 		}
 	}
 }
 
-func TestSampleLinksCoversEveryEndpoint(t *testing.T) {
+func TestSampledLinksIncludeEveryNodeAsSenderAndReceiver(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		nodes    int

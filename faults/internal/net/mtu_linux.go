@@ -11,7 +11,7 @@ import (
 )
 
 // dropImpairment converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
-func dropOf(d fault.Dose) (wire.Impairment, error) {
+func dropImpairment(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Partition: true}
 	if d.Bool("icmp") {
 		imp.TooBig = int(d.Float("size_bytes"))
@@ -24,7 +24,7 @@ func (b *Bench) linkMTU() int { return cmp.Or(b.Network.MTU, mtu) }
 // An icmpMTUInjection is an active net.mtu whose senders learn the MTU through ICMP.
 type icmpMTUInjection struct {
 	fault.Injection
-	b     *Bench
+	bench *Bench
 	links []fault.Link
 }
 
@@ -34,7 +34,7 @@ func (r icmpMTUInjection) Heal(ctx context.Context) error {
 		return err
 	}
 	for _, l := range r.links {
-		_, ns, err := r.b.Endpoint(l.From)
+		_, ns, err := r.bench.Endpoint(l.From)
 		if err == nil {
 			err = link.Sysctl(ns, link.Setting{Path: "ipv4/route/flush", Value: "1"})
 		}
@@ -49,7 +49,7 @@ func (r icmpMTUInjection) Heal(ctx context.Context) error {
 // an ICMP message if the fault requests that.
 type mtuMeter struct{ partitionMeter }
 
-func meterMTU(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newMTUMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newLinkMeter(b, site, d)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func meterMTU(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, fault.Refuse("lower size", "no packet is above %dB, since network.mtu is %d",
 			m.filter.Above, b.linkMTU())
 	}
-	m.impairmentOf = dropOf
+	m.impairmentOf = dropImpairment
 	return &mtuMeter{partitionMeter{m}}, nil
 }
 
@@ -79,7 +79,7 @@ func (m *mtuMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	return fault.Judge(r.Values, answer.Why, bad)
 }
 
-var mtuDoses = []fault.Dose{
+var mtuCalibrationParams = []fault.Dose{
 	{"size_bytes": int64(576)},
 	{"size_bytes": int64(1400)},
 	{"size_bytes": int64(1499)},

@@ -14,14 +14,14 @@ import (
 // the combined effect as [wire.Compose] computes it.
 
 // A linkImpairments holds the impairments of one link at the baseline and during the measurement of a fault.
-type overlap struct {
+type linkImpairments struct {
 	atBaseline wire.Impairment // the fault-free impairment combined with the other faults at the baseline
 	others     wire.Impairment // the fault-free impairment combined with the other faults during the measurement
 	combined   wire.Impairment // the impairment in the field others combined with the meter's own fault
 }
 
 // partitionedByOthers reports whether another fault partitions the link.
-func (c overlap) masked() bool { return c.others.Partition }
+func (c linkImpairments) partitionedByOthers() bool { return c.others.Partition }
 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
 // in which they did not change.
@@ -31,7 +31,7 @@ func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stre
 
 // longestStablePeriod returns the longest period between from and to in which the impairments of a link did not change,
 // and those impairments.
-func (b *Bench) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
+func (b *Bench) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(b.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
 	}
@@ -40,21 +40,21 @@ func (b *Bench) longestStable(l fault.Link, from, to time.Time) (start, end time
 
 // impairmentHistory is like [Bench.impairmentHistory], but only for the faults whose filters select the meter's probes.
 func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
-	return m.affectingProbes(m.b.impairmentHistory(l, from, to))
+	return m.keepAffectingProbes(m.b.impairmentHistory(l, from, to))
 }
 
 // longestStablePeriod is like [Bench.longestStablePeriod], but only for the faults whose filters select the meter's
 // probes.
-func (m *linkMeter) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
+func (m *linkMeter) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(m.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
 	}
-	_, _, asked = m.b.longestStable(l, from, from)
-	return from, from, m.affectingProbes([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
+	_, _, asked = m.b.longestStablePeriod(l, from, from)
+	return from, from, m.keepAffectingProbes([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
 }
 
 // keepAffectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
-func (m *linkMeter) affectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
+func (m *linkMeter) keepAffectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
 	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
 		for i := range s.Asked {
@@ -80,7 +80,7 @@ func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out 
 }
 
 // An impairmentPeriod is a time range in which all packets sent on a link had the same impairment.
-type overlapPeriod struct {
+type impairmentPeriod struct {
 	fault.Spans
 	impairment wire.Impairment // the fault-free impairment combined with the active faults
 	faultFree  bool            // true if no fault was active
@@ -89,8 +89,8 @@ type overlapPeriod struct {
 // impairmentPeriods returns the periods of constant impairment on probed link i between from and to. It leaves out the
 // time just before a change, because packets sent then may be affected by the change. It also leaves out the time after
 // a change in which packets queue behind the packets that an ended fault still delays.
-func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
-	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.began, from), to)
+func (m *linkMeter) impairmentPeriods(i int, from, to time.Time) (out []impairmentPeriod) {
+	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.startTime, from), to)
 	var held time.Duration
 	for k, s := range all {
 		imp, _ := m.b.composeImpairments(m.probes.links[i], s.Asked, wire.Impairment{})
@@ -105,24 +105,24 @@ func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 		}
 		start, end = fault.Latest(start, from), fault.Earliest(end, to)
 		if end.After(start) {
-			out = append(out, overlapPeriod{fault.Spans{{From: start, To: end}}, imp, len(s.Asked) == 0})
+			out = append(out, impairmentPeriod{fault.Spans{{From: start, To: end}}, imp, len(s.Asked) == 0})
 		}
 	}
 	return out
 }
 
 // faultFreeProbes returns the probes of link i that were sent during the measurement while that link had no fault.
-func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []datagram {
-	if len(m.spans) == 0 {
+func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []probeRecord {
+	if len(m.measuredSpans) == 0 {
 		return nil
 	}
 	var free fault.Spans
-	for _, s := range m.periods(i, m.spans[0].From, m.spans[len(m.spans)-1].To) {
+	for _, s := range m.impairmentPeriods(i, m.measuredSpans[0].From, m.measuredSpans[len(m.measuredSpans)-1].To) {
 		if s.faultFree {
 			free = append(free, s.Spans...)
 		}
 	}
-	return m.probes.sentIn(i, m.spans.And(free), timeout)
+	return m.probes.sentIn(i, m.measuredSpans.And(free), timeout)
 }
 
 // composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
@@ -130,7 +130,7 @@ func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []datagram {
 func (b *Bench) composeImpairments(
 	l fault.Link, requests []wire.Impairment, own wire.Impairment,
 ) (others, all wire.Impairment) {
-	healthy := b.healthy(l)
+	healthy := b.faultFreeImpairment(l)
 	i := slices.Index(requests, own)
 	if i < 0 || own == (wire.Impairment{}) { // own is missing from the requests if its provider failed to apply it
 		return wire.Compose(append(slices.Clone(requests), healthy)...), wire.Compose(append(slices.Clone(requests),
@@ -143,13 +143,13 @@ func (b *Bench) composeImpairments(
 // linkDelay returns the p99.9 delay that the current impairments cause on a link.
 func (b *Bench) linkDelay(l fault.Link) time.Duration {
 	now := time.Now()
-	_, _, asked := b.longestStable(l, now, now)
+	_, _, asked := b.longestStablePeriod(l, now, now)
 	imp, _ := b.composeImpairments(l, asked, wire.Impairment{})
-	return distributionOf(imp)(0.999)
+	return delayDistribution(imp)(0.999)
 }
 
 // delayDistribution returns the distribution of the delay that an impairment causes.
-func distributionOf(imp wire.Impairment) fault.Distribution {
+func delayDistribution(imp wire.Impairment) fault.Distribution {
 	spread := func(q float64) time.Duration { // quantile function of the jitter, centered on the mean
 		q = min(max(q, 1e-6), 1-1e-6)
 		var deviation float64 // distance from the mean, in multiples of imp.Jitter
@@ -172,11 +172,11 @@ func distributionOf(imp wire.Impairment) fault.Distribution {
 	const points, a1, a2 = 1 << 13, 0.7548776662466927, 0.5698402909980532
 	table := make([]time.Duration, max(points, len(trace)))
 	for i := range table {
-		d := imp.Delay + spread(frac(0.5+a1*float64(i)))
+		d := imp.Delay + spread(fractionalPart(0.5+a1*float64(i)))
 		if trace != nil {
 			d += trace[i%len(trace)]
 		}
-		if frac(0.5+a2*float64(i)) < imp.Reorder {
+		if fractionalPart(0.5+a2*float64(i)) < imp.Reorder {
 			d -= min(d, imp.Skipped())
 		}
 		table[i] = max(0, d)
@@ -185,7 +185,7 @@ func distributionOf(imp wire.Impairment) fault.Distribution {
 	return func(q float64) time.Duration { return fault.Nearest(table, q) }
 }
 
-func frac(x float64) float64 { return x - math.Floor(x) }
+func fractionalPart(x float64) float64 { return x - math.Floor(x) }
 
 // lossRate returns the fraction of packets that an impairment drops or corrupts. It does not include drops from a full
 // queue.
@@ -212,7 +212,7 @@ func jitterReorders(imp wire.Impairment) bool {
 
 // burstErrorFactor returns the factor by which bursty loss increases the standard error of a loss rate, since
 // consecutive packets are then correlated.
-func burstiness(imp wire.Impairment) float64 {
+func burstErrorFactor(imp wire.Impairment) float64 {
 	if imp.GE.ToBad <= 0 {
 		return 1
 	}
@@ -222,6 +222,6 @@ func burstiness(imp wire.Impairment) float64 {
 
 // lossStdErr returns the standard error of a loss rate p measured on n packets, allowing for the bursts of imp.
 func lossStdErr(imp wire.Impairment, p float64, n int) float64 {
-	inBursts := (burstiness(imp)*burstiness(imp) - 1) * imp.GE.Mean() * (1 - imp.GE.Mean())
+	inBursts := (burstErrorFactor(imp)*burstErrorFactor(imp) - 1) * imp.GE.Mean() * (1 - imp.GE.Mean())
 	return math.Sqrt((p*(1-p) + inBursts) / float64(max(n, 1)))
 }

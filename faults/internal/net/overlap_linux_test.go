@@ -13,7 +13,7 @@ import (
 
 // TestLongestPeriodWithUnchangedLinkFaultsIsFound checks that, if another fault changes during a baseline, the longest
 // unchanged part is returned together with its impairments.
-func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
+func TestLongestPeriodWithUnchangedLinkFaultsIsFound(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
 	at := func(ms int) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
 	a, b := wire.Impairment{Delay: 5 * testTick}, wire.Impairment{Loss: 0.1}
@@ -34,7 +34,7 @@ func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 		{950, 950, 950, 950, 0},
 		{400, 400, 400, 400, 2},
 	} {
-		start, end, asked := bench.longestStable(l, at(tt.from), at(tt.to))
+		start, end, asked := bench.longestStablePeriod(l, at(tt.from), at(tt.to))
 		if !start.Equal(at(tt.start)) || !end.Equal(at(tt.end)) || len(asked) != tt.asked {
 			t.Errorf("in %d..%d: %v..%v, %d asked for; want %d..%d, %d", tt.from, tt.to, start.Sub(begin),
 				end.Sub(begin), len(asked), tt.start, tt.end, tt.asked)
@@ -44,7 +44,7 @@ func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 
 // TestMeasuredFaultIsSeparatedFromOtherFaultsOnTheLink checks that the meter's own fault is part of the expected total
 // and not of the other faults, even if its provider never applied it.
-func TestComposeImpairmentsSeparatesOwnFaultFromOthers(t *testing.T) {
+func TestMeasuredFaultIsSeparatedFromOtherFaultsOnTheLink(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
 	for _, asked := range [][]wire.Impairment{{own, other}, {other}} {
@@ -57,7 +57,7 @@ func TestComposeImpairmentsSeparatesOwnFaultFromOthers(t *testing.T) {
 
 // TestPacketLossFaultIsDistinguishedFromBackgroundLoss simulates random packet loss. It also checks that a sample that
 // is too small is recognized.
-func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
+func TestPacketLossFaultIsDistinguishedFromBackgroundLoss(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -75,11 +75,11 @@ func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
 	} {
 		m := &packetEffectMeter{effect: effectLost}
 		m.baselineLoss = []proportion{{0, 1000}}
-		m.overlaps = []overlap{{
+		m.impairments = []linkImpairments{{
 			others:   wire.Impairment{Loss: tt.other},
 			combined: wire.Compose(wire.Impairment{Loss: tt.own}, wire.Impairment{Loss: tt.other}),
 		}}
-		e := m.expect(0, tt.n)
+		e := m.expectedRatesFor(0, tt.n)
 		if e.distinguishable() != tt.distinguishable {
 			t.Errorf("%s: tells = %v, want %v (%+v)", tt.name, e.distinguishable(), tt.distinguishable, e)
 		}
@@ -110,14 +110,14 @@ func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
 
 // TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks uses links that each have too few probes for a
 // conclusion, but enough probes together.
-func TestMissingLossIsDetectedAcrossManyLinks(t *testing.T) {
+func TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks(t *testing.T) {
 	m := &packetEffectMeter{effect: effectLost}
 	m.baselineLoss = []proportion{{0, 100}}
-	m.overlaps = []overlap{{combined: wire.Impairment{Loss: 0.01}}}
+	m.impairments = []linkImpairments{{combined: wire.Impairment{Loss: 0.01}}}
 	const n = 400
 	var sum expectedRates
 	for i := range 6 {
-		e := m.expect(0, n)
+		e := m.expectedRatesFor(0, n)
 		if bad, few := e.evaluate(proportion{0, n}, "lost"); bad != "" || few == "" {
 			t.Errorf("one link: %q, %q; want too few", bad, few)
 		}
@@ -129,27 +129,27 @@ func TestMissingLossIsDetectedAcrossManyLinks(t *testing.T) {
 	if bad, few := sum.evaluate(proportion{20, 6 * n}, "lost"); bad+few != "" {
 		t.Errorf("all links, of which some lose: %q, %q", bad, few)
 	}
-	if one := m.expect(0, 6*n); math.Abs(sum.stdErrWith-one.stdErrWith) > 1e-9 {
+	if one := m.expectedRatesFor(0, 6*n); math.Abs(sum.stdErrWith-one.stdErrWith) > 1e-9 {
 		t.Errorf("the error of six links is %v, of one with as many probes %v", sum.stdErrWith, one.stdErrWith)
 	}
 }
 
 // TestPacketSpacingIsEstimatedFromManyBurstsDespiteJitter checks that the mean slope of the arrival times of many
 // packet trains is right, although jitter makes each single train unreliable.
-func TestMeanSlopeOfReorderedTrainsGivesPacketGap(t *testing.T) {
+func TestPacketSpacingIsEstimatedFromManyBurstsDespiteJitter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200
 	var mean float64
 	for range trains {
-		var run []datagram
+		var run []probeRecord
 		for i := range 10 {
-			d := datagram{arrived: time.Duration(20e6 + gap*float64(i) + jitter*(2*rng.Float64()-1))}
+			d := probeRecord{arrivedWall: time.Duration(20e6 + gap*float64(i) + jitter*(2*rng.Float64()-1))}
 			if i == 4 { // lost before the rate limit, so the next packet took its place in the queue
-				run = append(run, datagram{})
+				run = append(run, probeRecord{})
 			}
 			run = append(run, d)
 		}
-		s, ok := slope(run)
+		s, ok := fitPacketGap(run)
 		if !ok {
 			t.Fatal("no slope")
 		}
@@ -158,7 +158,7 @@ func TestMeanSlopeOfReorderedTrainsGivesPacketGap(t *testing.T) {
 	if math.Abs(mean-gap) > 0.1*gap {
 		t.Errorf("%.0f ns from packet to packet, want %.0f", mean, gap)
 	}
-	if _, ok := slope(make([]datagram, 10)); ok {
+	if _, ok := fitPacketGap(make([]probeRecord, 10)); ok {
 		t.Error("a train that did not arrive has a slope")
 	}
 }

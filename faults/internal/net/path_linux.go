@@ -78,7 +78,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		out = append(out, Path{From: l.From, To: l.To})
 	}
 	if opt.Ping > 0 {
-		p, err := openProbes(at, links, stamp.Flow{})
+		p, err := newProber(at, links, stamp.Flow{})
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (p *prober) awaitInFlight(ctx context.Context) {
 		arrived := 0
 		all := 0
 		for _, ps := range p.sent {
-			arrived += len(delays(ps))
+			arrived += len(probeDelays(ps))
 			all += len(ps)
 		}
 		p.mu.Unlock()
@@ -140,7 +140,7 @@ func (p *prober) awaitInFlight(ctx context.Context) {
 }
 
 // addProbeStats fills in the counts and the latency statistics from the probes ps.
-func (x *Path) addProbeStats(ps []datagram) {
+func (x *Path) addProbeStats(ps []probeRecord) {
 	var latest time.Duration
 	for _, p := range ps {
 		x.Sent++
@@ -148,10 +148,10 @@ func (x *Path) addProbeStats(ps []datagram) {
 		case p.lost():
 			x.Lost++
 			continue
-		case p.arrived < latest:
+		case p.arrivedWall < latest:
 			x.Overtaken++
 		}
-		latest = max(latest, p.arrived)
+		latest = max(latest, p.arrivedWall)
 		if p.copies > 1 {
 			x.Duplicated++
 		}
@@ -159,7 +159,7 @@ func (x *Path) addProbeStats(ps []datagram) {
 			x.Damaged++
 		}
 	}
-	ds := delays(ps)
+	ds := probeDelays(ps)
 	at := func(q float64) int64 { return int64(stats.Quantile(ds, q)) }
 	x.Min, x.P50, x.P90, x.P99, x.Max = at(0), at(0.5), at(0.9), at(0.99), at(1)
 	x.Deviation = int64(fault.Deviation(ds))
@@ -170,8 +170,8 @@ const goodputDialTimeout = 2500 * time.Millisecond
 
 // measureGoodput sends on one TCP connection for length, and counts the bytes that the other end reads. It skips the
 // first quarter of that time, because of slow start.
-func (x *Path) measureGoodput(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
-	c, err := newCanary(ctx, at, l)
+func (x *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.Link, length time.Duration) error {
+	c, err := newTCPProbe(ctx, at, l)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (x *Path) measureGoodput(ctx context.Context, at endpoints, l fault.Link, l
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { near.Close(); far.Close() })()
-	w := watchTCP(at, []fault.Link{l})
+	w := newTCPWatcher(at, []fault.Link{l})
 	defer w.close()
 	go sendTCP(near)
 	begin := end.Add(-length * 3 / 4)

@@ -43,7 +43,7 @@ func (m *linkMeter) probeFlow() stamp.Flow {
 	return stamp.Flow{ID: uint16(lastFlowID.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
 }
 
-func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, error) {
+func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSocket, error) {
 	_, ns, err := at.Endpoint(name)
 	if err != nil {
 		return nil, err
@@ -65,10 +65,10 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 
 // trainShapeFor calls the function trainShapeFor with the minimum and maximum size that probes like p can have on this
 // cluster.
-func (b *Bench) trainsFor(limit float64, queue int, p wire.Packet) trainShape {
+func (b *Bench) trainShapeFor(limit float64, queue int, p wire.Packet) trainShape {
 	minSize := minProbeSize
 	if p.Port != 0 {
 		minSize = probeHeaderSize + stamp.TCPExtra
 	}
-	return trainsFor(limit, queue, minSize, b.maxProbeSize())
+	return trainShapeFor(limit, queue, minSize, b.maxProbeSize())
 }

@@ -11,14 +11,14 @@ import (
 
 // paramsAtPeakRate converts the parameters of a bandwidth trace to those of a constant limit at the trace's peak. It
 // returns parameters without a trace unchanged.
-func atPeak(d fault.Dose) fault.Dose {
+func paramsAtPeakRate(d fault.Dose) fault.Dose {
 	trace, err := plan.ParseRates(d.String("trace"))
 	if err != nil {
 		return d
 	}
 	d = d.Clone()
 	d["limit_bits_per_s"] = trace.Peak()
-	if queue := queueOf(d); queue > 0 { // fix the queue size, so that it does not change with the rate
+	if queue := queueBytesOf(d); queue > 0 { // fix the queue size, so that it does not change with the rate
 		d["queue_bytes"] = int64(max(queue, minQueueBytes))
 	}
 	delete(d, "queue_time_ns")
@@ -27,7 +27,7 @@ func atPeak(d fault.Dose) fault.Dose {
 
 // paramsAtRate returns the parameters for one step of a bandwidth trace. A rate of 0 becomes 1 bit/s, because 0 would
 // mean no limit. Packets then wait in the queue, and leave at the rate of the next step.
-func atRate(peak fault.Dose, bits int64) fault.Dose {
+func paramsAtRate(peak fault.Dose, bits int64) fault.Dose {
 	d := peak.Clone()
 	d["limit_bits_per_s"] = max(bits, 1)
 	return d
@@ -36,7 +36,9 @@ func atRate(peak fault.Dose, bits int64) fault.Dose {
 // A rateProvider injects net.rate with the userspace link emulator. It can also replay a bandwidth trace.
 type rateProvider struct{ *linkProvider }
 
-func newRate(b *Bench) fault.Provider { return rateProvider{newWire(rateOf)(b).(*linkProvider)} }
+func newRateProvider(b *Bench) fault.Provider {
+	return rateProvider{emulatorProviderFor(rateImpairment)(b).(*linkProvider)}
+}
 
 func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if !d.Has("trace") {
@@ -47,17 +49,17 @@ func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 	if err != nil {
 		return nil, err
 	}
-	peak := atPeak(d)
-	limit, err := f.linkProvider.Inject(ctx, site, atRate(peak, trace[0].Bits))
+	peak := paramsAtPeakRate(d)
+	limit, err := f.linkProvider.Inject(ctx, site, paramsAtRate(peak, trace[0].Bits))
 	if err != nil {
 		return nil, err
 	}
-	return startLoop(ctx, limit.Heal, func(ctx context.Context) {
+	return startLoopInjection(ctx, limit.Heal, func(ctx context.Context) {
 		for _, end := trace.At(0); fault.Sleep(ctx, end-time.Since(began)); {
 			var step plan.RateStep
 			step, end = trace.At(time.Since(began))
 			// the error can be ignored, because the meter detects a step that failed
-			_ = limit.Set(ctx, atRate(peak, step.Bits))
+			_ = limit.Set(ctx, paramsAtRate(peak, step.Bits))
 		}
 	}), nil
 }
@@ -70,7 +72,7 @@ type loopInjection struct {
 	heal   func(context.Context) error
 }
 
-func startLoop(ctx context.Context, heal func(context.Context) error, loop func(context.Context)) *loopInjection {
+func startLoopInjection(ctx context.Context, heal func(context.Context) error, loop func(context.Context)) *loopInjection {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &loopInjection{cancel, make(chan struct{}), heal}
 	go func() {

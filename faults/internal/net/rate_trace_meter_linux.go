@@ -20,16 +20,16 @@ import (
 // A rateTraceMeter verifies a bandwidth limit that follows a trace. It compares the arrival rate of each train of probe
 // packets with the rate that the trace specifies when the train arrives. It tracks the position in the trace itself,
 // from the time of the injection.
-type traceMeter struct {
+type rateTraceMeter struct {
 	fault.Meter // the same meter as the field rate; provides Baseline and Close
 	rate        *rateMeter
 	trace       plan.RateTrace
-	peak        fault.Dose
-	fired       atomic.Pointer[time.Time] // when the replay began; nil while the trace is not replayed
+	peakParams  fault.Dose
+	replayStart atomic.Pointer[time.Time] // when the replay began; nil while the trace is not replayed
 }
 
 const (
-	traceStepSlack = 30 * time.Millisecond // how late a step of the trace may begin
+	traceStepTolerance = 30 * time.Millisecond // how late a step of the trace may begin
 	// packet trains per second; odd, so that they do not synchronize with the trace's steps
 	maxTraceTrainRate = 17.0
 	// fraction of the trace's steps that may be wrong, since each step has few samples
@@ -39,19 +39,19 @@ const (
 	maxStepsShown   = 6 // number of steps that the summary lists
 )
 
-func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
+func newRateTraceMeter(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	trace, err := plan.ParseRates(d.String("trace"))
-	t := &traceMeter{Meter: m, rate: m, trace: trace, peak: d}
+	t := &rateTraceMeter{Meter: m, rate: m, trace: trace, peakParams: d}
 	usual := m.trainShape
-	m.perSecond = maxTraceTrainRate
+	m.trainsPerSecond = maxTraceTrainRate
 	due := make([]float64, len(m.links)) // number of packet trains that are due on each link, including fractions
-	m.tick = func(i int) {
+	m.sendPeriodicTrain = func(i int) {
 		shape := usual
-		if fired := t.fired.Load(); fired != nil {
+		if fired := t.replayStart.Load(); fired != nil {
 			step, _ := trace.At(time.Since(*fired))
-			shape = m.b.trainsFor(cmp.Or(float64(step.Bits), outageTrainRate), queueOf(d), m.packet)
+			shape = m.b.trainShapeFor(cmp.Or(float64(step.Bits), outageTrainRate), queueBytesOf(d), m.packet)
 		}
-		due[i] += min(shape.perSecond/maxTraceTrainRate, 1)
+		due[i] += min(shape.trainsPerSecond/maxTraceTrainRate, 1)
 		if due[i] >= 1 {
 			due[i]--
 			m.probes.send(i, shape.size, shape.count)
@@ -60,12 +60,14 @@ func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	return t, err
 }
 
-func (t *traceMeter) Fires() { t.fired.Store(new(time.Now())) }
+func (t *rateTraceMeter) Fires() { t.replayStart.Store(new(time.Now())) }
 
-func (t *traceMeter) Undone(ctx context.Context, d fault.Dose) string { return t.rate.Undone(ctx, d) }
+func (t *rateTraceMeter) Undone(ctx context.Context, d fault.Dose) string {
+	return t.rate.Undone(ctx, d)
+}
 
-func (t *traceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	t.fired.Store(nil)
+func (t *rateTraceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	t.replayStart.Store(nil)
 	return t.rate.Healed(ctx)
 }
 
@@ -78,11 +80,11 @@ type stepReading struct {
 
 // isOutsideTolerance reports whether most of the step's measured rates are outside the tolerance. Single outliers are
 // ignored, because an interrupted sender spreads out the packets of a train.
-func (s *stepReading) contradicted() bool { return 2*s.outliers > len(s.rates) }
+func (s *stepReading) isOutsideTolerance() bool { return 2*s.outliers > len(s.rates) }
 
 // measureTraceSteps assigns the packet trains in probes to the steps of a bandwidth trace that began at fired. others
 // is the link's impairment without the trace.
-func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others wire.Impairment) []*stepReading {
+func measureTraceSteps(trace plan.RateTrace, fired time.Time, probes []probeRecord, others wire.Impairment) []*stepReading {
 	steps := map[time.Duration]*stepReading{}
 	add := func(step plan.RateStep, bits float64, off bool) {
 		if steps[step.At] == nil {
@@ -101,12 +103,12 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		}
 		train := probes[:n]
 		probes = probes[n:]
-		sent := train[0].sent.Sub(fired)
-		departures := subtractDelay(delays(train), others.Delay-sent) // when each packet left the queue, relative to fired
-		frame := int(train[0].size) + frameHeaders
-		bits, timed := dispersion(train, frame)
-		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceStepSlack && sent < end-traceStepSlack {
-			if len(departures) > 0 && slices.Min(departures) < end-traceStepSlack {
+		sent := train[0].sentAt.Sub(fired)
+		departures := subtractDelay(probeDelays(train), others.Delay-sent) // when each packet left the queue, relative to fired
+		frame := int(train[0].size) + frameHeadersLen
+		bits, timed := arrivalRate(train, frame)
+		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceStepTolerance && sent < end-traceStepTolerance {
+			if len(departures) > 0 && slices.Min(departures) < end-traceStepTolerance {
 				add(step, bits, true)
 			} else {
 				add(step, 0, false)
@@ -122,7 +124,7 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		want := float64(step.Bits)
 		trainSeconds := float64((len(departures)-1)*frame*8) / want
 		tolerance := 2*rateTolerance + trainTimingError.Seconds()/trainSeconds
-		if slices.Min(departures) >= step.At+traceStepSlack && slices.Max(departures) < end &&
+		if slices.Min(departures) >= step.At+traceStepTolerance && slices.Max(departures) < end &&
 			tolerance < maxRateError {
 			bits *= (1 + others.Duplicate) / max(1-others.Corrupt, 0.01)
 			add(step, bits, bits < want*(1-tolerance) || bits > want*(1+tolerance))
@@ -133,9 +135,9 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 
 // otherImpairments returns the longest time range since the injection in which only the trace changed on a link, and
 // the link's impairment without the trace during that range.
-func (t *traceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
+func (t *rateTraceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
 	own := map[wire.Impairment]bool{}
-	limit, _ := rateOf(t.peak) // the parameters were injected, so they are valid
+	limit, _ := rateImpairment(t.peakParams) // the parameters were injected, so they are valid
 	for _, step := range t.trace {
 		limit.RateBitsPerSec = max(step.Bits, 1)
 		own[limit] = true
@@ -147,13 +149,13 @@ func (t *traceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Span
 }
 
 // hadNonzeroRate reports whether the trace has a step with a rate above 0 that begins before the time by.
-func (t *traceMeter) hadNonzeroRate(by time.Duration) bool {
+func (t *rateTraceMeter) hadNonzeroRate(by time.Duration) bool {
 	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.Bits > 0 && s.At < by })
 }
 
-func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	t.fired.CompareAndSwap(nil, new(time.Now()))
-	fired := *t.fired.Load()
+func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	t.replayStart.CompareAndSwap(nil, new(time.Now()))
+	fired := *t.replayStart.Load()
 	<-ctx.Done()
 	var found fault.Findings
 	var shown []string
@@ -165,14 +167,14 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			found.Unknown(run.Overlapped, "%s: jitter, reordering or a partition masks the rate", l)
 			continue
 		}
-		read := readSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout), others)
+		read := measureTraceSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout), others)
 		var wrong []string
 		n := 0
 		for _, s := range read {
 			got := stats.Quantile(s.rates, 0.5)
 			text := fmt.Sprintf("%s at %s (requested %s)", fault.Rate(got), fault.Short(s.At),
 				fault.Rate(float64(s.Bits)))
-			if s.contradicted() {
+			if s.isOutsideTolerance() {
 				wrong = append(wrong, text)
 			}
 			if i == 0 && len(shown) < maxStepsShown {

@@ -19,16 +19,16 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	if d.Has("idle_ns") {
 		return b.injectIdle(ctx, site, d, true)
 	}
-	watch, err := b.watchSelected(site.Links, d)
+	watch, err := b.watchSelectedConns(site.Links, d)
 	if err != nil {
 		return nil, err
 	}
-	r := &resetInjection{watch: watch, drops: &b.drops, done: make(chan struct{}), interval: d.Duration("every")}
+	r := &resetInjection{watcher: watch, drops: &b.connDrops, done: make(chan struct{}), interval: d.Duration("every")}
 	if err = ctx.Err(); err == nil {
 		err = r.reset()
 	}
 	if err != nil {
-		r.watch.close()
+		r.watcher.close()
 		return nil, err
 	}
 	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -42,8 +42,8 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 
 // A resetInjection resets the selected connections, once or periodically.
 type resetInjection struct {
-	watch    *tcpWatch
-	drops    *dropCounts
+	watcher  *tcpWatcher
+	drops    *connDropCounts
 	interval time.Duration
 	cancel   context.CancelFunc
 	done     chan struct{}
@@ -51,7 +51,7 @@ type resetInjection struct {
 
 func (r *resetInjection) run(ctx context.Context) {
 	defer close(r.done)
-	defer r.watch.close()
+	defer r.watcher.close()
 	if r.interval <= 0 {
 		return
 	}
@@ -71,9 +71,9 @@ func (r *resetInjection) run(ctx context.Context) {
 // meantime.
 func (r *resetInjection) reset() error {
 	var errs []error
-	r.drops.addRound(r.watch)
-	for _, c := range r.watch.onLinks() {
-		if err := r.watch.diag[c.link.From].Destroy(c.Conn); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	r.drops.addDropOfAll(r.watcher)
+	for _, c := range r.watcher.linkConns() {
+		if err := r.watcher.diagSockets[c.link.From].Destroy(c.Conn); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("%s: %w", c.link.From, err))
 		}
 	}
@@ -103,12 +103,12 @@ func (r singleReset) Done() <-chan struct{} { return r.done }
 type resetMeter struct {
 	linkMeter
 	interval time.Duration
-	conns    *canarySet
+	conns    *tcpProbeSet
 }
 
-func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func newResetMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if d.Has("idle_ns") {
-		return meterIdle(b, site, d, true)
+		return newIdleMeter(b, site, d, true)
 	}
 	m, err := newConnMeter(b, site, d)
 	m.controlLinks = nil
@@ -116,13 +116,13 @@ func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.tcp = watchTCP(m.b, m.links)
+	m.tcp = newTCPWatcher(m.b, m.links)
 	m.tcp.filter = m.filter
 	values := map[string]any{"n": len(m.links)}
 	// do this before opening probe connections, so that only the target's connections are counted
 	m.tcp.recordBaseline(values)
 	var err error
-	m.conns, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0])
+	m.conns, err = startTCPProbes(ctx, m.b, m.links, m.filter.Ports[0])
 	return fault.Reading{Values: values}, err
 }
 
@@ -136,16 +136,16 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.interval > 0 {
 		m.observe(ctx, d)
 	} else { // a single reset has already happened, or is about to
-		for end := time.Now().Add(resetNoticeTimeout); time.Now().Before(end) && m.minEndings() == 0; {
-			fault.Sleep(context.WithoutCancel(ctx), canaryRedialDelay)
+		for end := time.Now().Add(resetNoticeTimeout); time.Now().Before(end) && m.minClosedConns() == 0; {
+			fault.Sleep(context.WithoutCancel(ctx), tcpProbeRedialDelay)
 		}
 	}
 	resets := 0
 	orderlyCloses := 0
 	fewest := -1
-	measuredInterval := m.spans.Length() // time from one reset to the next
+	measuredInterval := m.measuredSpans.Length() // time from one reset to the next
 	var bad []string
-	for _, c := range m.conns.canaries {
+	for _, c := range m.conns.probes {
 		n := 0
 		both := slices.Contains(m.links, fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
@@ -156,7 +156,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			orderlyCloses++
 			bad = append(bad, fmt.Sprintf("%s: a connection closed without a reset: %v locally, %v remotely", c.link,
-				e.near, e.far))
+				e.nearErr, e.farErr))
 		}
 		if last := len(c.endings) - 1; last > 0 {
 			measuredInterval = c.endings[last].at.Sub(c.endings[0].at) / time.Duration(last)
@@ -170,29 +170,29 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, fmt.Sprintf("%s: the probe connection was not reset", c.link))
 		}
 	}
-	if want := int(m.spans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
+	if want := int(m.measuredSpans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
 		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
-			fault.Short(m.spans.Length()), fault.Short(m.interval)))
+			fault.Short(m.measuredSpans.Length()), fault.Short(m.interval)))
 	}
-	left := len(m.tcp.surviving(m.tcp.conns()))
+	left := len(m.tcp.survivingConns(m.tcp.conns()))
 	if left > 0 {
 		bad = append(bad, fmt.Sprintf("%d of the target's %d connections survived", left, len(m.tcp.baselineConns)))
 	}
 	values := map[string]any{
-		"resets": resets, "looked_ns": int64(m.spans.Length()), "every_ns": int64(measuredInterval),
-		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
+		"resets": resets, "looked_ns": int64(m.measuredSpans.Length()), "every_ns": int64(measuredInterval),
+		"n": len(m.conns.probes), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
 	}
 	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
-		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"),
+		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.probes), "probe connection"),
 		len(m.tcp.baselineConns)-left,
 		len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
 }
 
 // minClosedConns returns the lowest number of ended connections that any of the probes has recorded.
-func (m *resetMeter) minEndings() int {
+func (m *resetMeter) minClosedConns() int {
 	fewest := -1
-	for _, c := range m.conns.canaries {
+	for _, c := range m.conns.probes {
 		c.mu.Lock()
 		if n := len(c.endings); fewest < 0 || n < fewest {
 			fewest = n
@@ -210,7 +210,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 	}
 	from := time.Now()
 	fault.Sleep(ctx, min(m.interval, fault.RelapseWithin))
-	for _, c := range m.conns.canaries {
+	for _, c := range m.conns.probes {
 		c.mu.Lock()
 		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].at.After(from)
 		c.mu.Unlock()
@@ -226,9 +226,9 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	fault.Sleep(ctx, max(healCheckDuration, min(2*m.interval, time.Second)))
 	w := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
-	for _, c := range m.conns.canaries {
+	for _, c := range m.conns.probes {
 		c.mu.Lock()
-		echoed := w.Count(c.echoed)
+		echoed := w.Count(c.echoTimes)
 		for _, e := range c.endings {
 			if w.Hold(e.at, e.at) {
 				echoed = 0

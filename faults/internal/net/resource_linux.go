@@ -32,7 +32,7 @@ func (b *Bench) Resources() (all []fault.Resource) {
 		all = append(all, fault.Resource{
 			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: dose,
 			Meter: func() (fault.Meter, error) {
-				m := linkMeter{b: b, links: sampleLinks(links[i]), paths: links[i]}
+				m := linkMeter{b: b, links: sampleLinks(links[i]), allFaultLinks: links[i]}
 				return &topologyMeter{delayMeter{linkMeter: m}}, nil
 			},
 		})
@@ -44,16 +44,16 @@ func (b *Bench) Resources() (all []fault.Resource) {
 type topologyMeter struct{ delayMeter }
 
 func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	healthy := m.b.healthy(m.links[0])
+	healthy := m.b.faultFreeImpairment(m.links[0])
 	want := m.delayDist(healthy)
 	wakeups := fault.StartWakeupProbe(true)
 	fault.Sleep(ctx, want(1)+arrivalTimeout)
 	host := fault.DoubleWakeupJitter(wakeups.Stop())
-	sent := fault.Spans{{From: m.began, To: time.Now()}}
+	sent := fault.Spans{{From: m.startTime, To: time.Now()}}
 	var found fault.Findings
 	var all []time.Duration
 	for i, l := range m.links {
-		got := delays(m.probes.completedIn(i, sent, want(1)+arrivalTimeout))
+		got := probeDelays(m.probes.completedIn(i, sent, want(1)+arrivalTimeout))
 		all = append(all, got...)
 		if len(got) < minProbes {
 			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))

@@ -21,16 +21,16 @@ import (
 // counts probes, which it sends in bursts so that the link emulator wakes up less often.
 type packetEffectMeter struct {
 	linkMeter
-	effect    packetEffect
-	own       wire.Impairment  // the fault's impairment, from the latest call of requestedFraction
-	rate      float64          // probes per second on each link
-	checksums *checksumCounter // nil unless the meter measures corruption
+	effect        packetEffect
+	ownImpairment wire.Impairment  // the fault's impairment, from the latest call of requestedFraction
+	probeRate     float64          // probes per second on each link
+	checksums     *checksumCounter // nil unless the meter measures corruption
 }
 
 // A packetEffect is an effect on packets that probes can count.
 type packetEffect struct {
 	adjective string // describes an affected probe in messages, such as "lost"
-	count     func([]datagram) proportion
+	count     func([]probeRecord) proportion
 	// expectedRate returns the fraction of probes on which an impairment's effect is visible.
 	expectedRate func(wire.Impairment) float64
 }
@@ -40,10 +40,10 @@ const burstLen = 10
 
 var (
 	effectLost = packetEffect{
-		"lost", func(ps []datagram) proportion { return countProbes(ps, (*datagram).lost) },
+		"lost", func(ps []probeRecord) proportion { return countProbes(ps, (*probeRecord).lost) },
 		lossRate,
 	}
-	effectDuplicated = packetEffect{"duplicated", func(ps []datagram) (s proportion) {
+	effectDuplicated = packetEffect{"duplicated", func(ps []probeRecord) (s proportion) {
 		for _, p := range ps {
 			if !p.lost() {
 				s.n++
@@ -62,7 +62,7 @@ var (
 
 // countReordered counts the probes that arrived before an earlier probe of the same burst. The first probe of a burst
 // cannot overtake another probe, and is left out.
-func countReordered(ps []datagram) (s proportion) {
+func countReordered(ps []probeRecord) (s proportion) {
 	var latest time.Duration // latest arrival in this burst so far
 	for i, p := range ps {
 		if i == 0 || p.sentWall != ps[i-1].sentWall {
@@ -73,11 +73,11 @@ func countReordered(ps []datagram) (s proportion) {
 		}
 		if latest > 0 {
 			s.n++
-			if p.arrived < latest {
+			if p.arrivedWall < latest {
 				s.k++
 			}
 		}
-		latest = max(latest, p.arrived)
+		latest = max(latest, p.arrivedWall)
 	}
 	return s
 }
@@ -99,7 +99,7 @@ const (
 	minBurstProbeRate   = 400
 	totalBurstProbeRate = 4000
 	idleBurstProbeRate  = 16_000  // probe rate per link if the cluster has no load
-	idleMaxCatchUp      = 32      // number of missed bursts that are sent at once if the cluster has no load
+	idleMaxCatchUpTicks = 32      // number of missed bursts that are sent at once if the cluster has no load
 	idleMaxKeptProbes   = 1 << 19 // probes kept per link if the cluster has no load; enough for a whole measurement
 	minExpectedHits     = 8       // smallest expected number of affected probes that allows a conclusion
 	hostNoiseFraction   = 0.002   // fraction of probes that a busy host may affect without any fault
@@ -114,33 +114,33 @@ func newPacketEffectMeter(
 	}
 	m.impairmentOf = impairmentOf
 	s := &packetEffectMeter{linkMeter: m, effect: effect}
-	want, _, err := s.requestedRate(d)
+	want, _, err := s.requestedFraction(d)
 	if err != nil {
 		return nil, err
 	}
-	s.rate = min(ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate),
+	s.probeRate = min(ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate),
 		max(minBurstProbeRate, targetHitsPerSecond/want))
 	if b.Idle {
-		s.rate = idleBurstProbeRate
-		s.maxCatchUp = idleMaxCatchUp
-		s.maxKept = idleMaxKeptProbes
+		s.probeRate = idleBurstProbeRate
+		s.maxCatchUpTicks = idleMaxCatchUpTicks
+		s.maxKeptProbes = idleMaxKeptProbes
 	}
 	return s, nil
 }
 
 // requestedFraction returns the fraction of packets that the parameters d affect, and the factor by which bursts
 // increase its standard error. It also stores the impairment in m.ownImpairment.
-func (m *packetEffectMeter) requestedRate(d fault.Dose) (want, errorFactor float64, err error) {
+func (m *packetEffectMeter) requestedFraction(d fault.Dose) (want, errorFactor float64, err error) {
 	imp, err := m.impairmentOf(d)
 	if err != nil {
 		return 0, 0, err
 	}
-	m.own = imp
+	m.ownImpairment = imp
 	want = max(lossRate(imp), imp.Duplicate, imp.Reorder)
 	if !(want > 0 && want <= 1) {
 		return 0, 0, fmt.Errorf("a packet share of %v cannot be measured", want)
 	}
-	return want, burstiness(imp), nil
+	return want, burstErrorFactor(imp), nil
 }
 
 func (m *packetEffectMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -148,7 +148,7 @@ func (m *packetEffectMeter) Baseline(ctx context.Context) (fault.Reading, error)
 	if m.checksums != nil {
 		size = corruptProbeSize
 	}
-	r, err := m.startProbing(ctx, m.rate, burstLen, size)
+	r, err := m.startProbing(ctx, m.probeRate, burstLen, size)
 	if err == nil && m.checksums != nil {
 		m.checksums.probes = m.probes
 		err = m.checksums.takeBaseline(m.b, m.links)
@@ -161,19 +161,19 @@ func (m *packetEffectMeter) Baseline(ctx context.Context) (fault.Reading, error)
 type expectedRates struct{ withFault, withoutFault, stdErrWith, stdErrWithout float64 }
 
 // expectedRatesFor returns the expected fractions of affected probes for n probes on link i.
-func (m *packetEffectMeter) expect(i, n int) (e expectedRates) {
-	c := m.overlaps[i]
+func (m *packetEffectMeter) expectedRatesFor(i, n int) (e expectedRates) {
+	c := m.impairments[i]
 	hostLoss := 0.0
-	err := 0.0
+	baselineStdErr := 0.0
 	// Allow for the host's own packet loss, and for the error with which the baseline measured that loss.
 	if m.effect.adjective == effectLost.adjective {
 		was := m.baselineLoss[i]
-		err = lossStdErr(c.atBaseline, was.fraction(), was.n)
+		baselineStdErr = lossStdErr(c.atBaseline, was.fraction(), was.n)
 		if off := was.fraction() - m.effect.expectedRate(c.atBaseline); off > 3*lossStdErr(c.atBaseline,
 			m.effect.expectedRate(c.atBaseline), was.n) {
 			hostLoss = off
 		} else {
-			err = 0
+			baselineStdErr = 0
 		}
 	}
 	total := func(imp wire.Impairment) (float64, float64) {
@@ -181,7 +181,7 @@ func (m *packetEffectMeter) expect(i, n int) (e expectedRates) {
 		if m.effect.adjective != effectLost.adjective {
 			return p, fault.Sigma(p, n)
 		}
-		return p, math.Hypot(lossStdErr(imp, p, n), err)
+		return p, math.Hypot(lossStdErr(imp, p, n), baselineStdErr)
 	}
 	e.withFault, e.stdErrWith = total(c.combined)
 	e.withoutFault, e.stdErrWithout = total(c.others)
@@ -227,7 +227,7 @@ func (e expectedRates) evaluate(s proportion, word string) (bad, tooFew string) 
 }
 
 func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	asked, _, err := m.requestedRate(d)
+	asked, _, err := m.requestedFraction(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -240,33 +240,33 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	var allDelays []time.Duration
 	masked := 0
 	for i, l := range m.links {
-		if m.overlaps[i].masked() {
+		if m.impairments[i].partitionedByOthers() {
 			masked++
 			continue
 		}
 		seen := m.measuredProbes(i)
-		if s := countProbes(seen, func(p *datagram) bool { return p.corrupted }); s.k > 0 {
+		if s := countProbes(seen, func(p *probeRecord) bool { return p.corrupted }); s.k > 0 {
 			bad = append(bad, fmt.Sprintf("%s: %d probes arrived corrupted, undetected by checksums", l, s.k))
 		}
 		s := m.effect.count(seen)
-		e := m.expect(i, s.n)
+		e := m.expectedRatesFor(i, s.n)
 		sum = sum.merge(all.n, e, s.n)
 		all.k += s.k
 		all.n += s.n
-		allDelays = append(allDelays, delays(seen)...)
-		damaged += float64(s.n) * m.overlaps[i].combined.Corrupt * (1 - e.withoutFault)
+		allDelays = append(allDelays, probeDelays(seen)...)
+		damaged += float64(s.n) * m.impairments[i].combined.Corrupt * (1 - e.withoutFault)
 		tol := 4*e.stdErrWith + hostNoiseFraction
 		// whether there are too few probes is checked below, for all links together
 		against, _ := e.evaluate(s, m.effect.adjective)
 		switch {
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
-		case m.effect.adjective == effectReordered.adjective && jitterReorders(m.overlaps[i].others):
+		case m.effect.adjective == effectReordered.adjective && jitterReorders(m.impairments[i].others):
 			findings.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
 		case float64(s.n)*e.withFault < minExpectedHits/float64(len(m.links)):
 			findings.TooFew(m.timeNeeded(i, e, s.n*len(m.links)),
 				"%s: %d probes in %s are too few to detect a rate of %.3g%%",
-				l, s.n, fault.Short(max(m.spans.Length(), 0)), 100*e.withFault)
+				l, s.n, fault.Short(max(m.measuredSpans.Length(), 0)), 100*e.withFault)
 		case math.Abs(s.fraction()-e.withFault) > tol:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g%%), expected %.3g%%, tolerance %.2g", l, s.k, s.n,
 				m.effect.adjective, 100*s.fraction(), 100*e.withFault, 100*tol))
@@ -310,23 +310,23 @@ func (m *packetEffectMeter) timeNeeded(i int, e expectedRates, n int) time.Durat
 	if e.withoutFault > 0 { // the standard errors shrink with the square root of n
 		want = max(want, float64(n)*math.Pow(2*(e.stdErrWith+e.stdErrWithout)/diff, 2))
 	}
-	perSecond := m.rate * float64(len(m.links))
-	if counted := m.spans.Length() - m.arrivalTimeout(i); n > 0 && counted > 0 {
+	perSecond := m.probeRate * float64(len(m.links))
+	if counted := m.measuredSpans.Length() - m.arrivalTimeout(i); n > 0 && counted > 0 {
 		perSecond = min(perSecond, float64(n)/counted.Seconds())
 	}
 	return m.arrivalTimeout(i) + fault.LongEnough(time.Second, perSecond, want)
 }
 
 // measuredProbes returns the probes of link i that were sent during the measurement and had the time to arrive.
-func (m *packetEffectMeter) measuredProbes(i int) []datagram {
-	return m.probes.completedIn(i, m.spans, m.arrivalTimeout(i))
+func (m *packetEffectMeter) measuredProbes(i int) []probeRecord {
+	return m.probes.completedIn(i, m.measuredSpans, m.arrivalTimeout(i))
 }
 
 // arrivalTimeout returns how long a probe on link i may take before it counts as lost.
 func (m *packetEffectMeter) arrivalTimeout(i int) time.Duration {
 	late := 2 * stats.Quantile(m.baselineDelays[i], 1)
 	if i < len(m.links) {
-		late = max(late, m.delayDist(m.overlaps[i].combined)(0.999))
+		late = max(late, m.delayDist(m.impairments[i].combined)(0.999))
 	}
 	return arrivalTimeout + late
 }
@@ -349,25 +349,25 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 	links := float64(len(m.links))
 	var with, without float64
 	for i, l := range m.links {
-		_, _, asked := m.longestStable(l, from, from)
+		_, _, asked := m.longestStablePeriod(l, from, from)
 		others, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
-		e := m.expectWithOthers(i, 1, others)
+		e := m.expectedRatesWithOthers(i, 1, others)
 		with += e.withFault / links
 		without += e.withoutFault / links
 	}
-	need := time.Duration(2 * minExpectedHits / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
+	need := time.Duration(2 * minExpectedHits / (max(with-without, 1e-4) * m.probeRate * links) * float64(time.Second))
 	timeout := arrivalTimeout + m.maxDelay()
 	fault.Sleep(ctx, min(max(need, healCheckDuration), 4*time.Second)+timeout)
 	to := time.Now()
 	var all proportion
 	var sum expectedRates
 	for i := range m.links {
-		for _, s := range m.periods(i, from, to) {
+		for _, s := range m.impairmentPeriods(i, from, to) {
 			if s.impairment.Partition {
 				continue
 			}
 			got := m.effect.count(m.probes.sentIn(i, s.Spans, timeout))
-			sum = sum.merge(all.n, m.expectWithOthers(i, got.n, s.impairment), got.n)
+			sum = sum.merge(all.n, m.expectedRatesWithOthers(i, got.n, s.impairment), got.n)
 			all.k += got.k
 			all.n += got.n
 		}
@@ -378,7 +378,7 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 			"other faults partition its links or change them too often")
 	}
 	// Finding no affected probe proves nothing if far fewer probes than planned were sent.
-	planned := min(minExpectedHits, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
+	planned := min(minExpectedHits, (with-without)*m.probeRate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.withFault - sum.withoutFault); all.k == 0 && all.n > 0 && due < planned {
 		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
 			all.n)
@@ -389,25 +389,25 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 
 // expectedRatesWithOthers returns the expected fractions of affected probes for n probes on link i, if the link's
 // impairment without the fault is others. It updates m.impairments[i].
-func (m *packetEffectMeter) expectWithOthers(i, n int, others wire.Impairment) expectedRates {
-	m.overlaps[i].others, m.overlaps[i].combined = others, wire.Compose(others, m.own)
-	return m.expect(i, n)
+func (m *packetEffectMeter) expectedRatesWithOthers(i, n int, others wire.Impairment) expectedRates {
+	m.impairments[i].others, m.impairments[i].combined = others, wire.Compose(others, m.ownImpairment)
+	return m.expectedRatesFor(i, n)
 }
 
 // MeterDuplicate returns a meter for the fraction of packets that arrive twice.
 func MeterDuplicate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return newPacketEffectMeter(b, site, effectDuplicated, duplicateOf, d)
+	return newPacketEffectMeter(b, site, effectDuplicated, duplicateImpairment, d)
 }
 
 // MeterReorder returns a meter for the fraction of packets that arrive out of order.
 func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return newPacketEffectMeter(b, site, effectReordered, reorderOf, d)
+	return newPacketEffectMeter(b, site, effectReordered, reorderImpairment, d)
 }
 
 // MeterCorrupt returns a meter that measures corruption as packet loss, and checks that checksum errors explain the
 // loss.
 func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := newPacketEffectMeter(b, site, effectLost, corruptOf, d)
+	m, err := newPacketEffectMeter(b, site, effectLost, corruptImpairment, d)
 	if err != nil {
 		return nil, err
 	}
@@ -417,16 +417,16 @@ func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 
 // MeterLoss returns a meter for the mean rate of packet loss.
 func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	imp, err := lossOf(d)
+	imp, err := lossImpairment(d)
 	if err != nil {
 		return nil, err
 	}
 	if imp.LossFirst > 0 {
 		m, err := newLinkMeter(b, site, d)
-		m.impairmentOf = lossOf
+		m.impairmentOf = lossImpairment
 		return &firstLossMeter{linkMeter: m, requestedLosses: int(imp.LossFirst)}, err
 	}
-	return newPacketEffectMeter(b, site, effectLost, lossOf, d)
+	return newPacketEffectMeter(b, site, effectLost, lossImpairment, d)
 }
 
 // A firstLossMeter verifies a fault that drops only the first packets of a link. Some of these packets may be other
@@ -435,24 +435,24 @@ func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 type firstLossMeter struct {
 	linkMeter
 	requestedLosses int
-	from            time.Time // when the baseline ended
+	probesCountFrom time.Time // when the baseline ended
 }
 
 func (m *firstLossMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate,
 		totalBurstProbeRate), 1, probeSize)
-	m.from = time.Now()
+	m.probesCountFrom = time.Now()
 	return r, err
 }
 
 func (m *firstLossMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.observe(ctx, d)
-	w := fault.Spans{{From: m.from, To: time.Now().Add(-inFlightMargin)}}
+	w := fault.Spans{{From: m.probesCountFrom, To: time.Now().Add(-inFlightMargin)}}
 	var all proportion
 	var bad []string
 	few := &fault.Findings{}
 	for i, l := range m.links {
-		if lossRate(m.overlaps[i].others) > 0 || m.overlaps[i].masked() {
+		if lossRate(m.impairments[i].others) > 0 || m.impairments[i].partitionedByOthers() {
 			few.Unknown(run.Overlapped, "%s: another fault drops packets, too", l)
 			continue
 		}
@@ -610,4 +610,4 @@ func (m *packetEffectMeter) Again() {
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *firstLossMeter) Again() { m.reset(); m.from = time.Now() }
+func (m *firstLossMeter) Again() { m.reset(); m.probesCountFrom = time.Now() }

@@ -15,12 +15,12 @@ import (
 // A tcpWatcher reads the kernel's statistics of the real TCP connections on links. The statistics add to the evidence
 // of the probes, but cannot verify an impairment, because the system under test may not use a link. A nil tcpWatcher
 // can be closed.
-type tcpWatch struct {
+type tcpWatcher struct {
 	links         []tcpLink
 	filter        wire.Filter // selects connections by port
-	diag          map[string]*tcpdiag.Socket
+	diagSockets   map[string]*tcpdiag.Socket
 	baselineConns map[uint64]tcpdiag.Conn
-	rtt           time.Duration // median smoothed round-trip time at the baseline
+	baselineRTT   time.Duration // median smoothed round-trip time at the baseline
 }
 
 type tcpLink struct {
@@ -28,27 +28,27 @@ type tcpLink struct {
 	peers []netip.Addr // addresses of the link's receiving end
 }
 
-func watchTCP(at endpoints, links []fault.Link) *tcpWatch {
-	w := &tcpWatch{diag: map[string]*tcpdiag.Socket{}, baselineConns: map[uint64]tcpdiag.Conn{}}
+func newTCPWatcher(at endpointResolver, links []fault.Link) *tcpWatcher {
+	w := &tcpWatcher{diagSockets: map[string]*tcpdiag.Socket{}, baselineConns: map[uint64]tcpdiag.Conn{}}
 	for _, l := range links {
 		w.links = append(w.links, tcpLink{l, at.addrs(l.To)})
-		if w.diag[l.From] != nil {
+		if w.diagSockets[l.From] != nil {
 			continue
 		}
 		if _, ns, err := at.Endpoint(l.From); err == nil {
 			if s, err := tcpdiag.Open(ns); err == nil {
-				w.diag[l.From] = s
+				w.diagSockets[l.From] = s
 			}
 		}
 	}
 	return w
 }
 
-func (w *tcpWatch) close() {
+func (w *tcpWatcher) close() {
 	if w == nil {
 		return
 	}
-	for _, s := range w.diag {
+	for _, s := range w.diagSockets {
 		_ = s.Close()
 	}
 }
@@ -60,8 +60,8 @@ type linkConn struct {
 }
 
 // linkConns returns the established connections on the links.
-func (w *tcpWatch) onLinks() (out []linkConn) {
-	for from, s := range w.diag {
+func (w *tcpWatcher) linkConns() (out []linkConn) {
+	for from, s := range w.diagSockets {
 		all, _ := s.Conns() // an error only means that this evidence is missing
 		for _, c := range all {
 			if w.filter.Protocol == wire.UDP ||
@@ -79,14 +79,14 @@ func (w *tcpWatch) onLinks() (out []linkConn) {
 }
 
 // conns is like linkConns, but returns the connections without their links.
-func (w *tcpWatch) conns() (out []tcpdiag.Conn) {
-	for _, c := range w.onLinks() {
+func (w *tcpWatcher) conns() (out []tcpdiag.Conn) {
+	for _, c := range w.linkConns() {
 		out = append(out, c.Conn)
 	}
 	return out
 }
 
-func rtts(cs []tcpdiag.Conn) (ds []time.Duration) {
+func roundTripTimes(cs []tcpdiag.Conn) (ds []time.Duration) {
 	for _, c := range cs {
 		if c.RTT > 0 {
 			ds = append(ds, c.RTT)
@@ -96,14 +96,14 @@ func rtts(cs []tcpdiag.Conn) (ds []time.Duration) {
 }
 
 // recordBaseline remembers the current connections and their RTT, and adds both to values.
-func (w *tcpWatch) recordBaseline(values map[string]any) {
+func (w *tcpWatcher) recordBaseline(values map[string]any) {
 	cs := w.conns()
 	for _, c := range cs {
 		w.baselineConns[c.Cookie] = c
 	}
-	w.rtt = stats.Quantile(rtts(cs), 0.5)
+	w.baselineRTT = stats.Quantile(roundTripTimes(cs), 0.5)
 	if len(cs) > 0 {
-		values["tcp_rtt_ns"] = int64(w.rtt)
+		values["tcp_rtt_ns"] = int64(w.baselineRTT)
 		values["tcp_conns"] = len(cs)
 	}
 }
@@ -111,9 +111,9 @@ func (w *tcpWatch) recordBaseline(values map[string]any) {
 // summarize adds to values the RTT of the connections that existed at the baseline and their retransmits since then,
 // and returns the same as a suffix for a message. If there were no connections at the baseline, it uses the current
 // connections.
-func (w *tcpWatch) summarize(values map[string]any) string {
+func (w *tcpWatcher) summarize(values map[string]any) string {
 	all := w.conns()
-	cs := w.surviving(all)
+	cs := w.survivingConns(all)
 	if len(w.baselineConns) == 0 {
 		cs = all
 	}
@@ -124,16 +124,16 @@ func (w *tcpWatch) summarize(values map[string]any) string {
 	for _, c := range cs {
 		retransmits += c.Retrans - w.baselineConns[c.Cookie].Retrans
 	}
-	rtt := stats.Quantile(rtts(cs), 0.5)
+	rtt := stats.Quantile(roundTripTimes(cs), 0.5)
 	values["tcp_rtt_ns"] = int64(rtt)
 	values["tcp_conns"] = len(cs)
 	values["tcp_retrans"] = int(retransmits)
 	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
-		fault.Short(rtt), fault.Short(w.rtt), retransmits)
+		fault.Short(rtt), fault.Short(w.baselineRTT), retransmits)
 }
 
 // survivingConns returns the connections in all that already existed at the baseline.
-func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
+func (w *tcpWatcher) survivingConns(all []tcpdiag.Conn) []tcpdiag.Conn {
 	return slices.DeleteFunc(slices.Clone(all),
 		func(c tcpdiag.Conn) bool { _, was := w.baselineConns[c.Cookie]; return !was })
 }

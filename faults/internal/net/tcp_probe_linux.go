@@ -18,7 +18,7 @@ import (
 
 // A tcpProbe is a test connection between the namespaces of a link. A fault affects it like the connections of the
 // system under test. The near (dialing) end sends a byte periodically, and the far (listening) end echoes it.
-type canary struct {
+type tcpProbe struct {
 	link     fault.Link
 	ns       *os.File // network namespace of the dialing end
 	port     uint16   // local port of the dialing end; 0 for any
@@ -26,36 +26,36 @@ type canary struct {
 	// dialTimeout is the timeout of one attempt to connect.
 	dialTimeout time.Duration
 
-	mu        sync.Mutex
-	connected bool
-	delivered []time.Time // when bytes arrived at the listening end
-	echoed    []time.Time // when the echoed bytes arrived back at the dialing end
-	endings   []connEnding
+	mu            sync.Mutex
+	connected     bool
+	deliveryTimes []time.Time // when bytes arrived at the listening end
+	echoTimes     []time.Time // when the echoed bytes arrived back at the dialing end
+	endings       []connEnding
 
-	unanswered atomic.Int64 // bytes sent since the last echo arrived
+	unansweredBytes atomic.Int64 // bytes sent since the last echo arrived
 }
 
 // A connEnding records when and how the connection of a tcpProbe ended.
 type connEnding struct {
-	at        time.Time
-	near, far error // the errors that the dialing and the listening end received
+	at              time.Time
+	nearErr, farErr error // the errors that the dialing and the listening end received
 }
 
 // isReset reports whether the listening end got an RST rather than an orderly close. If the fault resets both ends, the
 // kernel of the listening end may have aborted the connection first, which also counts.
 func (e connEnding) isReset(both bool) bool {
-	return errors.Is(e.far, syscall.ECONNRESET) || (both && errors.Is(e.far, syscall.ECONNABORTED))
+	return errors.Is(e.farErr, syscall.ECONNRESET) || (both && errors.Is(e.farErr, syscall.ECONNABORTED))
 }
 
 const (
-	canarySendInterval  = 20 * time.Millisecond
-	canaryDialTimeout   = 300 * time.Millisecond // timeout for connecting on a link without delay
-	canaryRedialDelay   = 5 * time.Millisecond
-	maxCanaryTimestamps = 1 << 14 // number of arrival times that are kept per direction
+	tcpProbeSendInterval  = 20 * time.Millisecond
+	tcpProbeDialTimeout   = 300 * time.Millisecond // timeout for connecting on a link without delay
+	tcpProbeRedialDelay   = 5 * time.Millisecond
+	maxTCPProbeTimestamps = 1 << 14 // number of arrival times that are kept per direction
 )
 
 // newTCPProbe returns a tcpProbe that listens at the receiving end of a link, but is not connected yet.
-func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error) {
+func newTCPProbe(ctx context.Context, at endpointResolver, l fault.Link) (*tcpProbe, error) {
 	_, near, err := at.Endpoint(l.From)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", l.To, err)
 	}
-	c := &canary{link: l, ns: near, listener: ln, dialTimeout: canaryDialTimeout}
+	c := &tcpProbe{link: l, ns: near, listener: ln, dialTimeout: tcpProbeDialTimeout}
 	if b, ok := at.(interface {
 		linkDelay(fault.Link) time.Duration
 	}); ok { // allow for the delay of other faults
@@ -78,10 +78,10 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 	return c, nil
 }
 
-func (c *canary) close() { c.listener.Close() }
+func (c *tcpProbe) close() { c.listener.Close() }
 
 // connect opens a connection and returns both ends of it.
-func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
+func (c *tcpProbe) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialTimeout)
 	defer cancel()
 	conn, err := netns.DialProbeFrom(ctx, c.ns, c.port, c.listener.Addr().String())
@@ -108,11 +108,11 @@ func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error
 
 // run keeps a connection open until ctx ends, and reconnects whenever it breaks. It calls ready after each successful
 // connect.
-func (c *canary) run(ctx context.Context, ready func()) {
+func (c *tcpProbe) run(ctx context.Context, ready func()) {
 	for ctx.Err() == nil {
 		near, far, err := c.connect(ctx)
 		if err != nil {
-			fault.Sleep(ctx, canaryRedialDelay)
+			fault.Sleep(ctx, tcpProbeRedialDelay)
 			continue
 		}
 		c.mu.Lock()
@@ -132,7 +132,7 @@ func (c *canary) run(ctx context.Context, ready func()) {
 }
 
 // echoLoop sends bytes and echoes them until either end gets an error or ctx ends.
-func (c *canary) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEnding) {
+func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEnding) {
 	defer context.AfterFunc(ctx, func() { near.SetDeadline(time.Unix(1, 0)); far.SetDeadline(time.Unix(1, 0)) })()
 	var once sync.Once
 	failed := make(chan struct{})
@@ -145,11 +145,11 @@ func (c *canary) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEn
 		for {
 			n, err := far.Read(buf)
 			if err == nil {
-				c.recordArrival(&c.delivered)
+				c.recordArrival(&c.deliveryTimes)
 				_, err = far.Write(buf[:n]) // a reset is reported only once, to the next Read or Write
 			}
 			if err != nil {
-				e.far = err
+				e.farErr = err
 				break
 			}
 		}
@@ -160,19 +160,19 @@ func (c *canary) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEn
 		buf := make([]byte, 64)
 		for {
 			if _, err := near.Read(buf); err != nil {
-				e.near = err
+				e.nearErr = err
 				break
 			}
-			c.recordArrival(&c.echoed)
-			c.unanswered.Store(0)
+			c.recordArrival(&c.echoTimes)
+			c.unansweredBytes.Store(0)
 		}
 		markFailed()
 		far.SetReadDeadline(time.Now().Add(otherEndTimeout))
 	})
-	tick := time.NewTicker(canarySendInterval)
+	tick := time.NewTicker(tcpProbeSendInterval)
 	defer tick.Stop()
 	for {
-		c.unanswered.Add(1)
+		c.unansweredBytes.Add(1)
 		_, _ = near.Write([]byte{1}) // the Read above reports any failure
 		select {
 		case <-tick.C:
@@ -187,38 +187,38 @@ func (c *canary) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEn
 }
 
 // recordArrival appends the current time to times, and drops the older half of a full list.
-func (c *canary) recordArrival(times *[]time.Time) {
+func (c *tcpProbe) recordArrival(times *[]time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(*times) == maxCanaryTimestamps {
-		*times = append((*times)[:0], (*times)[maxCanaryTimestamps/2:]...)
+	if len(*times) == maxTCPProbeTimestamps {
+		*times = append((*times)[:0], (*times)[maxTCPProbeTimestamps/2:]...)
 	}
 	*times = append(*times, time.Now())
 }
 
 // isIntact reports whether the probe's first connection is still up and still returns echoes.
-func (c *canary) intact() bool {
+func (c *tcpProbe) isIntact() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.endings) == 0 && time.Duration(c.unanswered.Load())*canarySendInterval < c.dialTimeout
+	return len(c.endings) == 0 && time.Duration(c.unansweredBytes.Load())*tcpProbeSendInterval < c.dialTimeout
 }
 
 // A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. Its retransmission
 // timer has therefore not backed off by the time it is used to verify a heal.
 type quietConn struct {
-	c         *canary
+	probe     *tcpProbe
 	near, far *net.TCPConn
 }
 
 // openQuietConn opens a connection on l that the meter's filter selects.
 func (m *linkMeter) openQuietConn(ctx context.Context, l fault.Link) (*quietConn, error) {
-	c, err := newCanary(ctx, m.b, l)
+	c, err := newTCPProbe(ctx, m.b, l)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
 	c.port = m.filter.Ports[0]
-	f := &quietConn{c: c}
+	f := &quietConn{probe: c}
 	if f.near, f.far, err = c.connect(ctx); err != nil {
 		return nil, fmt.Errorf("%s: %w", l, err)
 	}
@@ -252,15 +252,15 @@ func (f *quietConn) close() {
 }
 
 // A tcpProbeSet holds one tcpProbe for each of several links.
-type canarySet struct {
-	canaries []*canary
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
+type tcpProbeSet struct {
+	probes []*tcpProbe
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 }
 
 // startTCPProbes starts a tcpProbe on every link, and returns when all are connected.
-func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port uint16) (_ *canarySet, err error) {
-	f := &canarySet{}
+func startTCPProbes(ctx context.Context, at endpointResolver, links []fault.Link, port uint16) (_ *tcpProbeSet, err error) {
+	f := &tcpProbeSet{}
 	runCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f.cancel = cancel
 	defer func() {
@@ -270,12 +270,12 @@ func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port ui
 	}()
 	var ready sync.WaitGroup
 	for _, l := range links {
-		c, err := newCanary(ctx, at, l)
+		c, err := newTCPProbe(ctx, at, l)
 		if err != nil {
 			return nil, err
 		}
 		c.port = port
-		f.canaries = append(f.canaries, c)
+		f.probes = append(f.probes, c)
 		ready.Add(1)
 		f.wg.Go(func() { c.run(runCtx, sync.OnceFunc(ready.Done)) })
 	}
@@ -286,7 +286,7 @@ func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port ui
 		return f, nil
 	case <-ctx.Done():
 	}
-	for _, c := range f.canaries {
+	for _, c := range f.probes {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !c.connected {
@@ -296,13 +296,13 @@ func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port ui
 	return nil, ctx.Err()
 }
 
-func (f *canarySet) close() {
+func (f *tcpProbeSet) close() {
 	if f == nil {
 		return
 	}
 	f.cancel()
 	f.wg.Wait()
-	for _, c := range f.canaries {
+	for _, c := range f.probes {
 		c.close()
 	}
 }

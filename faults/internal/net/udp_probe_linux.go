@@ -36,10 +36,10 @@ const (
 	// otherwise interrupt them.
 	minSegmentedBytes = 32 << 10
 	// frameHeadersLen is the total size in bytes of a probe's Ethernet, IPv4 and UDP headers.
-	frameHeaders = 14 + ipUDPHeaders
-	ipUDPHeaders = 20 + 8
-	minProbeSize = 60 - frameHeaders // payload of the shortest Ethernet frame
-	mtu          = 1500
+	frameHeadersLen = 14 + ipUDPHeadersLen
+	ipUDPHeadersLen = 20 + 8
+	minProbeSize    = 60 - frameHeadersLen // payload of the shortest Ethernet frame
+	mtu             = 1500
 )
 
 // A prober sends UDP probes on links and records their arrival. Each endpoint has one socket for all its links.
@@ -47,14 +47,14 @@ type prober struct {
 	links   []fault.Link
 	sockets map[string]probeSocket
 
-	mu       sync.Mutex
-	sent     [][]datagram // the probes sent on each link, oldest first
-	maxKept  int          // maximum number of probes in sent, per link
-	firstSeq []uint32     // sequence number of the oldest probe in sent, per link
-	bytes    int64        // total bytes sent, including Ethernet headers
+	mu            sync.Mutex
+	sent          [][]probeRecord // the probes sent on each link, oldest first
+	maxKeptProbes int             // maximum number of probes in sent, per link
+	firstSeq      []uint32        // sequence number of the oldest probe in sent, per link
+	sentBytes     int64           // total bytes sent, including Ethernet headers
 
 	// maxCatchUpTicks is how many missed ticks are sent at once after this process was delayed.
-	maxCatchUp int
+	maxCatchUpTicks int
 
 	readInterval time.Duration // time between reads; must be short enough that the receive buffers do not overflow
 
@@ -63,20 +63,20 @@ type prober struct {
 }
 
 // A probeRecord records one UDP probe: when it was sent, and whether and when it arrived.
-type datagram struct {
-	sent      time.Time     // send time on the monotonic clock
-	sentWall  time.Duration // send time on CLOCK_REALTIME
-	arrived   time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
-	copies    int
-	size      int32 // bytes of payload
-	corrupted bool  // true if the probe arrived with a changed payload
+type probeRecord struct {
+	sentAt      time.Time     // send time on the monotonic clock
+	sentWall    time.Duration // send time on CLOCK_REALTIME
+	arrivedWall time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
+	copies      int
+	size        int32 // bytes of payload
+	corrupted   bool  // true if the probe arrived with a changed payload
 }
 
-func (p *datagram) lost() bool           { return p.arrived == 0 }
-func (p *datagram) delay() time.Duration { return p.arrived - p.sentWall }
+func (p *probeRecord) lost() bool           { return p.arrivedWall == 0 }
+func (p *probeRecord) delay() time.Duration { return p.arrivedWall - p.sentWall }
 
 // An endpointResolver looks up the ends of links, which are nodes or the client, by name.
-type endpoints interface {
+type endpointResolver interface {
 	// Endpoint returns the port on the switch and the namespace of a node or of the client.
 	Endpoint(name string) (index int, ns *os.File, err error)
 	// addrs returns an endpoint's addresses as [cluster.Node.ReservedAddrs] does, or nil for an unknown name.
@@ -84,10 +84,10 @@ type endpoints interface {
 }
 
 // newProber returns a prober with a socket at every endpoint of links. It opens the sockets concurrently.
-func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, err error) {
+func newProber(at endpointResolver, links []fault.Link, flow stamp.Flow) (_ *prober, err error) {
 	p := &prober{
 		links: links, sockets: map[string]probeSocket{},
-		sent: make([][]datagram, len(links)), firstSeq: make([]uint32, len(links)), maxKept: maxProbes,
+		sent: make([][]probeRecord, len(links)), firstSeq: make([]uint32, len(links)), maxKeptProbes: maxProbes,
 		readInterval: probeReadInterval,
 	}
 	defer func() {
@@ -148,7 +148,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 			case <-t.C:
 			}
 			now := time.Now()
-			for made := 0; made == 0 || (made <= p.maxCatchUp && !due.After(now)); made++ {
+			for made := 0; made == 0 || (made <= p.maxCatchUpTicks && !due.After(now)); made++ {
 				tick(n)
 				n++
 				due = due.Add(every)
@@ -181,9 +181,9 @@ func wallNow() time.Duration { return time.Duration(time.Now().UnixNano()) }
 func (p *prober) send(i, size, count int) uint32 {
 	l := p.links[i]
 	p.mu.Lock()
-	if len(p.sent[i])+count > p.maxKept {
-		p.sent[i] = append(p.sent[i][:0], p.sent[i][p.maxKept/2:]...)
-		p.firstSeq[i] += uint32(p.maxKept / 2)
+	if len(p.sent[i])+count > p.maxKeptProbes {
+		p.sent[i] = append(p.sent[i][:0], p.sent[i][p.maxKeptProbes/2:]...)
+		p.firstSeq[i] += uint32(p.maxKeptProbes / 2)
 	}
 	number := p.firstSeq[i] + uint32(len(p.sent[i]))
 	all := make([]byte, size*count)
@@ -198,10 +198,10 @@ func (p *prober) send(i, size, count int) uint32 {
 		}
 		frames[k] = b
 	}
-	p.bytes += int64(count * (size + frameHeaders))
+	p.sentBytes += int64(count * (size + frameHeadersLen))
 	now := time.Now()
 	for range count {
-		p.sent[i] = append(p.sent[i], datagram{sent: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
+		p.sent[i] = append(p.sent[i], probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
 	}
 	p.mu.Unlock()
 	p.sockets[l.From].send(p.sockets[l.To], all, frames)
@@ -237,8 +237,8 @@ func (p *prober) recordArrival(name string, d []byte, at time.Duration) {
 	}
 	pr := &p.sent[i][number-p.firstSeq[i]]
 	pr.copies++
-	if pr.lost() || at < pr.arrived {
-		pr.arrived = at
+	if pr.lost() || at < pr.arrivedWall {
+		pr.arrivedWall = at
 	}
 	for j := probeHeaderSize; j < len(d); j++ {
 		if d[j] != patternByte(number, j) {
@@ -250,12 +250,12 @@ func (p *prober) recordArrival(name string, d []byte, at time.Duration) {
 
 // completedIn returns the probes of link i that were sent within one of the time ranges w, at least timeout before the
 // end of that range. Including later probes would bias the result, since only the fast ones would arrive in time.
-func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
+func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out []probeRecord) {
 	p.read()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if w.Hold(pr.sent, pr.sent.Add(timeout)) {
+		if w.Hold(pr.sentAt, pr.sentAt.Add(timeout)) {
 			out = append(out, pr)
 		}
 	}
@@ -263,21 +263,21 @@ func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out [
 }
 
 // sentIn returns the probes of link i that were sent within one of the time ranges w, at least timeout ago.
-func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
+func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []probeRecord) {
 	last := time.Now().Add(-timeout)
 	p.read()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if !pr.sent.After(last) && w.Hold(pr.sent, pr.sent) {
+		if !pr.sentAt.After(last) && w.Hold(pr.sentAt, pr.sentAt) {
 			out = append(out, pr)
 		}
 	}
 	return out
 }
 
-// delays returns the one-way delays of the probes that arrived.
-func delays(ps []datagram) (ds []time.Duration) {
+// probeDelays returns the one-way delays of the probes that arrived.
+func probeDelays(ps []probeRecord) (ds []time.Duration) {
 	for _, p := range ps {
 		if !p.lost() {
 			ds = append(ds, p.delay())
@@ -296,7 +296,7 @@ func subtractDelay(ds []time.Duration, base time.Duration) []time.Duration {
 }
 
 // addrOf returns the main IPv4 address of a node or the client, or the zero address for an unknown name.
-func addrOf(at endpoints, name string) netip.Addr { return cmp.Or(at.addrs(name)...) }
+func addrOf(at endpointResolver, name string) netip.Addr { return cmp.Or(at.addrs(name)...) }
 
 func (b *Bench) addrs(name string) []netip.Addr { return b.Cluster.ReservedAddrs(name) }
 

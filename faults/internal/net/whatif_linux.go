@@ -12,14 +12,14 @@ import (
 // healed. It also returns the sum of the removed delays.
 func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
 	for _, l := range links {
-		removed += b.healthy(l).Delay
+		removed += b.faultFreeImpairment(l).Delay
 	}
-	inj, err := b.lifts.Inject(ctx, links, nil, func(fault.Dose) (bool, error) { return true, nil })
+	inj, err := b.baselineRemovals.Inject(ctx, links, nil, func(fault.Dose) (bool, error) { return true, nil })
 	return inj, removed, err
 }
 
-func (b *Bench) setLifted(ctx context.Context, l fault.Link, asked []bool) error {
-	b.lifted.Store(l, len(asked) > 0)
+func (b *Bench) setBaselineRemoved(ctx context.Context, l fault.Link, asked []bool) error {
+	b.baselineRemoved.Store(l, len(asked) > 0)
 	return b.linkFaults.Renew(ctx, []fault.Link{l})
 }
 
