@@ -73,10 +73,10 @@ func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 					t.Error(why)
 				}
 				for name, wrong := range map[string]fault.Distribution{
-					"no jitter":   dose(add, 0, dist),
-					"half of it":  dose(add, jitter/2, dist),
-					"twice of it": dose(add, 2*jitter, dist),
-					"more delay":  dose(add+5*testTick, jitter, dist),
+					"no jitter":        dose(add, 0, dist),
+					"half the jitter":  dose(add, jitter/2, dist),
+					"twice the jitter": dose(add, 2*jitter, dist),
+					"more delay":       dose(add+5*testTick, jitter, dist),
 				} {
 					if _, ok := fitsDistribution(wrong, got, 0, false, delayRelTolerance, delayAbsTolerance,
 						noHostNoise); ok {
@@ -153,11 +153,11 @@ func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
 		want float64
 		ok   bool
 	}{
-		{"whole", train(), 1e6, true},
-		{"the end dropped by the queue", train(7, 8, 9), 1e6, true},
-		{"too little came", train(1, 2, 3, 4, 5, 6), 0, false},
-		{"nothing came", train(0, 1, 2, 3, 4, 5, 6, 7, 8, 9), 0, false},
-		{"all at once", []probeRecord{{arrivedWall: 1}, {arrivedWall: 1}, {arrivedWall: 1}}, 2e9, true},
+		{"all packets arrive", train(), 1e6, true},
+		{"the queue drops the last packets", train(7, 8, 9), 1e6, true},
+		{"too few packets arrive", train(1, 2, 3, 4, 5, 6), 0, false},
+		{"no packet arrives", train(0, 1, 2, 3, 4, 5, 6, 7, 8, 9), 0, false},
+		{"all packets arrive at the same instant", []probeRecord{{arrivedWall: 1}, {arrivedWall: 1}, {arrivedWall: 1}}, 2e9, true},
 	} {
 		if got, ok := arrivalRate(tt.ps, 125); ok != tt.ok || math.Abs(got-tt.want) > 1 {
 			t.Errorf("%s: %v, %v; want %v, %v", tt.name, got, ok, tt.want, tt.ok)
@@ -229,7 +229,7 @@ func TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds(t *testing.T) {
 func TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{
-		"a jitter on a distant link": wire.Compose(
+		"jitter on a link with a long delay": wire.Compose(
 			wire.Impairment{Delay: 10 * testTick, Jitter: 6 * testTick, Dist: wire.Normal},
 			wire.Impairment{Delay: 33 * testTick, Jitter: testTick / 2, Ordered: true}),
 		"a trace": {Trace: trace},
@@ -237,8 +237,8 @@ func TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator(t *testing.T) {
 			wire.Impairment{Delay: 20 * testTick}),
 		"a trace and a jitter": wire.Compose(wire.Impairment{Trace: trace},
 			wire.Impairment{Delay: 20 * testTick, Jitter: 4 * testTick}),
-		"overtaking": {Delay: 20 * testTick, Reorder: 0.3},
-		"overtaking on a distant link": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3},
+		"reordering": {Delay: 20 * testTick, Reorder: 0.3},
+		"reordering on a link with a long delay": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3},
 			wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
 	} {
 		got := emulatedDelays(t, imp, 3000)
@@ -263,7 +263,7 @@ func TestSampledLinksIncludeEveryNodeAsSenderAndReceiver(t *testing.T) {
 	}{
 		{"all pairs of 10", 10, func(from, to int) bool { return from != to }, 90},
 		{"all pairs of 25", 25, func(from, to int) bool { return from != to }, 51},
-		{"3 against 22", 25, func(from, to int) bool { return from < 3 != (to < 3) }, 50},
+		{"links between 3 nodes and 22 nodes", 25, func(from, to int) bool { return from < 3 != (to < 3) }, 50},
 	} {
 		var links []fault.Link
 		for i := range tt.nodes * tt.nodes {

@@ -68,10 +68,10 @@ func TestPacketLossFaultIsDistinguishedFromBackgroundLoss(t *testing.T) {
 		n               int
 		distinguishable bool
 	}{
-		{"alone", 0.05, 0, 500, true},
-		{"beside as much", 0.05, 0.05, 4000, true},
-		{"beside much more", 0.01, 0.3, 4000, false},
-		{"beside much more, for longer", 0.01, 0.3, 200_000, true},
+		{"no other loss", 0.05, 0, 500, true},
+		{"equal loss from another fault", 0.05, 0.05, 4000, true},
+		{"much higher loss from another fault", 0.01, 0.3, 4000, false},
+		{"much higher loss from another fault, with many probes", 0.01, 0.3, 200_000, true},
 	} {
 		m := &packetEffectMeter{effect: effectLost}
 		m.baselineLoss = []proportion{{0, 1000}}
