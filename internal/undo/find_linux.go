@@ -23,9 +23,9 @@ var nativeEndian = binary.NativeEndian
 // helperSubcommands are the first arguments with which brownout starts its helper processes.
 var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
 
-// Find returns the leftovers of dead runs in revert order, without a journal: orphaned helper processes, and cgroups,
-// AppArmor namespaces, mounts, devices and links with brownout's names. Resources of live runs are included only if all
-// is true.
+// Find returns the resources that dead runs have left on the host, in the order in which they must be reverted. It
+// needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts, devices and
+// links with brownout's names. Resources of live runs are included only if all is true.
 //
 // Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
 // purpose: they are reported only while no run is alive.
@@ -43,7 +43,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		if ok && wanted(o) && p.Name != strconv.Itoa(self) {
 			found = append(found, p)
 			if all && o.Alive() && o.PID != self {
-				// Kill the owner first, or it would report the exit of its helpers as a failure.
+				// Kill the process that owns the run first, or it would report the exit of its helpers as a failure.
 				own := Record{Kind: Process, Name: strconv.Itoa(o.PID), Born: o.Born, Run: o.String()}
 				if !slices.Contains(found, own) {
 					found = slices.Insert(found, 0, own)
@@ -90,7 +90,8 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	if live && !all {
 		return found, nil
 	}
-	if slices.Contains(names, cgroup.Leaf) { // must be reverted after the runs' cgroups
+	// The leaf cgroup, into which a run moves a container's own processes, must be reverted after the runs' cgroups.
+	if slices.Contains(names, cgroup.Leaf) {
 		found = append(found, Record{Kind: Cgroup, Name: cgroup.Leaf})
 	}
 	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
@@ -116,7 +117,8 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	return found, nil
 }
 
-// Sweep reverts what [Find] finds, continuing after failures, and returns the records with their final state.
+// Sweep reverts the leftover resources that [Find] returns, and continues after failures. It returns their records with
+// the final state of each.
 func Sweep(ctx context.Context, all bool) ([]Record, error) {
 	found, err := Find(ctx, all)
 	errs := []error{err}
@@ -156,6 +158,8 @@ func helperProcesses() []Record {
 	return found
 }
 
+// helperProcessRecord returns the record for a process, and reports whether the process is a running helper of some
+// run.
 func helperProcess(pid int) (Record, bool) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	args, err := os.ReadFile(dir + "/cmdline")
@@ -184,7 +188,7 @@ func helperProcess(pid int) (Record, bool) {
 	return Record{}, false
 }
 
-// A mountLine is a line of /proc/self/mountinfo.
+// A mountInfo holds the mount point, file system type and source from one line of /proc/self/mountinfo.
 type mountLine struct{ point, fstype, source string }
 
 func readMounts() []mountLine {

@@ -15,8 +15,8 @@ import (
 	"brownout/internal/sys/cgroup/cgrouptest"
 )
 
-// TestRevertMovesContainerProcessesOutOfLeafCgroup simulates a run in a container that was killed before it created its
-// own cgroup, and so left the container's processes in the leaf cgroup.
+// The test simulates a run inside a container that was killed before it created its own cgroup. Such a run leaves the
+// container's processes in the leaf cgroup into which it had moved them.
 func TestRevertMovesContainerProcessesOutOfLeafCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"

@@ -7,10 +7,12 @@ import (
 	"sync"
 )
 
-// RunEnv is the environment variable that holds the owner's name in every helper process, to identify orphans.
+// RunEnv is the environment variable that holds the name of the run's [Owner] in every helper process, so that orphaned
+// helpers can be identified.
 const RunEnv = "BROWNOUT_RUN"
 
-// Prefix begins the name of every brownout resource in a namespace shared with other programs.
+// Prefix begins the name of every host resource that brownout creates where other programs also create them, such as
+// cgroups and network links.
 const Prefix = "bo-"
 
 // An Owner is the process that executes a run. Its string form names the run's cgroups, so the name alone shows whether
@@ -18,7 +20,7 @@ const Prefix = "bo-"
 type Owner struct {
 	ID   string // run id, [a-z0-9]+
 	PID  int
-	Born uint64 // start time in ticks since boot, see proc_pid_stat(5)
+	Born uint64 // start time of the process, in clock ticks since boot; see proc_pid_stat(5)
 }
 
 var ownerNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^bo-([a-z0-9]{1,32})-([0-9]{1,10})-([0-9]{1,20})$`) })

@@ -22,8 +22,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Revert undoes one record from any run. It returns [os.ErrNotExist] if the resource is gone, and an error without
-// touching it if it is not brownout's.
+// Revert removes the resource that a record names, whichever run created it. It returns [os.ErrNotExist] if the
+// resource is already gone. If brownout did not create the resource, Revert leaves it alone and returns an error.
 func Revert(r Record) error {
 	switch r.Kind {
 	case Cgroup:
@@ -59,7 +59,7 @@ func revertCgroup(name string) error {
 	if err != nil {
 		return err
 	}
-	if name == cgroup.Leaf { // the leaf holds the container's own processes, which must not be killed
+	if name == cgroup.Leaf { // the leaf cgroup holds a container's own processes, which must not be killed
 		return host.Restore()
 	}
 	g, err := host.Open(name)
@@ -74,7 +74,7 @@ func revertCgroup(name string) error {
 	return g.Delete(ctx)
 }
 
-// InUse reports whether this host has cgroups of the owner.
+// InUse reports whether cgroups that are named after the owner exist on this host.
 func (o Owner) InUse() bool {
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -84,8 +84,8 @@ func (o Owner) InUse() bool {
 	return err == nil
 }
 
-// hasForeignProcesses reports whether g holds processes of another PID namespace, which cgroup.procs lists as 0. The
-// pid of such a group's owner is meaningless in this namespace.
+// hasProcessesOfOtherPIDNamespace reports whether g holds processes of another PID namespace, which cgroup.procs lists
+// as 0. The PID in the name of such a cgroup is meaningless in this namespace.
 func hasForeignProcesses(g *cgroup.Group) bool {
 	found := false
 	for _, top := range g.Paths() {
@@ -133,7 +133,7 @@ func (m mountLine) createdByBrownout() bool {
 
 func revertMount(point string) error {
 	mounts := readMounts()
-	slices.Reverse(mounts) // an unmount removes the last of several mounts at one point
+	slices.Reverse(mounts) // search from the end, because an unmount removes the last of several mounts at one point
 	i := slices.IndexFunc(mounts, func(m mountLine) bool { return m.point == point })
 	if i < 0 {
 		return os.ErrNotExist
@@ -191,12 +191,13 @@ func mappedOwner(name string) (Owner, bool) {
 	return ParseOwner(name[:i])
 }
 
+// loopBackingFile returns the path of the file that backs the loop device with the given name, such as loop0.
 func loopBacking(name string) (string, error) {
 	b, err := os.ReadFile("/sys/block/" + name + "/loop/backing_file")
 	return strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)"), err
 }
 
-// revertLink deletes an interface of this network namespace called bo-*.
+// revertLink deletes a network interface in this process's network namespace. The interface's name must begin with bo-.
 func revertLink(name string) error {
 	if !strings.HasPrefix(name, Prefix) {
 		return fmt.Errorf("link %q was not created by brownout", name)

@@ -153,7 +153,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 
 func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
-	// An owner that has exited, and whose pid now belongs to another process.
+	// This owner stands for a process that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
 	self, err := Self("here")
 	if err != nil {
@@ -162,7 +162,7 @@ func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 	env := func(o fmt.Stringer) []string { return []string{RunEnv + "=" + o.String()} }
 	// The fake helpers are shells that wait for input. Their first argument is the name of a script.
 	dir := t.TempDir()
-	// write the scripts only once, because a shell may be about to read them
+	// Write the scripts only once, because a shell may be about to read them.
 	for _, script := range []string{"_init", "_target"} {
 		if err := os.WriteFile(filepath.Join(dir, script), []byte("read x\n"), 0o644); err != nil {
 			t.Fatal(err)
