@@ -20,7 +20,7 @@ import (
 // socketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
 const socketPrefix = "@bo-up-"
 
-// Running lists the ids of the clusters that are up on this host.
+// Running returns the ids of the long-running clusters on this host.
 func Running() ([]string, error) { return listeningIDs(socketPrefix) }
 
 // listeningIDs finds the listening Unix sockets whose names begin with prefix, and returns the rest of each name.
@@ -116,7 +116,7 @@ func (r *Remote) Info(ctx context.Context) (Info, error) {
 	return *rep.Info, nil
 }
 
-// Add applies a fault and returns its id.
+// Add injects a fault and returns its id.
 func (r *Remote) Add(ctx context.Context, f plan.Fault) (string, error) {
 	rep, err := r.call(ctx, request{Verb: "add", Fault: &f})
 	return rep.ID, err
@@ -134,7 +134,8 @@ func (r *Remote) Remove(ctx context.Context, id string) error {
 	return err
 }
 
-// Diagnose returns the cluster's current slowdowns.
+// Diagnose returns a diagnosis of the cluster's current slowdowns. If blackbox is true, the diagnosis ignores the
+// target's own metrics and traces.
 func (r *Remote) Diagnose(ctx context.Context, blackbox bool) (Now, error) {
 	rep, err := r.call(ctx, request{Verb: "diagnose", BlackBox: blackbox})
 	if err != nil || rep.Now == nil {
@@ -155,7 +156,8 @@ func (r *Remote) Down(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server, err := proc.Open(info.PID) // open it before the request, while the pid cannot have been reused
+	// Open a handle to the server process before the request, while its pid cannot have been reused.
+	server, err := proc.Open(info.PID)
 	if err != nil {
 		return fmt.Errorf("cluster %s: %w", r.id, err)
 	}

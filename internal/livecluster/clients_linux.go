@@ -30,7 +30,7 @@ type clientFactory struct {
 	cluster     workload.Cluster
 	load        plan.Load // defines the operations and keys to send
 	workload    catalog.Workload
-	checkAccess func() error // returns an error if the store rejects the login or a certificate; checks only once
+	checkAccess func() error // returns an error if the store rejects the login or a certificate; the result is cached
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -54,7 +54,7 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 	}
 	cl := &clientFactory{dialer: dialer, load: p.Load}
 	cl.checkAccess = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
-	if !p.Load.Source().Adjustable { // a load tool's operations are unknown, so use the default workload
+	if !p.Load.Source().Adjustable { // the operations of an external load tool are unknown, so use the default workload
 		kv, _ := catalog.Named(catalog.Default)
 		cl.load = plan.Load{Keys: probeKeys, Mix: kv.Mix}
 	}

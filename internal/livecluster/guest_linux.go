@@ -35,12 +35,13 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = accept(ctx, l, do); l.Close() }) // a failure only keeps users from entering the run
+	// Ignore the error: a failure only keeps users from entering the run's nodes.
+	serving.Go(func() { _ = accept(ctx, l, do); l.Close() })
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
-// Find returns the cluster in which a user wants to enter node. It prefers a long-running cluster that matches id.
-// Otherwise it selects a run in progress, which records that the node was entered.
+// Find returns the cluster in which "brownout enter" is to enter node. It prefers a long-running cluster that matches
+// id. Otherwise it selects a run in progress, and that run records that the node was entered.
 func Find(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
 	clusters, err := Running()
 	if err != nil {

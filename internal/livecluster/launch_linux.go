@@ -35,7 +35,7 @@ import (
 
 // StartOptions are the options of a long-running cluster.
 type StartOptions struct {
-	Plan *plan.Plan // only its target, network and seed are used
+	Plan *plan.Plan // the plan of the cluster; only its target, network and seed are used
 	// Dir is the directory for the cluster's logs and data.
 	Dir string
 	// Short is the short id that names the cluster and its host resources.
@@ -43,7 +43,7 @@ type StartOptions struct {
 	// Exe is the binary from which helper processes are started.
 	Exe   string
 	Wait  time.Duration // timeout for the nodes to become ready; 0 means the target's start_timeout
-	Blind bool          // disables telemetry and probe requests, and therefore [Remote.Diagnose]
+	Blind bool          // turns off telemetry and latency measurements, which [Remote.Diagnose] needs
 
 	Progress io.Writer // receives a line for each long wait during startup; may be nil
 }
@@ -199,7 +199,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	cfg.Emit = func(e run.Event) {
 		events.Emit(e)
 		if e.Type == run.Note {
-			// fails harmlessly once the cluster is up and the pipe is closed
+			// Ignore the error: the write fails once the cluster is up and the pipe is closed.
 			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text})
 		}
 	}
@@ -245,7 +245,8 @@ func withCluster(
 		err = errors.Join(err, cl.Down(ctx))
 	}()
 	for _, n := range cl.Boxes() {
-		// ends provisioning; if a disk cannot simulate power loss, a fault that needs it reports the error
+		// Start tracking unsynced data for a power loss. Ignore the error: if a disk cannot simulate a power loss, the
+		// fault that needs it reports that.
 		_ = n.ArmDisk(ctx, true)
 	}
 	return use(cl)

@@ -17,7 +17,8 @@ import (
 	"brownout/internal/sys/pcapng"
 )
 
-// openPlace opens the network namespace of a running cluster's node, client or cache.
+// openEndpoint opens the network namespace of the named node, client or cache of a running cluster, and looks up its
+// switch port.
 func openPlace(info Info, name string) (faults.Place, error) {
 	path := info.Client
 	index := 0
@@ -42,7 +43,8 @@ func openPlace(info Info, name string) (faults.Place, error) {
 	return faults.Place{Index: index, NetNS: ns, IP4: ip4}, nil
 }
 
-// openPair opens the network namespaces of a and b. The returned function closes them.
+// openEndpointPair opens the network namespaces of the nodes or the client called a and b. The returned function closes
+// them.
 func openPair(info Info, a, b string) (faults.Places, func(), error) {
 	places := faults.Places{}
 	done := func() {
@@ -64,7 +66,7 @@ func openPair(info Info, a, b string) (faults.Places, func(), error) {
 	return places, done, nil
 }
 
-// Probe measures the links between two nodes of a running cluster; either may be the client.
+// Probe measures the network links between two nodes of a running cluster. Either name may be "client".
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
 	places, done, err := openPair(info, a, b)
 	if err != nil {

@@ -18,11 +18,13 @@ import (
 
 // A request is a message from a command to a cluster's server.
 type request struct {
-	// info, add, list, remove, diagnose or down; a run in progress accepts only enter
-	Verb     string      `json:"verb"`
-	Fault    *plan.Fault `json:"fault,omitempty"`
-	ID       string      `json:"id,omitempty"`
-	BlackBox bool        `json:"blackbox,omitempty"`
+	// Verb is the kind of request: info, add, list, remove, diagnose or down. A run in progress accepts only enter.
+	Verb  string      `json:"verb"`
+	Fault *plan.Fault `json:"fault,omitempty"`
+	// ID is the id of the fault to remove, or the name of the node to enter.
+	ID string `json:"id,omitempty"`
+	// BlackBox makes a diagnosis ignore the target's own metrics and traces.
+	BlackBox bool `json:"blackbox,omitempty"`
 }
 
 // A reply is the server's response to a request, or its report during startup.
@@ -36,13 +38,14 @@ type reply struct {
 	Note        string       `json:"note,omitempty"` // a progress message during startup; more replies follow
 }
 
-// Now is the live diagnosis of a running cluster. Its times are relative to the cluster's start.
+// Now is the diagnosis of a running cluster at the present moment. Its times are relative to the cluster's start.
 type Now struct {
+	// Up is the time since the cluster's start.
 	Up        time.Duration `json:"up_ns"`
-	Known     bool          `json:"known"` // whether there is enough data for a baseline
+	Known     bool          `json:"known"` // whether there is enough data to compare the present with a baseline
 	Diagnosis run.Diagnosis `json:"diagnosis"`
-	// Passive is true if the target has no client. Latency is then measured from the user's own requests on the
-	// clients' link.
+	// Passive is true if brownout has no client for the target. Latency is then measured by observing the user's own
+	// requests on the clients' network link.
 	Passive bool `json:"passive,omitempty"`
 }
 
@@ -59,7 +62,7 @@ type Info struct {
 	Dir    string     `json:"dir"`
 	Client string     `json:"client_netns"` // path of the clients' network namespace
 	Hosts  string     `json:"hosts"`        // path of a hosts(5) file with the nodes' names
-	Target string     `json:"target"`       // target kind
+	Target string     `json:"target"`       // kind of the target, such as kvserver
 	Shards int        `json:"shards"`       // number of shards
 	Nodes  []NodeInfo `json:"nodes"`
 	Cache  *NodeInfo  `json:"cache,omitempty"` // the downstream cache, if any
@@ -86,8 +89,8 @@ func (i Info) node(name string) (NodeInfo, error) {
 	return NodeInfo{}, &NoPlaceError{msg}
 }
 
-// Pair splits "n1-n2" into two names. Names may contain dashes themselves, as in "db-1-db-2". If no split gives two
-// nodes, it splits at the first dash.
+// Pair splits text of the form "n1-n2" into two node names. Names may contain dashes themselves, as in "db-1-db-2". If
+// no split gives two known nodes, it splits at the first dash.
 func (i Info) Pair(text string) (a, b string) {
 	known := func(name string) bool { _, err := i.node(name); return err == nil || name == "client" }
 	for at, c := range text {
@@ -99,7 +102,7 @@ func (i Info) Pair(text string) (a, b string) {
 	return a, b
 }
 
-// A NoPlaceError reports that a running cluster has no node of that name.
+// A NoPlaceError reports that a running cluster has no node with the requested name.
 type NoPlaceError struct{ msg string }
 
 func (e *NoPlaceError) Error() string { return e.msg }
@@ -107,13 +110,13 @@ func (e *NoPlaceError) Error() string { return e.msg }
 // NodeInfo describes one node of a running cluster.
 type NodeInfo struct {
 	Name   string `json:"name"`
-	Group  string `json:"group,omitempty"` // node group, if the cluster has several
+	Group  string `json:"group,omitempty"` // name of the node's group; set only if the cluster has several groups
 	IP4    string `json:"ip4"`
 	IP6    string `json:"ip6"`
 	Client string `json:"client_addr"`
 	Init   int    `json:"init_pid"`        // pid of the node's init process, which is in all of the node's namespaces
-	Role   string `json:"role"`            // role in shard 0
-	Term   uint64 `json:"term"`            // term of shard 0
+	Role   string `json:"role"`            // the node's role in shard 0, such as leader or follower
+	Term   uint64 `json:"term"`            // the node's election term in shard 0
 	Leads  []int  `json:"leads,omitempty"` // shards that the node leads; set only if the cluster has several shards
 
 	SwitchPort int `json:"switch_port"`
@@ -127,7 +130,7 @@ type FaultState struct {
 	Provider  string         `json:"provider"`
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured,omitempty"`
-	// Bit is the [run.Bit] value that reports whether the fault was verified to have taken effect.
+	// Bit reports whether the fault was verified to have taken effect: "yes", "no" or "unmeasured". See [run.Bit].
 	Bit string `json:"bit"`
 	Why string `json:"why,omitempty"`
 }

@@ -23,28 +23,30 @@ import (
 // own clients do not report their latency to brownout.
 const (
 	probeInterval = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
-	probeClients  = 8                     // clients that share the requests, so that a blocked client delays no other
-	probeTimeout  = time.Second
-	probeKeys     = 4
+	// number of clients that share the requests, so that one blocked request delays no other
+	probeClients = 8
+	probeTimeout = time.Second
+	probeKeys    = 4
 )
 
-// A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
-// those of the user's programs in the clients' namespace.
+// A latencyProber measures the request latency of a long-running cluster. It sends its own requests. If brownout has no
+// client for the target, the prober is passive instead, and observes the requests of the user's programs in the
+// clients' namespace.
 type prober struct {
 	plan           *plan.Plan
 	cluster        *cluster.Cluster
 	dir            string
 	clock          clock.Clock
 	passive        bool
-	lastRequestEnd atomic.Int64 // clock time at which the most recent observed request ended; used only if passive
+	lastRequestEnd atomic.Int64 // time in ns at which the latest observed request ended; used only if passive
 }
 
 const (
-	idleTimeout          = 3 * time.Second // how long a passive prober's latency stays valid without a new request
+	idleTimeout          = 3 * time.Second // how long a passively measured latency stays valid without a new request
 	maxRecordedPerSecond = 500             // approximate number of requests per second that a passive prober records
 )
 
-// idle reports whether a passive prober has seen no request for idleTimeout.
+// isIdle reports whether a passive prober has seen no request for idleTimeout.
 func (w *prober) idle() bool {
 	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEnd.Load()) > idleTimeout
 }
@@ -53,7 +55,7 @@ func (w *prober) idle() bool {
 func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 	if w.passive {
 		nodes := testbed.NodesByAddr(w.cluster)
-		// A load tool can send more requests than the diagnosis can keep, so every nth of them is recorded.
+		// A load tool can send more requests than the diagnosis can keep, so only every nth request is recorded.
 		second := int64(0)
 		seen := 0
 		nth := 1
@@ -100,7 +102,7 @@ func (w *prober) sendProbes(
 	defer timer.Stop()
 	for n := client; ; n += probeClients {
 		due := began + time.Duration(n)*probeInterval
-		// after a stall, skip the overdue requests instead of sending a burst
+		// After a stall, skip the overdue requests instead of sending them in a burst.
 		if late := w.clock.Now() - due; late > probeTimeout {
 			n += int(late/probeInterval) / probeClients * probeClients
 			due = began + time.Duration(n)*probeInterval
@@ -121,7 +123,7 @@ func (w *prober) sendProbes(
 			Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome,
 			Due: int64(due), Call: int64(call), Return: int64(w.clock.Now()),
 		}
-		// an aborted transaction counts as a response, as in a [history.Table]
+		// An aborted transaction counts as a successful response, as it does in a [history.Table].
 		if errors.Is(rep.Err, history.ErrAborted) {
 			op.Outcome = history.OK
 		}

@@ -27,15 +27,16 @@ const hostsFile = "hosts"
 // A Server serves the requests that other brownout commands send to a cluster.
 type Server struct {
 	ID, Dir string
-	Kind    string // target kind
+	Kind    string // kind of the target, such as kvserver
 	Cluster *cluster.Cluster
 	Nemesis *faults.Nemesis
 	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
-	prober  *prober          // the watcher's source of client operations
+	prober  *prober          // measures the requests from which watcher diagnoses the cluster
 	stop    context.CancelFunc
 }
 
-// Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
+// Listen opens the socket through which other commands find the cluster. Their requests wait until [Server.Hold] is
+// called.
 func (h *Server) Listen() (net.Listener, error) {
 	if err := h.writeHosts(); err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 	return g.Wait()
 }
 
-// A handler answers one request.
+// A requestHandler answers one request to a cluster's server.
 type handler func(context.Context, request) (reply, error)
 
 // accept serves requests until ctx has ended and l is closed, and then waits for the requests in progress.
@@ -92,7 +93,7 @@ func accept(ctx context.Context, l net.Listener, do handler) error {
 func serveConn(ctx context.Context, conn net.Conn, do handler) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(callTimeout))
-	// an idle peer must not delay the shutdown
+	// End the read when ctx ends, so that an idle peer does not delay the shutdown.
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	rep := reply{}
 	if uid, err := peerUID(conn); err != nil || (uid != 0 && int(uid) != os.Geteuid()) {

@@ -18,14 +18,14 @@ const (
 	StepNode    = "node" // a node started, exited or became ready
 	StepReady   = "ready"
 	StepLeader  = "leader"
-	StepClient  = "client" // the client connected, or its program started
+	StepClient  = "client" // a client connected to the store, or a client program started
 	StepWrite   = "write"
 	StepRead    = "read"
 	StepRequest = "request" // a request of an HTTP workload
-	StepLoad    = "load"    // a run of the load tool in workload.command
+	StepLoad    = "load"    // the scenario's external load tool (workload.command) was run
 )
 
-// A Step is one action or observation of "brownout try".
+// A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
 type Step struct {
 	At      time.Duration `json:"at_ns"`
 	Kind    string        `json:"kind"`
@@ -47,7 +47,8 @@ type Tried struct {
 	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
 }
 
-// remedy returns advice on what the user should check after a failure with err, given the steps that preceded it.
+// suggestRemedy returns advice on what the user should check after a failure with err, given the steps that preceded
+// it.
 func remedy(err error, steps []Step) string {
 	failed := func(kind, node string) bool {
 		for _, s := range slices.Backward(steps) {

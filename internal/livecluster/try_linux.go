@@ -25,10 +25,13 @@ import (
 )
 
 const (
-	answerPollInterval = 20 * time.Millisecond // how often the probes' latest answers are polled
-	// number of different raw answers to show while their interpretation stays the same
+	// how often the nodes' latest replies to readiness and leader probes are read
+	answerPollInterval = 20 * time.Millisecond
+	// maxRepeatsShown is the number of different raw replies of a node that are shown while their interpretation stays
+	// the same.
 	maxRepeatsShown = 3
-	// how long each operation is retried: a store may report ready before it serves requests
+	// operationTimeout is how long each operation is retried, because a store may report ready before it serves
+	// requests.
 	operationTimeout = 10 * time.Second
 	retryInterval    = 200 * time.Millisecond
 	loadToolDuration = 2 * time.Second
@@ -43,11 +46,12 @@ type trySession struct {
 
 	mu      sync.Mutex
 	steps   []Step
-	repeats map[[2]string]int // number of consecutive steps with the same Reading, keyed by kind and node
+	repeats map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
 }
 
-// Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
-// passes each step to show as it happens. The result is complete even with an error.
+// Try implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly runs the
+// load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if Try
+// returns an error.
 func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	t := &trySession{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
 	cfg, err := testbed.Config(o.Plan)
@@ -145,6 +149,7 @@ func (t *trySession) showEvent(e run.Event) {
 	}
 }
 
+// showProbeReplies shows each node's latest replies to the scenario's readiness and leader probes.
 func (t *trySession) showAnswers(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		if answerer, ok := n.Target().(program.Answerer); ok {
@@ -251,7 +256,8 @@ func (t *trySession) send(
 	}
 }
 
-// endsWithAppend reports whether element is the element of an append operation, and value ends with it.
+// endsWithAppendedElement reports whether element has the form that an append operation adds (it begins with "+"), and
+// value ends with it.
 func endsWithAppend(value, element string) bool {
 	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
