@@ -29,7 +29,7 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	checker, ok := dialer.(interface {
 		CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error
 	})
-	// the user's own programs handle their logins
+	// An external load tool or client program handles its own login, so there is nothing to check.
 	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines {
 		return nil
 	}

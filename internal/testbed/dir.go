@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Call
-// [owner.Release] once the run's nodes have stopped.
+// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once the
+// run's nodes have stopped, call [owner.Release] to give the files to the user who ran sudo.
 func MakeDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -42,11 +42,11 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	return nil
 }
 
-// minRecordSpace is the minimum free space for a run's record files, in bytes.
+// minRunFilesBytes is the minimum free space for the files in which a run records its events and history.
 const minRecordSpace = 64 << 20
 
-// minSpaceFor returns the minimum free space for a cluster, in bytes. Each shard of a node preallocates one segment of
-// its log.
+// minFreeBytesFor returns the minimum free space for a run of the target t. Each shard of a node preallocates one
+// segment of its log.
 func minSpaceFor(t plan.Target) uint64 {
 	return minRecordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
 }

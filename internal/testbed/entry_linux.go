@@ -12,24 +12,25 @@ import (
 	"brownout/internal/workload"
 )
 
-// An Entry describes where and how the clients of a load connect.
+// An Entry describes the endpoints to which the clients of a load connect, and the protocol and login that they use.
 type Entry struct {
 	Endpoints []workload.Endpoint
-	Replicas  bool   // the endpoints are those of all serving nodes, so the cluster's roles apply to them
+	Replicas  bool   // set if the endpoints are those of all replicas, so that roles such as leader apply to them
 	Routing   string // how clients choose an endpoint; see [workload.Cluster.Prefer]
-	Protocol  string // "" if brownout has no client for the nodes
+	Protocol  string // the client protocol; "" if brownout has no client for the nodes
 	Options   map[string]string
 	Access    *access.Access
 
-	// Proxied is set if the endpoints hold no data. Behind is then the direct route to the replicas. It is nil unless
-	// the replicas form one set and speak the same protocol as the endpoints.
+	// Proxied is set if the endpoints are proxies, which hold no data.
 	Proxied bool
-	Behind  *workload.Route
+	// Behind is the direct route to the replicas behind the proxies. It is nil unless the replicas form one replica set
+	// and speak the same protocol as the proxies.
+	Behind *workload.Route
 }
 
-// EntryOf resolves workload.endpoints. A group's name selects the group's nodes, with [plan.RouteAny] routing, and an
-// auxiliary node's name selects that node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first
-// node.
+// EntryOf resolves the scenario's workload.endpoints to the endpoints that clients use. A group's name selects the
+// group's nodes, with [plan.RouteAny] routing, and the name of a node that is not a replica selects that node. Clients
+// speak HTTP for an HTTP load, and otherwise the protocol of the first node.
 func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	e := Entry{Routing: p.Load.Endpoints}
 	n, ok := c.Node(e.Routing)
@@ -55,7 +56,8 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	}
 	e.Replicas = slices.Equal(nodes, replicas)
 	if e.Replicas && p.ChangesMembers() {
-		nodes = nodes[0].Replicas() // include future members; clients use only the nodes that [Nodes] lists
+		// Include nodes that may become members later. Clients use only the nodes that [Nodes] currently lists.
+		nodes = nodes[0].Replicas()
 	}
 	e.Endpoints = EndpointsOf(nodes)
 	e.Protocol, e.Options = Protocol(p.Target.Kind, nodes[0].Target())

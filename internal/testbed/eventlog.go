@@ -23,14 +23,15 @@ import (
 // mu guards the fields below it and is held while watch runs. watch therefore sees events in file order, and must not
 // call Emit.
 type EventLog struct {
-	Groups map[string]string // maps each node to the group that its events carry; set it before the first Emit
+	Groups map[string]string // maps a node's name to the group name for its events; set it before the first Emit
 
-	mu       sync.Mutex
-	f        *os.File
-	clock    clock.Clock
-	started  bool
-	sealed   bool
-	buffered []run.Event // events emitted before Start; their T is a raw clock reading
+	mu      sync.Mutex
+	f       *os.File
+	clock   clock.Clock
+	started bool
+	sealed  bool
+	// events emitted before Start; their time T is a raw clock reading, not yet relative to the run
+	buffered []run.Event
 	watch    func(run.Event)
 	err      error
 }
@@ -51,7 +52,7 @@ func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
 func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.Text = secret.Mask(e.Text) // watch must not see secrets either
+	e.Text = secret.Mask(e.Text) // the callback must not see secrets either
 	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
 		l.watch(e)

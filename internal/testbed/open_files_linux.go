@@ -12,19 +12,19 @@ import (
 // nodes, and are rounded up.
 const (
 	supervisorFiles   = 32
-	clusterFiles      = 96 // per cluster; most are BPF programs and maps
-	cpuFiles          = 2  // perf events, per online CPU
+	clusterFiles      = 96 // files per cluster; most are BPF programs and maps
+	cpuFiles          = 2  // perf event files for each online CPU
 	nodeFiles         = 14
-	faultFiles        = 32 // per cluster with faults, for probes and the link emulator
+	faultFiles        = 32 // extra files for a cluster with faults, used by fault probes and the link emulator
 	faultFilesPerNode = 16
 
-	// Files of a node or the load generator. Each also holds a connection per client, and a few connections to each
-	// node.
+	// childProcessFiles is the number of open files of a node or of the load generator. Each of those also holds one
+	// connection per client, and childProcessFilesPerNode connections to each node.
 	childFiles        = 64
 	childFilesPerNode = 2
 )
 
-// A fileDemand holds the parameters that determine how many open files a run needs.
+// An openFileDemand holds the parameters that determine how many open files a run needs.
 type fileDemand struct {
 	clusters, nodes, clients, cpus int
 	faults                         bool
@@ -36,13 +36,13 @@ func fileDemandOf(p *plan.Plan) fileDemand {
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients
 	}
-	if p.Load.Turns != nil { // a comparison runs two clusters
+	if p.Load.Turns != nil { // an A/B comparison runs two clusters at once
 		d.clusters = 2
 	}
 	return d
 }
 
-// perCluster returns the number of files that the supervisor holds for each cluster.
+// filesPerCluster returns the number of files that the main brownout process holds open for each cluster.
 func (d fileDemand) perCluster() int {
 	files := clusterFiles + cpuFiles*d.cpus + nodeFiles*d.nodes
 	if d.faults {
@@ -57,7 +57,7 @@ func (d fileDemand) requiredLimit() int {
 	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)
 }
 
-// check returns an error if the demand does not fit under a limit.
+// checkLimit returns an error if the run needs more open files than limit allows.
 func (d fileDemand) check(limit int) error {
 	if d.requiredLimit() <= limit {
 		return nil
@@ -70,7 +70,8 @@ func (d fileDemand) check(limit int) error {
 	}
 }
 
-// maxClusters returns how many clusters with faults fit under a limit, at least one.
+// maxClusters returns how many clusters with faults can run at once under the given limit of open files. The result is
+// at least 1.
 func (d fileDemand) maxClusters(limit int) int {
 	d.faults = true
 	return max(1, (limit-proc.CachedFiles(limit)-supervisorFiles)/d.perCluster())

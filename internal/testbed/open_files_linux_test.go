@@ -35,7 +35,8 @@ func TestMaxClustersFitsTheOpenFileLimit(t *testing.T) {
 	for limit := 512; limit <= 4096; limit += 7 {
 		d := fileDemand{nodes: 3, cpus: 8, faults: true}
 		d.clusters = d.maxClusters(limit)
-		if err := d.check(limit + 1); err != nil { // maxClusters and check round in opposite directions
+		// allow one more file, because maxClusters and checkLimit round in opposite directions
+		if err := d.check(limit + 1); err != nil {
 			t.Fatalf("%d clusters: %v", d.clusters, err)
 		}
 		d.clusters++

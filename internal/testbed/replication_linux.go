@@ -41,7 +41,7 @@ type replicationTracker []shardLog
 // A shardLog holds the log positions of one shard's replicas.
 type shardLog struct {
 	applied map[string]uint64 // last known applied index, by node
-	epochs  map[uint64]uint64 // highest counter seen in each ZooKeeper epoch; see position
+	epochs  map[uint64]uint64 // highest entry counter seen in each ZooKeeper epoch; empty for other stores
 	absent  map[string]bool   // nodes that held no copy of the shard when they last responded
 }
 
@@ -91,6 +91,8 @@ func (r *replicationTracker) update(shards [][]cluster.Status, leaders []string)
 // reconnecting.
 func hasPosition(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 
+// zooKeeperEpochShift is the position of the epoch in a ZooKeeper transaction ID. The lower bits count the entries of
+// that epoch.
 const epochShift = 32
 
 func (l shardLog) record(s cluster.Status) {

@@ -14,7 +14,7 @@ func TestReplicationLag(t *testing.T) {
 	type round struct {
 		leader  string
 		applied [3]int64
-		want    string // lag of each node, followed by ? if the node reports no position
+		want    string // the lag of each node, followed by ? if the node reports no log position
 	}
 	for name, rounds := range map[string][]round{
 		"a follower is down, then catches up": {

@@ -16,7 +16,7 @@ import (
 // would have no effect.
 func checkHostResources(t plan.Target) error {
 	cpus := len(proc.AllowedCPUs())
-	memory, _ := proc.ReadMemInfo() // if this fails, memory limits are left to the probe to verify
+	memory, _ := proc.ReadMemInfo() // if this fails, the memory limits are not checked here
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // cannot fail for a valid resource
 	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {

@@ -44,14 +44,15 @@ func CheckSpace(dir string, p *plan.Plan) error {
 // ResultSpace returns the bytes to reserve for a run's results and reports.
 func ResultSpace(p *plan.Plan) int64 { return 4<<20 + int64(len(p.Faults))*(16<<10) }
 
-// A Reserve holds disk space in an unlinked file, which the kernel frees if the process is killed. The zero value and
-// nil hold no space.
+// A Reserve sets disk space aside by allocating it to an unlinked file, which the kernel frees if the process is
+// killed. The zero value and nil hold no space.
 type Reserve struct {
 	file *os.File
 	size int64
 }
 
-// maxWrittenReserve limits the size of a reserve on a file system without fallocate, where its bytes must be written.
+// maxWrittenReserveBytes limits the size of a [Reserve] on a file system without fallocate, where its bytes must be
+// written.
 const maxWrittenReserve = 8 << 20
 
 // Grow extends the reserve in dir to size bytes, and reports whether the file system is full.
@@ -88,16 +89,18 @@ func (r *Reserve) Release() {
 const (
 	spaceCheckInterval = 200 * time.Millisecond
 	minFreeBytes       = 4 << 20 // the run stops when fewer bytes are free
-	preallocBytes      = 2 << 20 // bytes allocated beyond the end of each record file; renewed when half are used
-	cleanupSpace       = 256 << 10
-	historyRatio       = 9 // bytes of history.jsonl per byte of history.bin
+	// bytes allocated beyond the end of each file that the run appends to; renewed when half are used
+	preallocBytes = 2 << 20
+	cleanupSpace  = 256 << 10
+	historyRatio  = 9 // bytes to reserve for history.jsonl for each byte of its compact form, history.bin
 )
 
 // ErrDiskFull ends a run whose directory has no space left.
 var ErrDiskFull = errors.New("the host's disk is full")
 
 // A SpaceGuard stops a run when its file system is full. It reserves the space that the run needs for an orderly end:
-// beyond the end of each file that the run appends to, for history.jsonl, and for the cleanup journal.
+// space beyond the end of each file that the run appends to, space for history.jsonl, and space for the cleanup
+// journal.
 type SpaceGuard struct {
 	dir          string
 	segmentBytes int64 // size in bytes of the largest single allocation that a node makes
@@ -110,10 +113,11 @@ type SpaceGuard struct {
 	history, cleanup         Reserve
 	lastOK                   time.Time // time of the last check that found enough free space
 	low, full                bool
-	historyReleased, stopped bool // whether ReleaseHistory and Stop, respectively, have been called
+	historyReleased, stopped bool // whether [SpaceGuard.ReleaseHistory] and Stop, respectively, have been called
 }
 
-// GuardSpace starts a guard. The returned context is cancelled with [ErrDiskFull] when the disk is full.
+// GuardSpace starts a [SpaceGuard] for the run directory dir. segment is the size in bytes of the largest single
+// allocation that a node makes. The returned context is cancelled with [ErrDiskFull] when the disk is full.
 func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
 	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, allocated: map[string]int64{}, lastOK: time.Now()}
 	ctx, g.cancel = context.WithCancelCause(ctx)
@@ -135,8 +139,8 @@ func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Ev
 	return ctx, g
 }
 
-// Check renews the allocations, records a shortage, and reports whether the disk is or was full. cause is an error that
-// ends the run, or nil.
+// Check extends the guard's reservations, emits an event if free space has become low, and reports whether the disk is
+// or was full. cause is the error that ends the run, or nil.
 func (g *SpaceGuard) Check(cause error) (full bool) {
 	if g == nil {
 		return false
@@ -149,8 +153,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	full = g.renew()
 	free, err := freeBytes(g.dir)
 	low := err == nil && free < uint64(max(g.segmentBytes, minFreeBytes))
-	// An injected disk.full gives the same error message, so an error counts only if space is low or it names a history
-	// file.
+	// An injected disk.full fault gives the same error message as a full host disk. The error therefore counts only if
+	// the host's space is low or the error names a history file.
 	causedByHost := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
 	g.full = full || causedByHost || (low && free < minFreeBytes)
@@ -172,7 +176,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	return g.full
 }
 
-// renew extends the allocations, and reports whether one failed for lack of space.
+// extendReservations extends the space that the guard reserves, and reports whether an allocation failed for lack of
+// space.
 func (g *SpaceGuard) renew() (full bool) {
 	full = g.cleanup.Grow(g.dir, cleanupSpace)
 	for _, name := range []string{run.EventsFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.RequestsFile} {
@@ -217,7 +222,7 @@ func (g *SpaceGuard) Stop() {
 	g.stopped = true
 }
 
-// Release frees all space that the guard holds. All writers of the record files must have finished.
+// Release frees all space that the guard holds. All writers of the run's files must have finished.
 func (g *SpaceGuard) Release() {
 	if g == nil {
 		return
@@ -228,7 +233,8 @@ func (g *SpaceGuard) Release() {
 	for name := range g.allocated {
 		path := filepath.Join(g.dir, name)
 		if st, err := os.Stat(path); err == nil {
-			_ = os.Truncate(path, st.Size()) // frees the blocks beyond the end
+			// truncating to the current size frees the blocks preallocated beyond the end
+			_ = os.Truncate(path, st.Size())
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// smallDisk mounts a private tmpfs of 32 MiB, and returns a path to it that only this process can use.
+// mountSmallTmpfs mounts a private tmpfs of 32 MiB, and returns a path to it that only this process can use.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root)

@@ -9,8 +9,9 @@ import (
 	"brownout/internal/run"
 )
 
-// StepFailure returns the event for an error in the scenario's own commands: a failed step, a probe that cannot run or
-// does not match, or a non-replica that is not ready. ok is false for any other error.
+// StepFailure returns the event for an error that the scenario's own configuration caused: a refused login, a failed
+// init or setup command, a probe that cannot run or does not match, or a node other than a replica that is not ready.
+// ok is false for any other error.
 func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 	if e, ok := Refusal(err); ok {
 		return e, true

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// Subjects returns the subjects that package observe monitors: first the clients' network namespace, then each node.
+// Subjects describes what package observe is to monitor in a cluster: first the clients' network namespace, then each
+// node.
 func Subjects(c *cluster.Cluster) []observe.Subject {
 	groups := Groups(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
@@ -45,7 +46,8 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 	return all
 }
 
-// Groups maps node names to the group that their samples and events carry. It is nil for a single group.
+// Groups maps each node's name to the name of its group, for use in samples and events. It returns nil if there is only
+// one group.
 func Groups(all []*cluster.Node) map[string]string {
 	if len(all) == 0 || len(all[0].Members(all[0].GroupName())) == len(all) {
 		return nil
@@ -57,13 +59,13 @@ func Groups(all []*cluster.Node) map[string]string {
 	return groups
 }
 
-// deviceMetrics returns the fsync latency as the node saw it. Device metrics omit reads and writes, which slowfs sees
-// only in runs with a fault that needs them.
+// deviceMetrics returns the count and latency of fsync calls as the node saw them. It omits reads and writes, because
+// slowfs sees those only in runs with a fault that needs them.
 func deviceMetrics(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
 	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
 	for _, b := range syncs.OwnTooks {
-		// There are eight buckets for each power of two.
+		// Compute the bucket's width: the histogram has eight buckets for each power of two.
 		width := int64(1) << max(bits.Len64(uint64(b.Below-1))-4, 0)
 		v[run.FsyncBucketName(int64(b.Below)-width, int64(b.Below))] = float64(b.N)
 	}
@@ -99,7 +101,7 @@ func HelpersCPU(c *cluster.Cluster) time.Duration {
 // UsedCPU returns the CPU time of the nodes and their helper processes.
 func UsedCPU(c *cluster.Cluster) time.Duration {
 	sum := HelpersCPU(c)
-	// on error the nodes' CPU time counts as external load, which is the safe side
+	// On error, the nodes' CPU time is left out and so counts as load from other programs, which errs on the safe side.
 	if used, err := c.Group().CPUUsage(); err == nil {
 		sum += used
 	}

@@ -104,7 +104,8 @@ func Shards(t cluster.Target) int {
 	return 1
 }
 
-// A roleSource is a target whose client protocol has no way to ask a node for the leader.
+// A leaderSource is a target that finds its leader on behalf of clients, because its client protocol has no way to ask
+// a node for the leader.
 type roleSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
@@ -137,7 +138,8 @@ func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	return all
 }
 
-// Nodes describes the members and the auxiliary nodes for clients, with the roles as last observed.
+// Nodes describes the store's members and the other nodes, such as proxies, for use by clients. The roles are those
+// that were last observed.
 func Nodes(c *cluster.Cluster) (all []workload.Node) {
 	leaders := c.Leaders()
 	for _, n := range c.Boxes() {

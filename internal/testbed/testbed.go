@@ -1,5 +1,6 @@
-// Package testbed holds the parts that a run and a long-running cluster share: the run directory and its event log, the
-// target and cluster configuration derived from a plan, and the cluster's subjects for package observe.
+// Package testbed holds the code that a run and a long-running cluster share. It creates the run directory and its
+// event log, derives the target and the cluster configuration from a plan, and describes the cluster's nodes for
+// monitoring by package observe.
 package testbed
 
 import (
@@ -18,7 +19,7 @@ type TargetError struct{ Err error }
 func (e *TargetError) Error() string { return e.Err.Error() }
 func (e *TargetError) Unwrap() error { return e.Err }
 
-// Wrap prefixes err with the step that failed. It returns nil for nil and for a cancellation.
+// Wrap prefixes err with the name of the step that failed. It returns nil if err is nil or a context cancellation.
 func Wrap(step string, err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return nil

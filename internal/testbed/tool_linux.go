@@ -20,7 +20,8 @@ import (
 // hostsFile is the name of the hosts file that resolves node names for commands in the clients' namespace.
 const hostsFile = "hosts"
 
-// Commands prepares a plan's load tool and checks, which run in the clients' namespace of a cluster.
+// Commands prepares the user's own commands in a plan: the external load tool and the check commands. They run in the
+// clients' network namespace of a cluster.
 type Commands struct {
 	Plan    *plan.Plan
 	Cluster *cluster.Cluster
@@ -66,6 +67,7 @@ func FindCommands(p *plan.Plan) error {
 	return nil
 }
 
+// newShell writes the hosts file and returns the environment in which the commands run.
 func (s *Commands) shell() (tool.Shell, error) {
 	sh := tool.Shell{
 		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFile),
@@ -111,7 +113,8 @@ func (s *Commands) command(argv []string, env map[string]string, left time.Durat
 	return c
 }
 
-// checkEnv returns the variables of a check in the clients' namespace, which include those of the load tool.
+// checkCommandEnv returns the environment variables of a check command that runs in the clients' namespace. They
+// include the variables of the load tool.
 func checkEnv(p *plan.Plan, c plan.Check) map[string]string {
 	env := map[string]string{}
 	if t := p.Load.Tool; t != nil {
@@ -121,7 +124,7 @@ func checkEnv(p *plan.Plan, c plan.Check) map[string]string {
 	return env
 }
 
-// Check runs a check in the clients' namespace; see [tool.Shell.Exec].
+// Check runs one of the scenario's check commands in the clients' namespace; see [tool.Shell.Exec].
 func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
 	sh, err := s.shell()
 	if err != nil {
