@@ -14,14 +14,14 @@ import (
 	"brownout/internal/undo"
 )
 
-// abortedHelper is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
+// abortedSubcommand is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
 const abortedHelper = "_aborted"
 
 // Abort ends this process immediately. Under sudo, it re-executes the program to kill the nodes and to give their files
 // to the invoking user.
 func Abort() {
 	if dirs := owner.Pending(); dirs != nil {
-		// if exec fails, just exit
+		// If the exec fails, just exit.
 		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedHelper}, dirs...), os.Environ())
 	}
 	os.Exit(ExitInterrupted)

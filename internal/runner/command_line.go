@@ -8,13 +8,13 @@ import (
 	"brownout/internal/report/text"
 )
 
-// CommandLine quotes a command for use in a message. It hides the value of each override that could hold a secret,
-// because the scenario may not have registered its secrets yet.
+// CommandLine quotes a command for use in a message. It hides the value of each PATH=VALUE argument that could hold a
+// secret, because the scenario may not have registered its secrets yet.
 func CommandLine(argv ...string) string {
 	var shown []string
 	for _, arg := range argv {
 		setting := arg
-		if strings.HasPrefix(arg, "-") { // --set=PATH=VALUE
+		if strings.HasPrefix(arg, "-") { // a flag such as --set=PATH=VALUE: keep the part after the flag's name
 			_, setting, _ = strings.Cut(arg, "=")
 		}
 		name, value, _ := strings.Cut(setting, "=")

@@ -20,8 +20,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// crashedHelper is the subcommand with which this program is re-executed after it has crashed. Its arguments are the
-// directory, id and store of each unfinished run.
+// crashedSubcommand is the subcommand with which this program is re-executed after it has crashed. It has three
+// arguments for each unfinished run: the values of Dir, ID and Store in the run's [Options].
 const crashedHelper = "_crashed"
 
 // unfinished tracks the runs of this process that have no outcome yet.
@@ -52,8 +52,8 @@ func installCrashHandler() error {
 	return crash.Handle(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
 }
 
-// guard registers the run with the crash handler until done is called, so that the run gets a result even if brownout
-// crashes.
+// registerWithCrashHandler registers the run with the crash handler until done is called, so that the run gets a result
+// even if brownout crashes.
 func (a *attempt) guard() (done func()) {
 	unfinished.Lock()
 	defer unfinished.Unlock()
@@ -100,7 +100,7 @@ func crashedMain(args []string) int {
 		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
 		runs = append(runs, a)
 	}
-	GuardCrashes() // the defect may be in the judging or reporting code, and crash again
+	GuardCrashes() // the defect may be in the judging or reporting code, which could crash again below
 	for _, a := range runs {
 		_, err := a.judge(context.Background(), false)
 		warn(err)

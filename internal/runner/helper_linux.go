@@ -21,15 +21,17 @@ import (
 	"brownout/kvserver"
 )
 
-// Helper runs one of a run's helper processes, which are this program executed again. Every program that starts runs
-// must call it before parsing its command line. ok is false if argv names no helper.
+// Helper runs the helper process that argv names, such as a node's init process, and returns its exit code. Helper
+// processes are this program executed again, so every program that starts runs must call Helper before parsing its
+// command line. ok is false if argv names no helper.
 func Helper(argv []string) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false
 	}
 	secret.Inherit()
 	args := argv[2:]
-	// a kvserver crash is a failure of the store, not of brownout
+	// Pass the stack trace of a crash to the parent process. kvserver is exempt, because its crash is a failure of the
+	// store under test, not of brownout.
 	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedHelper {
 		crash.Join()
 	}

@@ -12,7 +12,8 @@ import (
 	"brownout/scenarios/scenariotest"
 )
 
-// serveHTTP is the target of the test below. It has a page at /, and implements no PUT.
+// serveHTTP is the server that the test below runs as its target. It serves a page at /, and answers every PUT with
+// status 501.
 func serveHTTP(addr string) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(http.ResponseWriter, *http.Request) {})

@@ -27,8 +27,8 @@ func NeedRoot(what string) error {
 	}
 }
 
-// maxLeanLength caps the run length that the disk space check assumes for an [Options.Lean] run. Such a run belongs to
-// a search, and skips most of its timeline.
+// maxLeanRunDuration caps the run duration that the disk space check assumes for a run with [Options.Lean]. Such a run
+// is part of a search for bugs, and skips most of its timeline.
 const maxLeanLength = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
@@ -57,8 +57,8 @@ func (a *attempt) execute(ctx context.Context) error {
 	return session.Run(ctx, o)
 }
 
-// disksKey returns a key that is equal for runs that can start from the same saved disks, or "" if this run cannot use
-// saved disks.
+// savedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if this run cannot
+// use saved disks.
 func disksKey(o Options) string {
 	return session.DisksKey(session.Options{Plan: o.Plan, FileOps: o.FileOps})
 }

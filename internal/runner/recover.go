@@ -18,7 +18,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// Judge judges a recorded run again, without writing to its directory. A killed run is judged on what it recorded.
+// Judge computes the result of a recorded run again, without writing to its directory. A run that was killed is judged
+// on what it recorded until then.
 func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, error) {
 	fsys, done, err := Record(dir)
 	if err != nil {
@@ -33,7 +34,8 @@ func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, e
 }
 
 // Record returns a run's files for judging. If the run was killed or could not write its history, the history is
-// rebuilt from the load generator's spool in a temporary directory, which done removes. The run is not changed.
+// rebuilt from the spool, the compact history file that the load generator writes during the run. The rebuilt history
+// is in a temporary directory, which done removes. The run directory is not changed.
 func Record(dir string) (fsys fs.FS, done func(), err error) {
 	fsys = run.FS(dir)
 	done = func() {}
@@ -54,7 +56,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		loadStarted < 0 {
 		return fsys, done, nil
 	}
-	// the spool is complete: read it in place, which needs no disk space
+	// If the spool file is complete, read it in place, which needs no disk space.
 	if history.EachInFile(fsys, run.SpoolFile, func(*history.Op) {}) == nil {
 		return historyOverlay{fsys, spool}, done, nil
 	}
@@ -72,7 +74,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
-	if indexOf(run.PhaseHeld) >= 0 { // a held phase may have extended the load
+	if indexOf(run.PhaseHeld) >= 0 { // the user extended a phase, so the load may have run past its planned end
 		s.End = clock.Never
 	} else if i := indexOf(run.LoadEnded); i >= 0 { // a fault that heals late extends the load
 		s.End = max(s.End, time.Duration(events[i].T))

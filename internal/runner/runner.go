@@ -37,32 +37,34 @@ const (
 
 // Options configures one run.
 type Options struct {
-	Plan     *plan.Plan
-	Source   []byte // scenario text; stored with the run
-	Dir      string // run directory; must be empty or missing
-	ID       string // run id from NewID
-	Store    string // directory in which "latest" and "brownout ls" find the run, wherever Dir is; may be ""
-	Watch    bool   // stop at the first violation that the online checker finds
-	KeepData bool   // keep the nodes' data even if the run passes
-	NoStacks bool   // disable stack sampling
-	Lean     bool   // record no stacks, request traces or node telemetry; for runs that do not measure latency
-	FileOps  bool   // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
+	Plan   *plan.Plan
+	Source []byte // scenario text; stored with the run
+	Dir    string // run directory; must be empty or missing
+	ID     string // run id from NewID
+	// the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is; may be ""
+	Store    string
+	Watch    bool // check consistency during the run, and stop at the first violation
+	KeepData bool // keep the nodes' data even if the run passes
+	NoStacks bool // disable stack sampling
+	Lean     bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
+	FileOps  bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
-	Pair   *session.Pair // shared with the other run of a comparison; may be nil
-	Trials *plan.Trials  // starts each part of the timeline as soon as the store has recovered; may be nil
+	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run
+	// if set, each part of the timeline starts as soon as the store has recovered from the previous part
+	Trials *plan.Trials
 
-	// Each of the following may be nil.
+	// Each of the following callbacks and channels may be nil.
 
-	Locate func(error, *plan.Plan, []byte) error // scenarios.Locate: adds file and line to errors
+	Locate func(error, *plan.Plan, []byte) error // adds the scenario's file and line to an error
 	Event  func(run.Event)                       // called with each event as it happens
-	// called with each telemetry sample, serially; a slow callback misses samples
+	// Sample is called with each telemetry sample, one call at a time. A slow callback misses samples.
 	Sample func(run.Sample)
 	Status func(workload.Progress) // called with the load's progress, twice a second
-	// each value heals the active faults early, which makes the run inconclusive
+	// Each value received from Heal removes the active faults early, which makes the run inconclusive.
 	Heal <-chan struct{}
-	// each value holds or releases the current phase, which makes the run inconclusive
+	// A value received from HoldPhase extends the current phase until the next value. That makes the run inconclusive.
 	HoldPhase <-chan struct{}
-	// called when execution has ended, before judging, which may take minutes
+	// Ended is called when execution has ended and before the run is judged, which may take minutes.
 	Ended  func()
 	Judged func(run.Result) error // called after the reports are written; an error fails the run
 	Warn   func(error)            // called with errors that do not affect the verdict
@@ -72,11 +74,11 @@ type Options struct {
 	Disposable func(run.Result) bool
 
 	// Hold reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
-	// stopped. The run is judged before Hold is called, and again at the end to detect leftover resources.
+	// stopped. The run is judged before this function is called, and again at the end to detect leftover resources.
 	Hold func(livecluster.Info) bool
 
-	// disksFrom is the directory of the saved disks to start from, and calibrated is the maximum load rate that an
-	// earlier run measured. A [Series] sets them; see [session.Options].
+	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
+	// an earlier run measured. A [Series] sets them; see [session.Options].
 	disksFrom  string
 	calibrated float64
 }
@@ -93,8 +95,8 @@ func (u *UnjudgedError) Error() string {
 func (u *UnjudgedError) Unwrap() error { return u.Err }
 
 // Run runs a plan, judges it and returns an outcome, which always has an exit code. The nodes' data are removed if the
-// run passes. Outcome.Err explains a missing verdict; an interrupted run has ctx's cause there, and a result too. The
-// caller sets Outcome.Number.
+// run passes. Outcome.Err explains a missing verdict. For an interrupted run it is ctx's cause, and the outcome also
+// has a result. The caller sets Outcome.Number.
 func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
 	defer a.reserve.Release()
@@ -107,7 +109,7 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	return out
 }
 
-// An attempt holds the state of one run, from its start until it has an outcome.
+// An activeRun holds the state of one run, from its start until it has an outcome.
 type attempt struct {
 	Options
 	held         bool // whether the nodes were kept running after the run was judged
@@ -115,7 +117,7 @@ type attempt struct {
 	reserve      testbed.Reserve // disk space reserved for writing the results
 	helperStacks func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
 
-	disposable bool // the value that [Options.Disposable] returned
+	disposable bool // set if the caller will remove the run; see [Options.Disposable]
 }
 
 func (a *attempt) warn(err error) {
@@ -219,7 +221,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	if a.Disposable != nil {
 		opt.SkipDiagnosis = func(res run.Result) bool {
 			a.disposable = a.Disposable(res)
-			return a.disposable || a.Lean // a lean run has no telemetry, so a diagnosis would be a guess
+			return a.disposable || a.Lean // without telemetry, a diagnosis would be a guess
 		}
 	}
 	res, err := judge.Judge(context.WithoutCancel(ctx), files, opt)
@@ -234,11 +236,11 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	}
 	a.reserve.Release()
 	if held {
-		res.Cleanup.Residue = nil // the residue is the cluster that is about to be kept running
+		res.Cleanup.Residue = nil // the leftover resources are only those of the cluster that is still running
 	}
 	code := res.ExitCode
 	a.result = res
-	if err := a.writeResults(); err != nil { // e.g. a full disk; still report the result to the caller
+	if err := a.writeResults(); err != nil { // even if the write fails, as on a full disk, the caller gets the result
 		a.warn(fmt.Errorf("write the results: %w", err))
 		code = cmp.Or(code, run.Inconclusive.ExitCode())
 	}
@@ -258,15 +260,15 @@ func (a *attempt) writeResults() error {
 	if err := text.Write(a.Dir, run.FS(a.Dir), a.result); err != nil {
 		return err
 	}
-	// only a warning: other files hold the same information
+	// A failure is only a warning, because other files hold the same information as the HTML report.
 	if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil {
 		a.warn(err)
 	}
 	return nil
 }
 
-// hold judges a run whose nodes are still running. It reports whether to keep them running, which it leaves to
-// [Options.Hold] if the run did not pass.
+// judgeAndDecideToKeep judges a run whose nodes are still running, and reports whether to keep them running. If the run
+// did not pass, [Options.Hold] decides that.
 func (a *attempt) hold(ctx context.Context, info livecluster.Info) bool {
 	a.notifyEnded()
 	code, err := a.judge(ctx, true)
@@ -274,7 +276,8 @@ func (a *attempt) hold(ctx context.Context, info livecluster.Info) bool {
 	return a.held
 }
 
-// register adds the run to the store and marks it as the latest. The run directory may be outside the store.
+// addToStore adds the run to the directory of runs ([Options.Store]) and marks it as the latest. The run's own
+// directory may be elsewhere.
 func (a *attempt) register() {
 	if a.Store == "" {
 		return
@@ -285,7 +288,7 @@ func (a *attempt) register() {
 	}
 	if inside := a.Dir == filepath.Join(a.Store, a.ID); err != nil && inside {
 		a.warn(fmt.Errorf("mark latest: %w", err))
-	} // no warning for a run outside the store: the user may have put it there because the store is read-only
+	} // no warning for a run in another directory: the user may have chosen it because a.Store is read-only
 }
 
 // hasManifest reports whether dir holds the manifest of the run with the given id, which means that there is something

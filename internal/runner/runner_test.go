@@ -16,7 +16,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-// recordedID is the id of each run in the judge's testdata.
+// recordedRunID is the id of each recorded run in the testdata of package judge.
 const recordedID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
 
 // copyRecordedRun copies a run from the judge's testdata into a temporary directory. It removes the result, and adds a
@@ -57,7 +57,7 @@ func TestRefusedRunLeavesDirectoryUnchanged(t *testing.T) {
 	}
 }
 
-// TestOutcome starts where execution ends: with a recorded run directory and the error of the execution.
+// The test begins where a run's execution ends: with a recorded run directory and the error of the execution.
 func TestOutcome(t *testing.T) {
 	stopped := errors.New("stopped")
 	unsupported := fmt.Errorf("no such device: %w", errors.ErrUnsupported)
@@ -138,7 +138,7 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// TestHoldJudgesBeforeAndAfterKeepingNodes checks that a run is judged while its nodes are still running, and again after they have stopped.
+// The test checks that a run is judged while its nodes are still running, and again after they have stopped.
 func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
 	for _, tt := range []struct {
 		record      string

@@ -19,27 +19,27 @@ import (
 )
 
 const (
-	// savedDir is the subdirectory of [Series.Dir] that holds the saved disks.
+	// savedDisksDir is the subdirectory of [Series.Dir] that holds the saved disks.
 	savedDir = ".saved-disks"
-	// slowStart is the threshold for saving disks: a series saves them if a cluster took at least this long to become
-	// ready.
+	// slowStartThreshold is the threshold for saving disks: a series saves them if a cluster took at least this long to
+	// become ready.
 	slowStart = 700 * time.Millisecond
-	// quickStart is the threshold for discarding saved disks. If a first start on plain disks takes less, the earlier
-	// start was slow only because of the host.
+	// quickStartThreshold is the threshold for discarding saved disks. If a first start on plain disks takes less, the
+	// earlier start was slow only because of the host.
 	quickStart = 300 * time.Millisecond
 	// Saved disks are used only if they shorten a start by minTimeSaved, or by a third of a first start if that is
 	// less.
 	minTimeSaved = 2 * time.Second
 )
 
-// A Series is a sequence of runs that share their slow setup steps. It calibrates each load only once. After a slow
-// first start, it starts another cluster in the background and saves its disks, and later runs start from a copy of
-// them.
+// A Series is a sequence of runs that share their slow setup steps. It measures the maximum rate of each load only
+// once. After a slow first start, it starts another cluster in the background and saves that cluster's disks. Later
+// runs start from a copy of those disks.
 //
 // Run is safe for concurrent use. Call Close when no run is active.
 type Series struct {
 	Dir  string                        // directory in which the series saves disks
-	Logf func(format string, a ...any) // reports whether saved disks are used
+	Logf func(format string, a ...any) // logs whether saved disks are used
 
 	maxRates sync.Map // calibrated maximum rates (float64), keyed by [loadKey]
 	disks    sync.Map // *savedDisks values, keyed by [disksKey]
@@ -54,7 +54,7 @@ type savedDisks struct {
 	usable     atomic.Bool
 }
 
-// Run is [Run] as part of the series.
+// Run is like the function [Run], but reuses the series' saved disks and measured maximum rates.
 func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
 	if maxRate, ok := s.maxRates.Load(loadKey(o.Plan)); ok {
 		o.calibrated = maxRate.(float64)
@@ -76,8 +76,8 @@ func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
 	return out
 }
 
-// run executes one run, remembers its calibrated rate, and starts saving disks if its cluster was slow to start. It
-// reports whether the load started.
+// runOnce executes one run, remembers the maximum rate that it measured, and starts saving disks if its cluster was
+// slow to start. It reports whether the load started.
 func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStarted bool) {
 	began := time.Now()
 	var ready time.Duration
@@ -103,7 +103,8 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStar
 	return out, loadStarted
 }
 
-// loadKey returns a key that is equal for plans whose load calibrations measure the same thing.
+// calibrationKey returns a key that is equal for plans with the same target, network and load, which therefore have the
+// same maximum rate.
 func loadKey(p *plan.Plan) string {
 	load := p.Load
 	load.Entries = nil
@@ -141,7 +142,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDir, ShortID(o.ID))); err != nil {
 		return err
 	}
-	// Adopt lets [Abort] clean up the directory
+	// owner.Adopt registers the directory, so that [Abort] can clean it up.
 	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.Adopt(saved.dir)); err != nil {
 		return err
 	}
@@ -151,7 +152,8 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		return fmt.Errorf("try saved disks: %w", err)
 	}
 	if first >= quickStart && len(o.Plan.Target.Setup) == 0 {
-		first = max(first, saved.firstStart) // real runs also pay the overhead of slowfs
+		// use the longer time, because the starts of real runs also pay the overhead of slowfs
+		first = max(first, saved.firstStart)
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
 	if first < quickStart || first-copied < min(first/3, minTimeSaved) {
@@ -161,7 +163,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 	return nil
 }
 
-// await reports whether the disks are usable. It waits for them no longer than a first start would take.
+// awaitUsable reports whether the saved disks are usable. It waits for them no longer than a first start would take.
 func (d *savedDisks) await(ctx context.Context) bool {
 	select {
 	case <-d.done:
