@@ -64,7 +64,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		if !ok || !wanted(o) {
 			continue
 		}
-		if g, err := host.Open(name); err == nil && hasForeignProcesses(g) {
+		if g, err := host.Open(name); err == nil && hasProcessesOfOtherPIDNamespace(g) {
 			live = true // the run belongs to another PID namespace that shares this cgroup mount
 			continue
 		}
@@ -78,7 +78,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		return found, err
 	}
 	for _, name := range mapped {
-		if o, ok := mappedOwner(name); ok && wanted(o) {
+		if o, ok := deviceMapperOwner(name); ok && wanted(o) {
 			found = append(found, Record{Kind: Mapped, Name: name, Run: o.String()})
 		}
 	}
@@ -95,13 +95,13 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		found = append(found, Record{Kind: Cgroup, Name: cgroup.Leaf})
 	}
 	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
-		if m.createdByBrownout() {
-			found = append(found, Record{Kind: Mount, Name: m.point})
+		if m.wasCreatedByBrownout() {
+			found = append(found, Record{Kind: Mount, Name: m.mountPoint})
 		}
 	}
 	loops, _ := filepath.Glob("/sys/block/loop*")
 	for _, l := range loops {
-		if file, err := loopBacking(filepath.Base(l)); err == nil && strings.HasPrefix(filepath.Base(file), Prefix) {
+		if file, err := loopBackingFile(filepath.Base(l)); err == nil && strings.HasPrefix(filepath.Base(file), Prefix) {
 			found = append(found, Record{Kind: Loop, Name: "/dev/" + filepath.Base(l)})
 		}
 	}
@@ -151,7 +151,7 @@ func helperProcesses() []Record {
 		if err != nil {
 			continue
 		}
-		if r, ok := helperProcess(pid); ok {
+		if r, ok := helperProcessRecord(pid); ok {
 			found = append(found, r)
 		}
 	}
@@ -160,7 +160,7 @@ func helperProcesses() []Record {
 
 // helperProcessRecord returns the record for a process, and reports whether the process is a running helper of some
 // run.
-func helperProcess(pid int) (Record, bool) {
+func helperProcessRecord(pid int) (Record, bool) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	args, err := os.ReadFile(dir + "/cmdline")
 	if err != nil {
@@ -189,14 +189,14 @@ func helperProcess(pid int) (Record, bool) {
 }
 
 // A mountInfo holds the mount point, file system type and source from one line of /proc/self/mountinfo.
-type mountLine struct{ point, fstype, source string }
+type mountInfo struct{ mountPoint, fstype, source string }
 
-func readMounts() []mountLine {
+func readMounts() []mountInfo {
 	b, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil
 	}
-	var ms []mountLine
+	var ms []mountInfo
 	for line := range strings.Lines(string(b)) {
 		if m, ok := parseMount(line); ok {
 			ms = append(ms, m)
@@ -207,16 +207,16 @@ func readMounts() []mountLine {
 
 // parseMount parses one line in the format of proc_pid_mountinfo(5), where a single hyphen ends a variable number of
 // optional fields.
-func parseMount(line string) (mountLine, bool) {
+func parseMount(line string) (mountInfo, bool) {
 	f := strings.Fields(line)
 	i := slices.Index(f, "-")
 	if i < 6 || len(f) < i+3 {
-		return mountLine{}, false
+		return mountInfo{}, false
 	}
-	return mountLine{point: unescape(f[4]), fstype: f[i+1], source: unescape(f[i+2])}, true
+	return mountInfo{mountPoint: unescapeMountField(f[4]), fstype: f[i+1], source: unescapeMountField(f[i+2])}, true
 }
 
-// unescape undoes the octal escapes of space, tab, newline and backslash.
-func unescape(s string) string {
+// unescapeMountField undoes the octal escapes of space, tab, newline and backslash.
+func unescapeMountField(s string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

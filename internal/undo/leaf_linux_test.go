@@ -17,7 +17,7 @@ import (
 
 // The test simulates a run inside a container that was killed before it created its own cgroup. Such a run leaves the
 // container's processes in the leaf cgroup into which it had moved them.
-func TestRevertMovesContainerProcessesOutOfLeafCgroup(t *testing.T) {
+func TestRevertMovesContainerProcessesBackToTheirOriginalCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"
 		leaf := filepath.Join(top, cgroup.Leaf)

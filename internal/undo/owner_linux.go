@@ -19,7 +19,7 @@ func (o Owner) Alive() bool {
 }
 
 // liveStartTime returns the start time of a process. ok is false if the process does not exist or has exited.
-func liveStartTime(pid int) (born uint64, ok bool) {
+func liveStartTime(pid int) (startTime uint64, ok bool) {
 	st, err := proc.ReadStat(pid)
 	return st.Start, err == nil && st.State != 'Z' && st.State != 'X'
 }

@@ -33,9 +33,9 @@ func Revert(r Record) error {
 	case Mount:
 		return revertMount(r.Name)
 	case Loop:
-		return revertLoop(r.Name)
+		return revertLoopDevice(r.Name)
 	case Mapped:
-		return revertMapped(r.Name)
+		return revertDeviceMapper(r.Name)
 	case Link:
 		return revertLink(r.Name)
 	case AppArmor:
@@ -47,8 +47,8 @@ func Revert(r Record) error {
 	return fmt.Errorf("unknown kind %q", r.Kind)
 }
 
-// killTimeout limits the wait for killed processes to exit.
-const killTimeout = time.Second
+// killWaitTimeout limits the wait for killed processes to exit.
+const killWaitTimeout = time.Second
 
 // revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
@@ -69,7 +69,7 @@ func revertCgroup(name string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), killWaitTimeout)
 	defer cancel()
 	return g.Delete(ctx)
 }
@@ -86,7 +86,7 @@ func (o Owner) InUse() bool {
 
 // hasProcessesOfOtherPIDNamespace reports whether g holds processes of another PID namespace, which cgroup.procs lists
 // as 0. The PID in the name of such a cgroup is meaningless in this namespace.
-func hasForeignProcesses(g *cgroup.Group) bool {
+func hasProcessesOfOtherPIDNamespace(g *cgroup.Group) bool {
 	found := false
 	for _, top := range g.Paths() {
 		_ = filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
@@ -101,7 +101,7 @@ func hasForeignProcesses(g *cgroup.Group) bool {
 }
 
 // revertProcess kills a process if its start time still matches the recorded one.
-func revertProcess(name string, want uint64) error {
+func revertProcess(name string, wantStartTime uint64) error {
 	pid, err := strconv.Atoi(name)
 	if err != nil || pid <= 1 {
 		return fmt.Errorf("%q is not the pid of a brownout process", name)
@@ -111,14 +111,14 @@ func revertProcess(name string, want uint64) error {
 		return err
 	}
 	defer p.Close()
-	if born, ok := liveStartTime(pid); !ok || born != want {
+	if startTime, ok := liveStartTime(pid); !ok || startTime != wantStartTime {
 		return os.ErrNotExist
 	}
 	if err := p.Signal(syscall.SIGKILL); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), killTimeout,
-		fmt.Errorf("still running %v after SIGKILL", killTimeout))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), killWaitTimeout,
+		fmt.Errorf("still running %v after SIGKILL", killWaitTimeout))
 	defer cancel()
 	if err := p.Wait(ctx); err != nil {
 		return context.Cause(ctx)
@@ -126,28 +126,28 @@ func revertProcess(name string, want uint64) error {
 	return nil
 }
 
-// createdByBrownout reports whether brownout created the mount.
-func (m mountLine) createdByBrownout() bool {
+// wasCreatedByBrownout reports whether brownout created the mount.
+func (m mountInfo) wasCreatedByBrownout() bool {
 	return strings.HasPrefix(m.source, Prefix) || m.fstype == "fuse.slowfs"
 }
 
 func revertMount(point string) error {
 	mounts := readMounts()
 	slices.Reverse(mounts) // search from the end, because an unmount removes the last of several mounts at one point
-	i := slices.IndexFunc(mounts, func(m mountLine) bool { return m.point == point })
+	i := slices.IndexFunc(mounts, func(m mountInfo) bool { return m.mountPoint == point })
 	if i < 0 {
 		return os.ErrNotExist
 	}
-	if m := mounts[i]; !m.createdByBrownout() {
+	if m := mounts[i]; !m.wasCreatedByBrownout() {
 		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.source, m.fstype)
 	}
 	return unix.Unmount(point, unix.MNT_DETACH)
 }
 
-// revertLoop detaches a loop device whose backing file is named bo-*.
-func revertLoop(dev string) error {
+// revertLoopDevice detaches a loop device whose backing file is named bo-*.
+func revertLoopDevice(dev string) error {
 	name := filepath.Base(dev)
-	file, err := loopBacking(name)
+	file, err := loopBackingFile(name)
 	if err != nil {
 		return os.ErrNotExist
 	}
@@ -165,10 +165,10 @@ func revertLoop(dev string) error {
 	return nil
 }
 
-// revertMapped removes a device-mapper device that is named after a run. If an exiting process still uses the device,
+// revertDeviceMapper removes a device-mapper device that is named after a run. If an exiting process still uses the device,
 // it is removed when its last user closes it.
-func revertMapped(name string) error {
-	if _, ok := mappedOwner(name); !ok {
+func revertDeviceMapper(name string) error {
+	if _, ok := deviceMapperOwner(name); !ok {
 		return fmt.Errorf("dm device %q is not named after a run", name)
 	}
 	names, err := dm.List()
@@ -181,9 +181,9 @@ func revertMapped(name string) error {
 	return dm.Device{Name: name}.Remove()
 }
 
-// mappedOwner returns the owner of a device-mapper device. The device's name is the owner's name, a dash, and a suffix
+// deviceMapperOwner returns the owner of a device-mapper device. The device's name is the owner's name, a dash, and a suffix
 // for its purpose.
-func mappedOwner(name string) (Owner, bool) {
+func deviceMapperOwner(name string) (Owner, bool) {
 	i := strings.LastIndex(name, "-")
 	if i < 0 {
 		return Owner{}, false
@@ -192,7 +192,7 @@ func mappedOwner(name string) (Owner, bool) {
 }
 
 // loopBackingFile returns the path of the file that backs the loop device with the given name, such as loop0.
-func loopBacking(name string) (string, error) {
+func loopBackingFile(name string) (string, error) {
 	b, err := os.ReadFile("/sys/block/" + name + "/loop/backing_file")
 	return strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)"), err
 }

@@ -47,7 +47,7 @@ func startSleepProcess(t *testing.T) *exec.Cmd {
 	return cmd
 }
 
-func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
+func TestRevertKillsAProcessOnlyIfItsStartTimeMatches(t *testing.T) {
 	cmd := startSleepProcess(t)
 	born, ok := liveStartTime(cmd.Process.Pid)
 	if !ok {
@@ -151,7 +151,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	}
 }
 
-func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
+func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
 	// This owner stands for a process that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
@@ -209,7 +209,7 @@ func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 	}
 }
 
-func TestRevertDeletesBrownoutLinks(t *testing.T) {
+func TestRevertDeletesNetworkLinksThatBrownoutCreated(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
 	if err != nil {
@@ -265,7 +265,7 @@ func mountAndRevert(dir string) error {
 	return nil
 }
 
-func TestRevertUnmountsOnlyBrownoutMounts(t *testing.T) {
+func TestRevertUnmountsOnlyMountsThatBrownoutCreated(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -278,18 +278,18 @@ func TestRevertUnmountsOnlyBrownoutMounts(t *testing.T) {
 	}
 }
 
-func TestParseMount(t *testing.T) {
+func TestParseMountinfoLine(t *testing.T) {
 	for _, tt := range []struct {
 		name, line string
-		want       mountLine
+		want       mountInfo
 		ok         bool
 	}{
-		{"a plain one", "36 35 98:0 /mnt1 /mnt2 rw,noatime - ext3 /dev/root rw", mountLine{"/mnt2", "ext3", "/dev/root"}, true},
-		{"optional fields vary in number", "36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw", mountLine{"/a", "fuse.slowfs", "slowfs"}, true},
-		{"spaces are escaped", `36 35 98:0 / /a\040b\134c rw - tmpfs bo-x rw`, mountLine{`/a b\c`, "tmpfs", "bo-x"}, true},
-		{"no hyphen", "36 35 98:0 / /a rw shared:1", mountLine{}, false},
-		{"cut short", "36 35 98:0 / /a rw - ext4", mountLine{}, false},
-		{"nothing", "", mountLine{}, false},
+		{"a plain one", "36 35 98:0 /mnt1 /mnt2 rw,noatime - ext3 /dev/root rw", mountInfo{"/mnt2", "ext3", "/dev/root"}, true},
+		{"optional fields vary in number", "36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw", mountInfo{"/a", "fuse.slowfs", "slowfs"}, true},
+		{"spaces are escaped", `36 35 98:0 / /a\040b\134c rw - tmpfs bo-x rw`, mountInfo{`/a b\c`, "tmpfs", "bo-x"}, true},
+		{"no hyphen", "36 35 98:0 / /a rw shared:1", mountInfo{}, false},
+		{"cut short", "36 35 98:0 / /a rw - ext4", mountInfo{}, false},
+		{"nothing", "", mountInfo{}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got, ok := parseMount(tt.line); ok != tt.ok || got != tt.want {
