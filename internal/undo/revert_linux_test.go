@@ -184,10 +184,10 @@ func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testin
 	}
 	orphan := helper("_init", env(dead))
 	others := map[string]int{
-		"a helper of a live run":          helper("_init", env(self)),
-		"a process with such arguments":   helper("_init", nil),
-		"a process with such environment": helper("_target", env(dead)),
-		"a run of no known form":          helper("_init", []string{RunEnv + "=x"}),
+		"a helper of a live run":                     helper("_init", env(self)),
+		"a process with only a helper's arguments":   helper("_init", nil),
+		"a process with only a helper's environment": helper("_target", env(dead)),
+		"a helper with a malformed run name":         helper("_init", []string{RunEnv + "=x"}),
 	}
 	has := func(pid int) bool {
 		found, err := Find(t.Context(), false)
@@ -284,11 +284,11 @@ func TestParseMountinfoLine(t *testing.T) {
 		want       mountInfo
 		ok         bool
 	}{
-		{"a plain one", "36 35 98:0 /mnt1 /mnt2 rw,noatime - ext3 /dev/root rw", mountInfo{"/mnt2", "ext3", "/dev/root"}, true},
-		{"optional fields vary in number", "36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw", mountInfo{"/a", "fuse.slowfs", "slowfs"}, true},
+		{"no optional fields", "36 35 98:0 /mnt1 /mnt2 rw,noatime - ext3 /dev/root rw", mountInfo{"/mnt2", "ext3", "/dev/root"}, true},
+		{"several optional fields", "36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw", mountInfo{"/a", "fuse.slowfs", "slowfs"}, true},
 		{"spaces are escaped", `36 35 98:0 / /a\040b\134c rw - tmpfs bo-x rw`, mountInfo{`/a b\c`, "tmpfs", "bo-x"}, true},
-		{"no hyphen", "36 35 98:0 / /a rw shared:1", mountInfo{}, false},
-		{"cut short", "36 35 98:0 / /a rw - ext4", mountInfo{}, false},
+		{"missing separator", "36 35 98:0 / /a rw shared:1", mountInfo{}, false},
+		{"truncated line", "36 35 98:0 / /a rw - ext4", mountInfo{}, false},
 		{"nothing", "", mountInfo{}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
