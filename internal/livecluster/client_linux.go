@@ -17,11 +17,11 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// socketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
-const socketPrefix = "@bo-up-"
+// clusterSocketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
+const clusterSocketPrefix = "@bo-up-"
 
 // Running returns the ids of the long-running clusters on this host.
-func Running() ([]string, error) { return listeningIDs(socketPrefix) }
+func Running() ([]string, error) { return listeningIDs(clusterSocketPrefix) }
 
 // listeningIDs finds the listening Unix sockets whose names begin with prefix, and returns the rest of each name.
 func listeningIDs(prefix string) ([]string, error) {
@@ -58,7 +58,7 @@ func Connect(id string) (*Remote, error) {
 	hits := matchingIDs(ids, id)
 	switch {
 	case len(hits) == 1:
-		return &Remote{hits[0], socketPrefix + hits[0]}, nil
+		return &Remote{hits[0], clusterSocketPrefix + hits[0]}, nil
 	case len(ids) == 0:
 		return nil, errors.New("no cluster is up on this host (sudo brownout up starts one)")
 	case len(hits) == 0:

@@ -56,12 +56,12 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 	cl.checkAccess = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // the operations of an external load tool are unknown, so use the default workload
 		kv, _ := catalog.Named(catalog.Default)
-		cl.load = plan.Load{Keys: probeKeys, Mix: kv.Mix}
+		cl.load = plan.Load{Keys: numProbeKeys, Mix: kv.Mix}
 	}
 	if cl.workload, err = catalog.For(cl.load); err != nil {
 		return nil, err
 	}
-	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
+	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFileName)}
 	cl.cluster = workload.Cluster{
 		Endpoints: entry.Endpoints, Shards: testbed.Shards(c.Target()), Prefer: entry.Routing, Options: entry.Options,
 		Workload: cl.load.Kind, Settings: cl.load.Settings, Access: entry.Access,

@@ -22,7 +22,7 @@ import (
 func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
 	join := []enter.Namespace{{Path: info.Client, Kind: unix.CLONE_NEWNET}}
 	if node != "client" {
-		n, err := info.node(node)
+		n, err := info.findNode(node)
 		if err != nil {
 			return 0, err
 		}

@@ -12,14 +12,14 @@ import (
 	"brownout/cluster"
 )
 
-// runPrefix is the prefix of the abstract Unix socket names of runs in progress. It differs from [socketPrefix] so that
+// runSocketPrefix is the prefix of the abstract Unix socket names of runs in progress. It differs from [clusterSocketPrefix] so that
 // commands that change a cluster never select a run, and a run never makes their choice of cluster ambiguous.
-const runPrefix = "@bo-run-"
+const runSocketPrefix = "@bo-run-"
 
 // Admit makes the cluster of a run in progress available to "brownout enter", until stop is called. It serves no other
 // kind of request, and sends no requests to the nodes. entered is called with each node that a user enters.
 func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop func(), err error) {
-	l, err := net.Listen("unix", runPrefix+h.ID)
+	l, err := net.Listen("unix", runSocketPrefix+h.ID)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
@@ -28,7 +28,7 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 			return reply{}, fmt.Errorf("a run in progress does not accept the request %q", req.Verb)
 		}
 		info := h.describe(nil)
-		if _, err := info.node(req.ID); err == nil || req.ID == cluster.ClientName {
+		if _, err := info.findNode(req.ID); err == nil || req.ID == cluster.ClientName {
 			entered(req.ID)
 		}
 		return reply{Info: &info}, h.writeHosts()
@@ -36,7 +36,7 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
 	// Ignore the error: a failure only keeps users from entering the run's nodes.
-	serving.Go(func() { _ = accept(ctx, l, do); l.Close() })
+	serving.Go(func() { _ = acceptRequests(ctx, l, do); l.Close() })
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
@@ -47,7 +47,7 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 	if err != nil {
 		return Info{}, false, err
 	}
-	runs, err := listeningIDs(runPrefix)
+	runs, err := listeningIDs(runSocketPrefix)
 	if err != nil {
 		return Info{}, false, err
 	}
@@ -68,11 +68,11 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 
 // selectCluster returns the single long-running cluster that matches id or, if none matches, the single matching run.
 func selectCluster(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
-	prefix := socketPrefix
+	prefix := clusterSocketPrefix
 	hits := matchingIDs(clusters, id)
 	inRun = len(hits) == 0
 	if inRun {
-		prefix = runPrefix
+		prefix = runSocketPrefix
 		hits = matchingIDs(runs, id)
 	}
 	switch all := slices.Concat(clusters, runs); {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSelectCluster(t *testing.T) {
+func TestSelectClusterPrefersLongRunningClustersAndRejectsAmbiguousIDs(t *testing.T) {
 	for _, tt := range []struct{ clusters, runs, id, want string }{
 		{"", "", "", "no run is in progress"},
 		{"", "r1", "", "@bo-run-r1"},
@@ -22,7 +22,7 @@ func TestSelectCluster(t *testing.T) {
 		if err == nil {
 			got = r.socket
 		}
-		if !strings.Contains(got, tt.want) || inRun != strings.HasPrefix(tt.want, runPrefix) {
+		if !strings.Contains(got, tt.want) || inRun != strings.HasPrefix(tt.want, runSocketPrefix) {
 			t.Errorf("%+v: got %s, in a run: %v", tt, got, inRun)
 		}
 	}

@@ -156,7 +156,7 @@ func ServeMain(args []string) int {
 	dir := fl.String("dir", "", "run directory")
 	id := fl.String("id", "", "short id")
 	wait := fl.Duration("wait", 0, "readiness timeout")
-	blind := fl.Bool("blind", false, "do not measure the cluster")
+	noTelemetry := fl.Bool("blind", false, "do not measure the cluster")
 	if err := fl.Parse(args); err != nil {
 		return 2
 	}
@@ -164,7 +164,7 @@ func ServeMain(args []string) int {
 	defer stop()
 	ready := os.NewFile(3, "ready")
 	unix.CloseOnExec(3)
-	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
+	if err := serve(ctx, *dir, *id, *wait, *noTelemetry, ready); err != nil {
 		// If the cluster had already become ready, the pipe is closed, and the error reaches only the log.
 		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
 		fmt.Fprintln(os.Stderr, "brownout:", secret.Mask(err.Error()))
@@ -174,7 +174,7 @@ func ServeMain(args []string) int {
 }
 
 // serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
-func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
+func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry bool, ready *os.File) (err error) {
 	if err := owner.Adopt(dir); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text})
 		}
 	}
-	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
+	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: noTelemetry}
 	return withCluster(ctx, o, cfg,
 		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
 }
@@ -265,7 +265,7 @@ func serveCluster(
 	}
 	h := &Server{ID: o.Short, Kind: p.Target.Kind, Dir: o.Dir, Cluster: cl, Nemesis: nemesis}
 	if !o.Blind {
-		h.prober = &prober{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
+		h.prober = &latencyProber{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{
 			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.prober.run,
 			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },

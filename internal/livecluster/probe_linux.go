@@ -19,13 +19,13 @@ import (
 
 // openEndpoint opens the network namespace of the named node, client or cache of a running cluster, and looks up its
 // switch port.
-func openPlace(info Info, name string) (faults.Place, error) {
+func openEndpoint(info Info, name string) (faults.Place, error) {
 	path := info.Client
 	index := 0
 	var ip4 netip.Addr
 	usesPort := func(n NodeInfo) bool { return n.SwitchPort == index }
 	if name != cluster.ClientName {
-		n, err := info.node(name)
+		n, err := info.findNode(name)
 		if err != nil {
 			return faults.Place{}, err
 		}
@@ -33,7 +33,7 @@ func openPlace(info Info, name string) (faults.Place, error) {
 		ip4, _ = netip.ParseAddr(n.IP4) // if IP4 is invalid, the switch port's default address is used
 		index = n.SwitchPort
 	}
-	for name == cluster.ClientName && slices.ContainsFunc(info.all(), usesPort) {
+	for name == cluster.ClientName && slices.ContainsFunc(info.allNodes(), usesPort) {
 		index++ // the client has the first switch port that no node uses
 	}
 	ns, err := os.Open(path)
@@ -45,30 +45,30 @@ func openPlace(info Info, name string) (faults.Place, error) {
 
 // openEndpointPair opens the network namespaces of the nodes or the client called a and b. The returned function closes
 // them.
-func openPair(info Info, a, b string) (faults.Places, func(), error) {
-	places := faults.Places{}
-	done := func() {
-		for _, p := range places {
+func openEndpointPair(info Info, a, b string) (faults.Places, func(), error) {
+	endpoints := faults.Places{}
+	closeAll := func() {
+		for _, p := range endpoints {
 			p.NetNS.Close()
 		}
 	}
 	for _, name := range []string{a, b} {
-		p, err := openPlace(info, name)
+		p, err := openEndpoint(info, name)
 		if err != nil {
-			done()
+			closeAll()
 			return nil, nil, err
 		}
-		if old, twice := places[name]; twice {
+		if old, twice := endpoints[name]; twice {
 			old.NetNS.Close()
 		}
-		places[name] = p
+		endpoints[name] = p
 	}
-	return places, done, nil
+	return endpoints, closeAll, nil
 }
 
 // Probe measures the network links between two nodes of a running cluster. Either name may be "client".
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
-	places, done, err := openPair(info, a, b)
+	places, done, err := openEndpointPair(info, a, b)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ type Captured struct {
 	Missed        uint64
 }
 
-const captureInterval = 5 * time.Millisecond
+const capturePollInterval = 5 * time.Millisecond
 
 // Capture writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
 // shows what the switch delays, drops or changes.
@@ -90,7 +90,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 	if a == b {
 		return got, fmt.Errorf("cannot capture between %s and itself: name two different nodes", a)
 	}
-	places, done, err := openPair(info, a, b)
+	places, done, err := openEndpointPair(info, a, b)
 	if err != nil {
 		return got, err
 	}
@@ -109,7 +109,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 		taps = append(taps, tap)
 	}
 	macs := [2]string{string(bpf.MAC(places[a].Index)), string(bpf.MAC(places[b].Index))}
-	tick := time.NewTicker(captureInterval)
+	tick := time.NewTicker(capturePollInterval)
 	defer tick.Stop()
 	for more := true; more; {
 		select {

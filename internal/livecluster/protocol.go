@@ -68,18 +68,18 @@ type Info struct {
 	Cache  *NodeInfo  `json:"cache,omitempty"` // the downstream cache, if any
 }
 
-// all returns the nodes of all groups.
-func (i Info) all() []NodeInfo {
+// allNodes returns the nodes of all groups.
+func (i Info) allNodes() []NodeInfo {
 	if i.Cache == nil {
 		return i.Nodes
 	}
 	return append(slices.Clip(i.Nodes), *i.Cache)
 }
 
-// node returns the node called name, or a [NoPlaceError].
-func (i Info) node(name string) (NodeInfo, error) {
+// findNode returns the node called name, or a [NoPlaceError].
+func (i Info) findNode(name string) (NodeInfo, error) {
 	var names []string
-	for _, n := range i.all() {
+	for _, n := range i.allNodes() {
 		if n.Name == name {
 			return n, nil
 		}
@@ -92,7 +92,7 @@ func (i Info) node(name string) (NodeInfo, error) {
 // Pair splits text of the form "n1-n2" into two node names. Names may contain dashes themselves, as in "db-1-db-2". If
 // no split gives two known nodes, it splits at the first dash.
 func (i Info) Pair(text string) (a, b string) {
-	known := func(name string) bool { _, err := i.node(name); return err == nil || name == "client" }
+	known := func(name string) bool { _, err := i.findNode(name); return err == nil || name == "client" }
 	for at, c := range text {
 		if c == '-' && known(text[:at]) && known(text[at+1:]) {
 			return text[:at], text[at+1:]

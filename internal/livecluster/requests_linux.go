@@ -24,35 +24,35 @@ import (
 const (
 	probeInterval = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
 	// number of clients that share the requests, so that one blocked request delays no other
-	probeClients = 8
-	probeTimeout = time.Second
-	probeKeys    = 4
+	numProbeClients     = 8
+	probeRequestTimeout = time.Second
+	numProbeKeys        = 4
 )
 
 // A latencyProber measures the request latency of a long-running cluster. It sends its own requests. If brownout has no
 // client for the target, the prober is passive instead, and observes the requests of the user's programs in the
 // clients' namespace.
-type prober struct {
-	plan           *plan.Plan
-	cluster        *cluster.Cluster
-	dir            string
-	clock          clock.Clock
-	passive        bool
-	lastRequestEnd atomic.Int64 // time in ns at which the latest observed request ended; used only if passive
+type latencyProber struct {
+	plan                *plan.Plan
+	cluster             *cluster.Cluster
+	dir                 string
+	clock               clock.Clock
+	passive             bool
+	lastRequestEndNanos atomic.Int64 // time in ns at which the latest observed request ended; used only if passive
 }
 
 const (
-	idleTimeout          = 3 * time.Second // how long a passively measured latency stays valid without a new request
-	maxRecordedPerSecond = 500             // approximate number of requests per second that a passive prober records
+	idleTimeout                  = 3 * time.Second // how long a passively measured latency stays valid without a new request
+	maxRecordedRequestsPerSecond = 500             // approximate number of requests per second that a passive prober records
 )
 
 // isIdle reports whether a passive prober has seen no request for idleTimeout.
-func (w *prober) idle() bool {
-	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEnd.Load()) > idleTimeout
+func (w *latencyProber) isIdle() bool {
+	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEndNanos.Load()) > idleTimeout
 }
 
 // run records requests until ctx ends.
-func (w *prober) run(ctx context.Context, record func(history.Op)) error {
+func (w *latencyProber) run(ctx context.Context, record func(history.Op)) error {
 	if w.passive {
 		nodes := testbed.NodesByAddr(w.cluster)
 		// A load tool can send more requests than the diagnosis can keep, so only every nth request is recorded.
@@ -61,11 +61,11 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 		nth := 1
 		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
 			if now := op.Return / int64(time.Second); now > second {
-				second, seen, nth = now, 0, 1+seen/maxRecordedPerSecond
+				second, seen, nth = now, 0, 1+seen/maxRecordedRequestsPerSecond
 			}
 			seen++
 			if seen%nth == 0 {
-				w.lastRequestEnd.Store(op.Return)
+				w.lastRequestEndNanos.Store(op.Return)
 				record(op)
 			}
 		})
@@ -75,7 +75,7 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 		return err
 	}
 	var all []workload.Client
-	for range probeClients {
+	for range numProbeClients {
 		c, err := clients.dial(ctx)
 		if err != nil {
 			return err
@@ -94,17 +94,17 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 
 // sendProbes sends one client's share of the probe requests. Each request is due at a fixed time, however long the
 // other requests take, and its latency is measured from that time.
-func (w *prober) sendProbes(
+func (w *latencyProber) sendProbes(
 	ctx context.Context, factory *clientFactory, c workload.Client, client int, began time.Duration, emit func(history.Op),
 ) {
 	kinds := catalog.ProbeKinds(factory.load)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for n := client; ; n += probeClients {
+	for n := client; ; n += numProbeClients {
 		due := began + time.Duration(n)*probeInterval
 		// After a stall, skip the overdue requests instead of sending them in a burst.
-		if late := w.clock.Now() - due; late > probeTimeout {
-			n += int(late/probeInterval) / probeClients * probeClients
+		if late := w.clock.Now() - due; late > probeRequestTimeout {
+			n += int(late/probeInterval) / numProbeClients * numProbeClients
 			due = began + time.Duration(n)*probeInterval
 		}
 		timer.Reset(time.Until(w.clock.Time(due)))
@@ -115,7 +115,7 @@ func (w *prober) sendProbes(
 		}
 		key := probeKey(factory.load, n/len(kinds))
 		req := factory.workload.Probe(n, kinds[n%len(kinds)], key)
-		bounded, cancel := context.WithTimeout(ctx, probeTimeout)
+		bounded, cancel := context.WithTimeout(ctx, probeRequestTimeout)
 		call := w.clock.Now()
 		rep := c.Do(bounded, req)
 		cancel()
@@ -138,7 +138,7 @@ func (w *prober) sendProbes(
 // avoid the user's data. Other systems may have only the streams or paths that the workload declares.
 func probeKey(l plan.Load, n int) string {
 	if cmp.Or(l.Kind, catalog.Default) == catalog.Default {
-		return "bo-probe-" + strconv.Itoa(n%probeKeys+1)
+		return "bo-probe-" + strconv.Itoa(n%numProbeKeys+1)
 	}
-	return "k" + strconv.Itoa(n%min(probeKeys, l.Keys))
+	return "k" + strconv.Itoa(n%min(numProbeKeys, l.Keys))
 }

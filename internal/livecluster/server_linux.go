@@ -21,8 +21,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// hostsFile is the name of the hosts(5) file that resolves node names for users who enter the clients' namespace.
-const hostsFile = "hosts"
+// hostsFileName is the name of the hosts(5) file that resolves node names for users who enter the clients' namespace.
+const hostsFileName = "hosts"
 
 // A Server serves the requests that other brownout commands send to a cluster.
 type Server struct {
@@ -31,7 +31,7 @@ type Server struct {
 	Cluster *cluster.Cluster
 	Nemesis *faults.Nemesis
 	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
-	prober  *prober          // measures the requests from which watcher diagnoses the cluster
+	prober  *latencyProber   // measures the requests from which watcher diagnoses the cluster
 	stop    context.CancelFunc
 }
 
@@ -41,7 +41,7 @@ func (h *Server) Listen() (net.Listener, error) {
 	if err := h.writeHosts(); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("unix", socketPrefix+h.ID)
+	l, err := net.Listen("unix", clusterSocketPrefix+h.ID)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
@@ -49,7 +49,7 @@ func (h *Server) Listen() (net.Listener, error) {
 }
 
 func (h *Server) writeHosts() error {
-	return testbed.WriteHosts(filepath.Join(h.Dir, hostsFile), h.Cluster)
+	return testbed.WriteHosts(filepath.Join(h.Dir, hostsFileName), h.Cluster)
 }
 
 // Hold serves requests until ctx ends or the cluster is stopped.
@@ -66,15 +66,15 @@ func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 		h.Nemesis.Close(context.WithoutCancel(ctx))
 		return l.Close()
 	})
-	g.Go(func() error { return accept(ctx, l, h.handle) })
+	g.Go(func() error { return acceptRequests(ctx, l, h.handle) })
 	return g.Wait()
 }
 
 // A requestHandler answers one request to a cluster's server.
-type handler func(context.Context, request) (reply, error)
+type requestHandler func(context.Context, request) (reply, error)
 
-// accept serves requests until ctx has ended and l is closed, and then waits for the requests in progress.
-func accept(ctx context.Context, l net.Listener, do handler) error {
+// acceptRequests serves requests until ctx has ended and l is closed, and then waits for the requests in progress.
+func acceptRequests(ctx context.Context, l net.Listener, do requestHandler) error {
 	var answers sync.WaitGroup
 	defer answers.Wait()
 	for {
@@ -90,7 +90,7 @@ func accept(ctx context.Context, l net.Listener, do handler) error {
 
 // serveConn serves one connection. Abstract sockets have no file permissions, so it checks that the peer is root or the
 // user who runs the cluster.
-func serveConn(ctx context.Context, conn net.Conn, do handler) {
+func serveConn(ctx context.Context, conn net.Conn, do requestHandler) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(callTimeout))
 	// End the read when ctx ends, so that an idle peer does not delay the shutdown.
@@ -125,7 +125,7 @@ func (h *Server) handle(ctx context.Context, req request) (reply, error) {
 		id, err := h.Nemesis.Add(ctx, *req.Fault)
 		return reply{ID: id}, err
 	case "list":
-		return reply{Faults: h.faults()}, nil
+		return reply{Faults: h.activeFaults()}, nil
 	case "remove":
 		return reply{}, h.Nemesis.Remove(ctx, req.ID)
 	case "diagnose":
@@ -134,7 +134,7 @@ func (h *Server) handle(ctx context.Context, req request) (reply, error) {
 				"or kept after a run (use brownout diagnose RUN)")
 		}
 		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
-		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.prober.idle(), Diagnosis: d}
+		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.prober.isIdle(), Diagnosis: d}
 		now.Passive = h.prober.passive
 		return reply{Now: now}, err
 	case "down":
@@ -150,7 +150,7 @@ func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.St
 // describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
 func (h *Server) describe(statuses []cluster.Status) Info {
 	info := Info{
-		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
+		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFileName),
 		Client: clientNetNS(h.Cluster),
 	}
 	status := map[string]cluster.Status{}
@@ -207,7 +207,7 @@ func peerUID(conn net.Conn) (uint32, error) {
 	return cred.Uid, nil
 }
 
-func (h *Server) faults() []FaultState {
+func (h *Server) activeFaults() []FaultState {
 	out := []FaultState{}
 	for _, st := range h.Nemesis.List() {
 		out = append(out, FaultState{

@@ -49,7 +49,7 @@ type Tried struct {
 
 // suggestRemedy returns advice on what the user should check after a failure with err, given the steps that preceded
 // it.
-func remedy(err error, steps []Step) string {
+func suggestRemedy(err error, steps []Step) string {
 	failed := func(kind, node string) bool {
 		for _, s := range slices.Backward(steps) {
 			if s.Kind == kind && (node == "" || s.Node == node) {

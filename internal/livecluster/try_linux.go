@@ -26,7 +26,7 @@ import (
 
 const (
 	// how often the nodes' latest replies to readiness and leader probes are read
-	answerPollInterval = 20 * time.Millisecond
+	probeReplyPollInterval = 20 * time.Millisecond
 	// maxRepeatsShown is the number of different raw replies of a node that are shown while their interpretation stays
 	// the same.
 	maxRepeatsShown = 3
@@ -41,19 +41,19 @@ const (
 // A trySession holds the state of one call of [Try].
 type trySession struct {
 	StartOptions
-	began time.Time
-	show  func(Step)
+	startedAt time.Time
+	show      func(Step)
 
-	mu      sync.Mutex
-	steps   []Step
-	repeats map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
+	mu           sync.Mutex
+	steps        []Step
+	repeatCounts map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
 }
 
 // Try implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly runs the
 // load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if Try
 // returns an error.
 func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
-	t := &trySession{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
+	t := &trySession{StartOptions: o, startedAt: time.Now(), show: show, repeatCounts: map[[2]string]int{}}
 	cfg, err := testbed.Config(o.Plan)
 	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
 		err = testbed.MakeDir(o.Dir, o.Plan.Target)
@@ -66,17 +66,17 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		for tick := time.Tick(answerPollInterval); watching.Err() == nil; <-tick {
-			t.showAnswers(nodes)
+		for tick := time.Tick(probeReplyPollInterval); watching.Err() == nil; <-tick {
+			t.showProbeReplies(nodes)
 		}
 	})
-	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
+	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showProbeReplies(nodes) })
 	cfg.Emit = t.showEvent
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
 		stopPolling()
 		t.showStatuses(ctx, c)
 		if !o.Plan.Load.Source().Adjustable {
-			return t.runTool(ctx, c)
+			return t.runLoadTool(ctx, c)
 		}
 		return t.sendOperations(ctx, c)
 	})
@@ -84,7 +84,7 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	if err == nil {
 		return Tried{OK: true, Steps: t.steps}, nil
 	}
-	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: remedy(err, t.steps), Logs: map[string]string{}}
+	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps), Logs: map[string]string{}}
 	for _, n := range nodes {
 		if tail := n.LogTail(logTailLines); tail != "" {
 			tried.Logs[n.Name()] = tail
@@ -93,11 +93,11 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	return tried, err
 }
 
-// add records and shows a step, unless it repeats the previous step of the same kind and node.
-func (t *trySession) add(s Step, err error) {
+// addStep records and shows a step, unless it repeats the previous step of the same kind and node.
+func (t *trySession) addStep(s Step, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s.At = time.Since(t.began)
+	s.At = time.Since(t.startedAt)
 	if err != nil {
 		s.Error = err.Error()
 		s.Summary = run.FirstLine(run.Summary(err))
@@ -109,13 +109,13 @@ func (t *trySession) add(s Step, err error) {
 		}
 		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
 			(last.Error == "") != (s.Error == "") {
-			t.repeats[key] = 0
-		} else if (last.Raw == s.Raw && last.Error == s.Error) || t.repeats[key] >= maxRepeatsShown {
+			t.repeatCounts[key] = 0
+		} else if (last.Raw == s.Raw && last.Error == s.Error) || t.repeatCounts[key] >= maxRepeatsShown {
 			return
 		}
 		break
 	}
-	t.repeats[key]++
+	t.repeatCounts[key]++
 	t.steps = append(t.steps, s)
 	t.show(s)
 }
@@ -124,37 +124,37 @@ func (t *trySession) showCommands(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		c := n.Target().Command(n)
 		if len(c.Init) > 0 {
-			t.add(Step{Kind: StepInit, Node: n.Name(), Argv: c.Init}, nil)
+			t.addStep(Step{Kind: StepInit, Node: n.Name(), Argv: c.Init}, nil)
 		}
-		t.add(Step{Kind: StepCommand, Node: n.Name(), Argv: c.Argv}, nil)
+		t.addStep(Step{Kind: StepCommand, Node: n.Name(), Argv: c.Argv}, nil)
 	}
 	for _, s := range t.Plan.Target.Setup {
-		t.add(Step{Kind: StepSetup, Node: s.On, Argv: s.Command}, nil)
+		t.addStep(Step{Kind: StepSetup, Node: s.On, Argv: s.Command}, nil)
 	}
 }
 
 func (t *trySession) showEvent(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted:
-		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
+		t.addStep(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
 	case run.NodeExited:
 		cause := e.Text
 		if d, err := run.Unpack[run.ExitData](e); err == nil && d.Expected {
-			t.add(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
+			t.addStep(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
 		} else {
-			t.add(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
+			t.addStep(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
 		}
 	case run.StepDone:
-		t.add(Step{Kind: StepSetup, Node: e.Node, Reading: e.Text}, nil)
+		t.addStep(Step{Kind: StepSetup, Node: e.Node, Reading: e.Text}, nil)
 	}
 }
 
 // showProbeReplies shows each node's latest replies to the scenario's readiness and leader probes.
-func (t *trySession) showAnswers(nodes []*cluster.Node) {
+func (t *trySession) showProbeReplies(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		if answerer, ok := n.Target().(program.Answerer); ok {
 			for _, a := range answerer.Answers(n.Name()) {
-				t.add(Step{Kind: a.Probe, Node: n.Name(), Asked: a.Asked, Raw: a.Raw, Reading: a.Reading}, a.Err)
+				t.addStep(Step{Kind: a.Probe, Node: n.Name(), Asked: a.Asked, Raw: a.Raw, Reading: a.Reading}, a.Err)
 			}
 		}
 	}
@@ -167,12 +167,12 @@ func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 		if _, ok := n.Target().(program.Answerer); ok {
 			continue
 		}
-		t.add(Step{Kind: StepReady, Node: st.Node, Reading: "ready"}, st.Err)
+		t.addStep(Step{Kind: StepReady, Node: st.Node, Reading: "ready"}, st.Err)
 		if st.Leader != "" && st.Leader != st.Node {
 			st.Role += " of " + st.Leader
 		}
 		if st.Role != "" {
-			t.add(Step{Kind: StepLeader, Node: st.Node, Reading: st.Role}, nil)
+			t.addStep(Step{Kind: StepLeader, Node: st.Node, Reading: st.Role}, nil)
 		}
 	}
 }
@@ -180,20 +180,20 @@ func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 	clients, err := newClientFactory(t.Plan, c, t.Dir)
 	if errors.Is(err, errNoClient) {
-		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
+		t.addStep(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
 		return nil
 	} else if err != nil {
 		return err
 	}
 	client, err := clients.dial(ctx)
 	if err != nil {
-		t.add(Step{Kind: StepClient}, err)
+		t.addStep(Step{Kind: StepClient}, err)
 		return err
 	}
 	defer client.Close()
 	clients.workload.Try(clients.load, func(req history.Request, want string) (rep history.Reply) {
 		if err == nil {
-			rep, err = t.send(ctx, client, req, want)
+			rep, err = t.sendWithRetries(ctx, client, req, want)
 		}
 		return rep
 	})
@@ -214,12 +214,12 @@ func (t *trySession) stepOf(req history.Request) Step {
 	return s
 }
 
-// send repeats a request until it succeeds with a reply that contains want.
-func (t *trySession) send(
+// sendWithRetries repeats a request until it succeeds with a reply that contains want.
+func (t *trySession) sendWithRetries(
 	ctx context.Context, c workload.Client, req history.Request, want string,
 ) (history.Reply, error) {
 	for end := time.Now().Add(operationTimeout); ; {
-		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeTimeout))
+		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeRequestTimeout))
 		began := time.Now()
 		rep := c.Do(once, req)
 		cancel()
@@ -235,14 +235,14 @@ func (t *trySession) send(
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
 		case want != "" && req.Kind == history.Get && rep.Found == nil:
 			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
-		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppend(s.Raw, want):
+		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppendedElement(s.Raw, want):
 			err = fmt.Errorf("the value is not the written %q", want)
 		case !strings.Contains(s.Raw, want):
 			err = fmt.Errorf("the reply lacks %s", want)
 		default:
 			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
 		}
-		t.add(s, err)
+		t.addStep(s, err)
 		if err == nil {
 			return rep, nil
 		} else if time.Now().After(end) {
@@ -258,12 +258,12 @@ func (t *trySession) send(
 
 // endsWithAppendedElement reports whether element has the form that an append operation adds (it begins with "+"), and
 // value ends with it.
-func endsWithAppend(value, element string) bool {
+func endsWithAppendedElement(value, element string) bool {
 	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
 
-// runTool runs workload.command in the same way as a real run, and shows the measured request counts.
-func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
+// runLoadTool runs workload.command in the same way as a real run, and shows the measured request counts.
+func (t *trySession) runLoadTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error
 		err = errors.Join(err, load.Finish(ctx))
 	}
 	if err != nil {
-		t.add(s, errors.New(run.FirstLine(run.Summary(err))))
+		t.addStep(s, errors.New(run.FirstLine(run.Summary(err))))
 		return err
 	}
 	var output tool.Tail
@@ -295,6 +295,6 @@ func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error
 	s.Raw = output.String()
 	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
 		counts.OK, counts.Fail, counts.Unknown, loadToolDuration, run.Load{Tool: &report}.Origin())
-	t.add(s, nil)
+	t.addStep(s, nil)
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestRemedyNamesTheFailedStep(t *testing.T) {
+func TestSuggestedRemedyNamesTheScenarioFieldThatFailed(t *testing.T) {
 	failed := errors.New("failed")
 	n1 := &cluster.NotReadyError{Node: "n1", Err: failed}
 	bad := func(kind, node string) Step { return Step{Kind: kind, Node: node, Error: "failed"} }
@@ -25,13 +25,13 @@ func TestRemedyNamesTheFailedStep(t *testing.T) {
 		{failed, []Step{bad(StepRead, "n1")}, "target.client"},
 		{failed, []Step{bad(StepLoad, "")}, "workload.command"},
 	} {
-		if got := remedy(tt.err, tt.steps); !strings.Contains(got, tt.want) {
+		if got := suggestRemedy(tt.err, tt.steps); !strings.Contains(got, tt.want) {
 			t.Errorf("%v after %v: %q, want %q", tt.err, tt.steps, got, tt.want)
 		}
 	}
 }
 
-func TestInfoPairSplitsNamesWithDashes(t *testing.T) {
+func TestPairOfNodeNamesIsSplitCorrectlyIfNamesContainDashes(t *testing.T) {
 	info := Info{Nodes: []NodeInfo{{Name: "db"}, {Name: "db-1"}, {Name: "db-2"}}}
 	for text, want := range map[string]string{
 		"db-1-db-2": "db-1 db-2", "db-db-1": "db db-1", "client-db-2": "client db-2", "x-y-z": "x y-z",
