@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allocate reserves disk space for a range of a file, without changing the file's length.
-func allocate(f *os.File, offset, length int64) error {
+// preallocate reserves disk space for a range of a file, without changing the file's length.
+func preallocate(f *os.File, offset, length int64) error {
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, offset, length)
 }

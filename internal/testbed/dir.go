@@ -33,7 +33,7 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	case len(entries) > 0:
 		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose another")}
 	}
-	if err := probeSpace(dir, t); err != nil {
+	if err := checkWritable(dir, t); err != nil {
 		return &DirError{dir, err}
 	}
 	if err := owner.Adopt(dir); err != nil {
@@ -43,20 +43,20 @@ func MakeDir(dir string, t plan.Target) (err error) {
 }
 
 // minRunFilesBytes is the minimum free space for the files in which a run records its events and history.
-const minRecordSpace = 64 << 20
+const minRunFilesBytes = 64 << 20
 
 // minFreeBytesFor returns the minimum free space for a run of the target t. Each shard of a node preallocates one
 // segment of its log.
-func minSpaceFor(t plan.Target) uint64 {
-	return minRecordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
+func minFreeBytesFor(t plan.Target) uint64 {
+	return minRunFilesBytes + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
 }
 
-// probeSpace checks the free space in dir, and then writes and syncs a small file, because only a write reveals a
+// checkWritable checks the free space in dir, and then writes and syncs a small file, because only a write reveals a
 // read-only or full file system.
-func probeSpace(dir string, t plan.Target) error {
-	if free, err := freeBytes(dir); err == nil && free < minSpaceFor(t) {
+func checkWritable(dir string, t plan.Target) error {
+	if free, err := freeBytes(dir); err == nil && free < minFreeBytesFor(t) {
 		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB",
-			minSpaceFor(t)>>20, free>>20)
+			minFreeBytesFor(t)>>20, free>>20)
 	}
 	f, err := os.CreateTemp(dir, ".space-")
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestMinSpaceFor(t *testing.T) {
+func TestRequiredFreeSpaceIncludesOneLogSegmentPerShardAndNode(t *testing.T) {
 	for _, tt := range []struct {
 		nodes  int
 		config map[string]string
@@ -18,7 +18,7 @@ func TestMinSpaceFor(t *testing.T) {
 		{3, map[string]string{"shards": "4", "segment_bytes": "67108864"}, 64 + 3*4*64},
 		{3, map[string]string{"log": "bolt"}, 64 + 3},
 	} {
-		if got := minSpaceFor(plan.Target{Nodes: tt.nodes, Config: tt.config}) >> 20; got != tt.mib {
+		if got := minFreeBytesFor(plan.Target{Nodes: tt.nodes, Config: tt.config}) >> 20; got != tt.mib {
 			t.Errorf("%d nodes, %v: %d MiB, want %d", tt.nodes, tt.config, got, tt.mib)
 		}
 	}

@@ -32,20 +32,20 @@ type EventLog struct {
 	sealed  bool
 	// events emitted before Start; their time T is a raw clock reading, not yet relative to the run
 	buffered []run.Event
-	watch    func(run.Event)
+	onEvent  func(run.Event)
 	err      error
 }
 
 // NewEventLog creates the file. watch, which may be nil, receives each event.
-func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
+func NewEventLog(path string, onEvent func(run.Event)) (*EventLog, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	if watch == nil {
-		watch = func(run.Event) {}
+	if onEvent == nil {
+		onEvent = func(run.Event) {}
 	}
-	return &EventLog{f: f, watch: watch}, nil
+	return &EventLog{f: f, onEvent: onEvent}, nil
 }
 
 // Emit records e. If e.T is 0, Emit sets it to the current time.
@@ -55,7 +55,7 @@ func (l *EventLog) Emit(e run.Event) {
 	e.Text = secret.Mask(e.Text) // the callback must not see secrets either
 	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
-		l.watch(e)
+		l.onEvent(e)
 		e.T = clock.Raw()
 		l.buffered = append(l.buffered, e)
 		return
@@ -63,7 +63,7 @@ func (l *EventLog) Emit(e run.Event) {
 	if e.T == 0 {
 		e.T = int64(l.clock.Now())
 	}
-	l.watch(e)
+	l.onEvent(e)
 	if !l.sealed {
 		l.write(e)
 	}

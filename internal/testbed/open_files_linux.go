@@ -11,28 +11,28 @@ import (
 // Numbers of open files that a run needs, not counting those that telemetry caches. They were measured with 1 to 21
 // nodes, and are rounded up.
 const (
-	supervisorFiles   = 32
-	clusterFiles      = 96 // files per cluster; most are BPF programs and maps
-	cpuFiles          = 2  // perf event files for each online CPU
-	nodeFiles         = 14
-	faultFiles        = 32 // extra files for a cluster with faults, used by fault probes and the link emulator
-	faultFilesPerNode = 16
+	mainProcessFiles     = 32
+	filesPerCluster      = 96 // files per cluster; most are BPF programs and maps
+	filesPerCPU          = 2  // perf event files for each online CPU
+	filesPerNode         = 14
+	faultFilesPerCluster = 32 // extra files for a cluster with faults, used by fault probes and the link emulator
+	faultFilesPerNode    = 16
 
 	// childProcessFiles is the number of open files of a node or of the load generator. Each of those also holds one
 	// connection per client, and childProcessFilesPerNode connections to each node.
-	childFiles        = 64
-	childFilesPerNode = 2
+	childProcessFiles        = 64
+	childProcessFilesPerNode = 2
 )
 
 // An openFileDemand holds the parameters that determine how many open files a run needs.
-type fileDemand struct {
+type openFileDemand struct {
 	clusters, nodes, clients, cpus int
-	faults                         bool
+	hasFaults                      bool
 }
 
-func fileDemandOf(p *plan.Plan) fileDemand {
+func newOpenFileDemand(p *plan.Plan) openFileDemand {
 	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
-	d := fileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), faults: len(p.Faults) > 0}
+	d := openFileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), hasFaults: len(p.Faults) > 0}
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients
 	}
@@ -43,22 +43,22 @@ func fileDemandOf(p *plan.Plan) fileDemand {
 }
 
 // filesPerCluster returns the number of files that the main brownout process holds open for each cluster.
-func (d fileDemand) perCluster() int {
-	files := clusterFiles + cpuFiles*d.cpus + nodeFiles*d.nodes
-	if d.faults {
-		files += faultFiles + faultFilesPerNode*d.nodes
+func (d openFileDemand) filesPerCluster() int {
+	files := filesPerCluster + filesPerCPU*d.cpus + filesPerNode*d.nodes
+	if d.hasFaults {
+		files += faultFilesPerCluster + faultFilesPerNode*d.nodes
 	}
 	return files
 }
 
 // requiredLimit returns the lowest limit of open files that suffices for all processes.
-func (d fileDemand) requiredLimit() int {
-	supervisor := proc.FileLimitFor(supervisorFiles + d.clusters*d.perCluster())
-	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)
+func (d openFileDemand) requiredLimit() int {
+	supervisor := proc.FileLimitFor(mainProcessFiles + d.clusters*d.filesPerCluster())
+	return max(supervisor, childProcessFiles+childProcessFilesPerNode*d.nodes+d.clients)
 }
 
 // checkLimit returns an error if the run needs more open files than limit allows.
-func (d fileDemand) check(limit int) error {
+func (d openFileDemand) checkLimit(limit int) error {
 	if d.requiredLimit() <= limit {
 		return nil
 	}
@@ -72,18 +72,18 @@ func (d fileDemand) check(limit int) error {
 
 // maxClusters returns how many clusters with faults can run at once under the given limit of open files. The result is
 // at least 1.
-func (d fileDemand) maxClusters(limit int) int {
-	d.faults = true
-	return max(1, (limit-proc.CachedFiles(limit)-supervisorFiles)/d.perCluster())
+func (d openFileDemand) maxClusters(limit int) int {
+	d.hasFaults = true
+	return max(1, (limit-proc.CachedFiles(limit)-mainProcessFiles)/d.filesPerCluster())
 }
 
 // MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.
-func MaxClusters(p *plan.Plan) int { return fileDemandOf(p).maxClusters(proc.FileLimit()) }
+func MaxClusters(p *plan.Plan) int { return newOpenFileDemand(p).maxClusters(proc.FileLimit()) }
 
 // MaxClients returns the size to which a pool of clients can grow within the limit of open files. A client may connect
 // to every node, and a client program has three pipes and a pidfd.
 func MaxClients(p *plan.Plan) int {
 	const programFiles = 4
 	nodes := len(p.Target.Layout())
-	return (proc.FileLimit() - childFiles - childFilesPerNode*nodes) / max(nodes, programFiles)
+	return (proc.FileLimit() - childProcessFiles - childProcessFilesPerNode*nodes) / max(nodes, programFiles)
 }

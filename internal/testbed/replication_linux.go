@@ -36,13 +36,13 @@ func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 }
 
 // A replicationTracker holds the nodes' log positions, indexed by shard.
-type replicationTracker []shardLog
+type replicationTracker []shardPositions
 
-// A shardLog holds the log positions of one shard's replicas.
-type shardLog struct {
-	applied map[string]uint64 // last known applied index, by node
-	epochs  map[uint64]uint64 // highest entry counter seen in each ZooKeeper epoch; empty for other stores
-	absent  map[string]bool   // nodes that held no copy of the shard when they last responded
+// A shardPositions holds the log positions of one shard's replicas.
+type shardPositions struct {
+	applied        map[string]uint64 // last known applied index, by node
+	entriesByEpoch map[uint64]uint64 // highest entry counter seen in each ZooKeeper epoch; empty for other stores
+	absent         map[string]bool   // nodes that held no copy of the shard when they last responded
 }
 
 // update takes the statuses and the leader of each shard, and returns the metrics by node.
@@ -50,7 +50,7 @@ func (r *replicationTracker) update(shards [][]cluster.Status, leaders []string)
 	values := map[string]map[string]float64{}
 	for i, statuses := range shards {
 		if i == len(*r) {
-			*r = append(*r, shardLog{map[string]uint64{}, map[uint64]uint64{}, map[string]bool{}})
+			*r = append(*r, shardPositions{map[string]uint64{}, map[uint64]uint64{}, map[string]bool{}})
 		}
 		log := (*r)[i]
 		head := 0.0
@@ -93,32 +93,32 @@ func hasPosition(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 
 // zooKeeperEpochShift is the position of the epoch in a ZooKeeper transaction ID. The lower bits count the entries of
 // that epoch.
-const epochShift = 32
+const zooKeeperEpochShift = 32
 
-func (l shardLog) record(s cluster.Status) {
+func (l shardPositions) record(s cluster.Status) {
 	if s.Err == nil {
 		l.absent[s.Node] = s.Absent
 	}
 	if !hasPosition(s) {
 		return
 	}
-	hasEpochs := len(l.epochs) > 0 || (len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term)
+	hasEpochs := len(l.entriesByEpoch) > 0 || (len(l.applied) == 0 && s.Term > 0 && s.Applied>>zooKeeperEpochShift == s.Term)
 	l.applied[s.Node] = s.Applied
-	if epoch := s.Applied >> epochShift; hasEpochs {
-		l.epochs[epoch] = max(l.epochs[epoch], s.Applied-epoch<<epochShift)
+	if epoch := s.Applied >> zooKeeperEpochShift; hasEpochs {
+		l.entriesByEpoch[epoch] = max(l.entriesByEpoch[epoch], s.Applied-epoch<<zooKeeperEpochShift)
 	}
 }
 
 // position returns the number of entries that a node has applied. ZooKeeper's index is an epoch and a counter that
 // restarts with each epoch.
-func (l shardLog) position(node string) float64 {
+func (l shardPositions) position(node string) float64 {
 	applied := l.applied[node]
-	epoch := applied >> epochShift
-	if _, ok := l.epochs[epoch]; !ok {
+	epoch := applied >> zooKeeperEpochShift
+	if _, ok := l.entriesByEpoch[epoch]; !ok {
 		return float64(applied)
 	}
-	applied -= epoch << epochShift
-	for earlier, entries := range l.epochs {
+	applied -= epoch << zooKeeperEpochShift
+	for earlier, entries := range l.entriesByEpoch {
 		if earlier < epoch {
 			applied += entries
 		}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestReplicationLag(t *testing.T) {
+func TestReplicationLagIsComputedFromTheNodesLogPositions(t *testing.T) {
 	const down, epoch = -1, 1 << 32
 	type round struct {
 		leader  string

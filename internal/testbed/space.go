@@ -53,7 +53,7 @@ type Reserve struct {
 
 // maxWrittenReserveBytes limits the size of a [Reserve] on a file system without fallocate, where its bytes must be
 // written.
-const maxWrittenReserve = 8 << 20
+const maxWrittenReserveBytes = 8 << 20
 
 // Grow extends the reserve in dir to size bytes, and reports whether the file system is full.
 func (r *Reserve) Grow(dir string, size int64) (full bool) {
@@ -67,9 +67,9 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 		}
 		r.file, _ = f, os.Remove(f.Name())
 	}
-	err := allocate(r.file, r.size, size-r.size)
+	err := preallocate(r.file, r.size, size-r.size)
 	if errors.Is(err, errors.ErrUnsupported) { // write random bytes instead, since the file system may compress
-		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWrittenReserve)-r.size, 0))
+		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWrittenReserveBytes)-r.size, 0))
 	}
 	if err == nil {
 		r.size = size
@@ -90,9 +90,9 @@ const (
 	spaceCheckInterval = 200 * time.Millisecond
 	minFreeBytes       = 4 << 20 // the run stops when fewer bytes are free
 	// bytes allocated beyond the end of each file that the run appends to; renewed when half are used
-	preallocBytes = 2 << 20
-	cleanupSpace  = 256 << 10
-	historyRatio  = 9 // bytes to reserve for history.jsonl for each byte of its compact form, history.bin
+	preallocBytes          = 2 << 20
+	cleanupReserveBytes    = 256 << 10
+	historyExpansionFactor = 9 // bytes to reserve for history.jsonl for each byte of its compact form, history.bin
 )
 
 // ErrDiskFull ends a run whose directory has no space left.
@@ -108,18 +108,18 @@ type SpaceGuard struct {
 	cancel       context.CancelCauseFunc
 	stop         context.CancelFunc
 
-	mu                       sync.Mutex
-	allocated                map[string]int64 // end offset of the preallocated space, by file name
-	history, cleanup         Reserve
-	lastOK                   time.Time // time of the last check that found enough free space
-	low, full                bool
-	historyReleased, stopped bool // whether [SpaceGuard.ReleaseHistory] and Stop, respectively, have been called
+	mu                             sync.Mutex
+	preallocatedEnd                map[string]int64 // end offset of the preallocated space, by file name
+	historyReserve, cleanupReserve Reserve
+	lastOK                         time.Time // time of the last check that found enough free space
+	isLow, isFull                  bool
+	historyReleased, stopped       bool // whether [SpaceGuard.ReleaseHistory] and Stop, respectively, have been called
 }
 
 // GuardSpace starts a [SpaceGuard] for the run directory dir. segment is the size in bytes of the largest single
 // allocation that a node makes. The returned context is cancelled with [ErrDiskFull] when the disk is full.
 func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
-	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, allocated: map[string]int64{}, lastOK: time.Now()}
+	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, preallocatedEnd: map[string]int64{}, lastOK: time.Now()}
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	var watching context.Context
 	watching, g.stop = context.WithCancel(ctx)
@@ -147,54 +147,54 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.full || g.stopped {
-		return g.full
+	if g.isFull || g.stopped {
+		return g.isFull
 	}
-	full = g.renew()
+	full = g.extendReservations()
 	free, err := freeBytes(g.dir)
 	low := err == nil && free < uint64(max(g.segmentBytes, minFreeBytes))
 	// An injected disk.full fault gives the same error message as a full host disk. The error therefore counts only if
 	// the host's space is low or the error names a history file.
 	causedByHost := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
-	g.full = full || causedByHost || (low && free < minFreeBytes)
+	g.isFull = full || causedByHost || (low && free < minFreeBytes)
 	switch {
-	case g.full:
+	case g.isFull:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)",
 			plan.RoughSize(float64(free)))
 		defer g.cancel(ErrDiskFull)
-	case low && !g.low:
+	case low && !g.isLow:
 		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))
 	default:
-		g.low = low
+		g.isLow = low
 		g.lastOK = time.Now()
 		return false
 	}
-	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.lastOK)), Free: int64(free), Stopped: g.full})
-	g.low = true
+	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.lastOK)), Free: int64(free), Stopped: g.isFull})
+	g.isLow = true
 	g.emit(e)
-	return g.full
+	return g.isFull
 }
 
 // extendReservations extends the space that the guard reserves, and reports whether an allocation failed for lack of
 // space.
-func (g *SpaceGuard) renew() (full bool) {
-	full = g.cleanup.Grow(g.dir, cleanupSpace)
+func (g *SpaceGuard) extendReservations() (full bool) {
+	full = g.cleanupReserve.Grow(g.dir, cleanupReserveBytes)
 	for _, name := range []string{run.EventsFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.RequestsFile} {
 		path := filepath.Join(g.dir, name)
 		st, err := os.Stat(path)
-		if err != nil || st.Size()+preallocBytes/2 < g.allocated[name] {
+		if err != nil || st.Size()+preallocBytes/2 < g.preallocatedEnd[name] {
 			continue
 		}
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			continue
 		}
-		g.allocated[name] = st.Size() + preallocBytes
-		full = nospace.Is(allocate(f, st.Size(), preallocBytes)) || full
+		g.preallocatedEnd[name] = st.Size() + preallocBytes
+		full = nospace.Is(preallocate(f, st.Size(), preallocBytes)) || full
 		_ = f.Close() // ignore the error: nothing was written
 		if name == run.SpoolFile && !g.historyReleased {
-			full = g.history.Grow(g.dir, historyRatio*(st.Size()+preallocBytes/2)) || full
+			full = g.historyReserve.Grow(g.dir, historyExpansionFactor*(st.Size()+preallocBytes/2)) || full
 		}
 	}
 	return full
@@ -208,7 +208,7 @@ func (g *SpaceGuard) ReleaseHistory() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.historyReleased = true
-	g.history.Release()
+	g.historyReserve.Release()
 }
 
 // Stop ends the checks.
@@ -229,8 +229,8 @@ func (g *SpaceGuard) Release() {
 	}
 	g.Stop()
 	g.ReleaseHistory()
-	g.cleanup.Release()
-	for name := range g.allocated {
+	g.cleanupReserve.Release()
+	for name := range g.preallocatedEnd {
 		path := filepath.Join(g.dir, name)
 		if st, err := os.Stat(path); err == nil {
 			// truncating to the current size frees the blocks preallocated beyond the end

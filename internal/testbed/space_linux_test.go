@@ -19,7 +19,7 @@ import (
 )
 
 // mountSmallTmpfs mounts a private tmpfs of 32 MiB, and returns a path to it that only this process can use.
-func smallDisk(t *testing.T) string {
+func mountSmallTmpfs(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	at, opened := t.TempDir(), make(chan error)
@@ -45,8 +45,8 @@ func smallDisk(t *testing.T) string {
 	return "/proc/self/fd/" + strconv.Itoa(int(dir.Fd()))
 }
 
-func TestSpaceGuardReservesSpaceToEndRunOnFullDisk(t *testing.T) {
-	dir := smallDisk(t)
+func TestRunStopsOnAFullDiskAndCanStillWriteItsResults(t *testing.T) {
+	dir := mountSmallTmpfs(t)
 	p := &plan.Plan{Target: plan.Target{Nodes: 3}, Phases: []plan.Phase{{End: time.Minute}}}
 	if err := CheckSpace(dir+"/runs/new", p); err == nil || !strings.Contains(err.Error(), "only 32 MiB are free") {
 		t.Errorf("a run of %s: %v", p.Space(), err)

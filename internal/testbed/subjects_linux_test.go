@@ -19,7 +19,7 @@ func TestDiskMetricsMatchTheDeclaredMetricNames(t *testing.T) {
 	runtest.Names(t, run.DiskSource, diskMetrics(st))
 }
 
-func TestEventsCarryNodeGroupOnlyWithSeveralGroups(t *testing.T) {
+func TestEventsNameTheNodeGroupOnlyIfThereAreSeveralGroups(t *testing.T) {
 	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
 	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {
 		var got []string

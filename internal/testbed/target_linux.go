@@ -30,7 +30,7 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 		err = checkHostResources(p.Target)
 	}
 	if err == nil {
-		err = fileDemandOf(p).check(proc.FileLimit())
+		err = newOpenFileDemand(p).checkLimit(proc.FileLimit())
 	}
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
@@ -106,7 +106,7 @@ func Shards(t cluster.Target) int {
 
 // A leaderSource is a target that finds its leader on behalf of clients, because its client protocol has no way to ask
 // a node for the leader.
-type roleSource interface {
+type leaderSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
 	// LeaderOf returns the node that n considers the leader, or "" if there is none.
@@ -116,13 +116,13 @@ type roleSource interface {
 // LeaderOf returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in their
 // own protocol, or if the target has no leader.
 func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
-	source, ok := c.Target().(roleSource)
+	source, ok := c.Target().(leaderSource)
 	if !ok || !source.HasRoles() {
 		return nil
 	}
 	return func(ctx context.Context, node string) (string, error) {
 		if n, ok := c.Node(node); ok {
-			if source, ok := n.Target().(roleSource); ok {
+			if source, ok := n.Target().(leaderSource); ok {
 				return source.LeaderOf(ctx, n)
 			}
 		}

@@ -17,8 +17,8 @@ import (
 	"brownout/internal/workload/tool"
 )
 
-// hostsFile is the name of the hosts file that resolves node names for commands in the clients' namespace.
-const hostsFile = "hosts"
+// hostsFileName is the name of the hosts file that resolves node names for commands in the clients' namespace.
+const hostsFileName = "hosts"
 
 // Commands prepares the user's own commands in a plan: the external load tool and the check commands. They run in the
 // clients' network namespace of a cluster.
@@ -60,7 +60,7 @@ func FindCommands(p *plan.Plan) error {
 		if c.On != "" {
 			continue
 		}
-		if err := find(fmt.Sprintf("checks[%d]", i), c.Command, checkEnv(p, c)); err != nil {
+		if err := find(fmt.Sprintf("checks[%d]", i), c.Command, checkCommandEnv(p, c)); err != nil {
 			return err
 		}
 	}
@@ -68,9 +68,9 @@ func FindCommands(p *plan.Plan) error {
 }
 
 // newShell writes the hosts file and returns the environment in which the commands run.
-func (s *Commands) shell() (tool.Shell, error) {
+func (s *Commands) newShell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFile),
+		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFileName),
 		NetNS: s.Cluster.ClientNetNS(),
 	}
 	return sh, WriteHosts(sh.Hosts, s.Cluster)
@@ -78,7 +78,7 @@ func (s *Commands) shell() (tool.Shell, error) {
 
 // Values returns the values of the command placeholders. {leader} is the latest known leader, or else the first serving
 // node. left is the remaining time of the load.
-func (s *Commands) Values(left time.Duration) tool.Values {
+func (s *Commands) Values(remaining time.Duration) tool.Values {
 	if leaders := s.Cluster.Leaders(); len(leaders) > 0 {
 		if n, ok := s.Cluster.Node(leaders[0]); ok {
 			s.lastLeader = n
@@ -88,7 +88,7 @@ func (s *Commands) Values(left time.Duration) tool.Values {
 		s.lastLeader = s.Cluster.Nodes()[0]
 	}
 	n := s.lastLeader
-	v := tool.Values{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: left}
+	v := tool.Values{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: remaining}
 	if server, ok := n.Target().(cluster.Server); ok {
 		v.Port = server.ClientPort()
 	}
@@ -96,8 +96,8 @@ func (s *Commands) Values(left time.Duration) tool.Values {
 }
 
 // command returns a command for the clients' namespace, with its placeholders replaced.
-func (s *Commands) command(argv []string, env map[string]string, left time.Duration) tool.Command {
-	v := s.Values(left)
+func (s *Commands) command(argv []string, env map[string]string, remaining time.Duration) tool.Command {
+	v := s.Values(remaining)
 	places := program.Places(s.Cluster.Nodes()[0])
 	expand := func(text string) string {
 		text, _ = program.Expand(v.Expand(text), -1, places) // cannot fail: the text was validated with the scenario
@@ -115,7 +115,7 @@ func (s *Commands) command(argv []string, env map[string]string, left time.Durat
 
 // checkCommandEnv returns the environment variables of a check command that runs in the clients' namespace. They
 // include the variables of the load tool.
-func checkEnv(p *plan.Plan, c plan.Check) map[string]string {
+func checkCommandEnv(p *plan.Plan, c plan.Check) map[string]string {
 	env := map[string]string{}
 	if t := p.Load.Tool; t != nil {
 		maps.Copy(env, t.Env)
@@ -126,16 +126,16 @@ func checkEnv(p *plan.Plan, c plan.Check) map[string]string {
 
 // Check runs one of the scenario's check commands in the clients' namespace; see [tool.Shell.Exec].
 func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
-	sh, err := s.shell()
+	sh, err := s.newShell()
 	if err != nil {
 		return 0, "", err
 	}
-	return sh.Exec(ctx, s.command(c.Command, checkEnv(s.Plan, c), 0))
+	return sh.Exec(ctx, s.command(c.Command, checkCommandEnv(s.Plan, c), 0))
 }
 
 // ToolOptions returns the options of the plan's load tool. The caller must set Emit.
 func (s *Commands) ToolOptions() (tool.Options, error) {
-	sh, err := s.shell()
+	sh, err := s.newShell()
 	t := s.Plan.Load.Tool
 	o := tool.Options{
 		Load: s.Plan.Load, Dir: s.Dir, Shell: sh, Nodes: NodesByAddr(s.Cluster),
