@@ -16,9 +16,9 @@ func TestTooLowOpenFileLimitIsRejectedWithASufficientLimit(t *testing.T) {
 	}{
 		{"nine nodes", openFileDemand{clusters: 1, nodes: 9, clients: 32, cpus: 2}, 1024, true},
 		{"with faults on 128 CPUs", openFileDemand{clusters: 1, nodes: 9, clients: 32, cpus: 128, hasFaults: true}, 1024, true},
-		{"under 256", openFileDemand{clusters: 1, nodes: 9, clients: 32, cpus: 2}, 256, false},
+		{"nine nodes with a limit of 256 files", openFileDemand{clusters: 1, nodes: 9, clients: 32, cpus: 2}, 256, false},
 		{"many clients", openFileDemand{clusters: 1, nodes: 1, clients: 1000, cpus: 2}, 1024, false},
-		{"a large comparison", openFileDemand{clusters: 2, nodes: 15, cpus: 2, hasFaults: true}, 1024, false},
+		{"a comparison of two large clusters", openFileDemand{clusters: 2, nodes: 15, cpus: 2, hasFaults: true}, 1024, false},
 	} {
 		err := tt.demand.checkLimit(tt.limit)
 		if (err == nil) != tt.fits {

@@ -23,9 +23,9 @@ func TestReplicationLagIsComputedFromTheNodesLogPositions(t *testing.T) {
 			{"n1", [3]int64{60, 60, 0}, "0 0 50?"},
 			{"n1", [3]int64{70, 70, 68}, "0 0 2"},
 		},
-		"a deposed leader is ahead": {{"n2", [3]int64{90, 80, 75}, "0 0 5"}},
-		"no leader":                 {{"", [3]int64{down, 80, 75}, "80? 0 5"}},
-		"no positions":              {{"n1", [3]int64{}, ""}},
+		"a deposed leader is ahead":      {{"n2", [3]int64{90, 80, 75}, "0 0 5"}},
+		"no leader":                      {{"", [3]int64{down, 80, 75}, "80? 0 5"}},
+		"no node reports a log position": {{"n1", [3]int64{}, ""}},
 		"ZooKeeper changes its epoch": {
 			{"n1", [3]int64{epoch + 100, epoch + 100, epoch + 90}, "0 0 10"},
 			{"n2", [3]int64{down, 2*epoch + 5, epoch + 90}, "5? 0 15"},
