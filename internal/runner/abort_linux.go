@@ -15,14 +15,14 @@ import (
 )
 
 // abortedSubcommand is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
-const abortedHelper = "_aborted"
+const abortedSubcommand = "_aborted"
 
 // Abort ends this process immediately. Under sudo, it re-executes the program to kill the nodes and to give their files
 // to the invoking user.
 func Abort() {
 	if dirs := owner.Pending(); dirs != nil {
 		// If the exec fails, just exit.
-		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedHelper}, dirs...), os.Environ())
+		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedSubcommand}, dirs...), os.Environ())
 	}
 	os.Exit(ExitInterrupted)
 }

@@ -10,7 +10,7 @@ import (
 
 // recordCrash saves the stack trace of a crashed brownout process. It also writes a fallback result, which remains if
 // the run cannot be judged.
-func (a *attempt) recordCrash(stack string) error {
+func (a *activeRun) recordCrash(stack string) error {
 	stack = secret.Mask(stack)
 	m, err := run.ReadManifest(run.FS(a.Dir))
 	res := run.Result{Schema: run.ResultSchema, Run: a.ID, Scenario: m.Scenario, Number: m.Number, Seed: m.Seed}

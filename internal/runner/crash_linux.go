@@ -22,31 +22,31 @@ import (
 
 // crashedSubcommand is the subcommand with which this program is re-executed after it has crashed. It has three
 // arguments for each unfinished run: the values of Dir, ID and Store in the run's [Options].
-const crashedHelper = "_crashed"
+const crashedSubcommand = "_crashed"
 
-// unfinished tracks the runs of this process that have no outcome yet.
-var unfinished struct {
+// unfinishedRuns tracks the runs of this process that have no outcome yet.
+var unfinishedRuns struct {
 	sync.Mutex
 	handlerInstalled bool
-	runs             []*attempt
+	runs             []*activeRun
 }
 
-var collectStacks = sync.OnceValue(crash.Collect)
+var startCollectingCrashStacks = sync.OnceValue(crash.Collect)
 
 // GuardCrashes installs a crash handler: if this process crashes later, its unfinished runs get inconclusive results
 // and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call GuardCrashes.
 // Set GOTRACEBACK=crash to disable the handler and get a core dump.
 func GuardCrashes() {
-	unfinished.Lock()
-	defer unfinished.Unlock()
-	unfinished.handlerInstalled = os.Getenv("GOTRACEBACK") != "crash" && installCrashHandler() == nil
+	unfinishedRuns.Lock()
+	defer unfinishedRuns.Unlock()
+	unfinishedRuns.handlerInstalled = os.Getenv("GOTRACEBACK") != "crash" && installCrashHandler() == nil
 }
 
 // installCrashHandler installs the crash handler, or updates it with the current list of unfinished runs. The caller
-// must hold the lock of [unfinished].
+// must hold the lock of [unfinishedRuns].
 func installCrashHandler() error {
-	args := []string{crashedHelper}
-	for _, a := range unfinished.runs {
+	args := []string{crashedSubcommand}
+	for _, a := range unfinishedRuns.runs {
 		args = append(args, a.Dir, a.ID, a.Store)
 	}
 	return crash.Handle(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
@@ -54,22 +54,22 @@ func installCrashHandler() error {
 
 // registerWithCrashHandler registers the run with the crash handler until done is called, so that the run gets a result
 // even if brownout crashes.
-func (a *attempt) guard() (done func()) {
-	unfinished.Lock()
-	defer unfinished.Unlock()
-	if !unfinished.handlerInstalled {
+func (a *activeRun) registerWithCrashHandler() (done func()) {
+	unfinishedRuns.Lock()
+	defer unfinishedRuns.Unlock()
+	if !unfinishedRuns.handlerInstalled {
 		return func() {}
 	}
-	unfinished.runs = append(unfinished.runs, a)
-	if err := errors.Join(collectStacks(), installCrashHandler()); err != nil {
+	unfinishedRuns.runs = append(unfinishedRuns.runs, a)
+	if err := errors.Join(startCollectingCrashStacks(), installCrashHandler()); err != nil {
 		a.warn(fmt.Errorf("a crash of brownout would not be recorded: %w", err))
 	}
 	earlierLen := len(crash.Stacks())
-	a.helperStacks = func() string { return crash.Stacks()[earlierLen:] }
+	a.helperCrashStacks = func() string { return crash.Stacks()[earlierLen:] }
 	return func() {
-		unfinished.Lock()
-		defer unfinished.Unlock()
-		unfinished.runs = slices.DeleteFunc(unfinished.runs, func(o *attempt) bool { return o == a })
+		unfinishedRuns.Lock()
+		defer unfinishedRuns.Unlock()
+		unfinishedRuns.runs = slices.DeleteFunc(unfinishedRuns.runs, func(o *activeRun) bool { return o == a })
 		_ = installCrashHandler() // cannot fail: the handler has accepted these arguments before
 	}
 }
@@ -87,12 +87,12 @@ func crashedMain(args []string) int {
 		}
 	}
 	stack := cmp.Or(crash.Stacks(), "aborted without a stack\n")
-	var runs []*attempt
+	var runs []*activeRun
 	for r := range slices.Chunk(args, 3) {
 		if len(r) < 3 || !hasManifest(r[0], r[1]) {
 			continue
 		}
-		a := &attempt{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}
+		a := &activeRun{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}
 		warn(owner.Adopt(a.Dir))
 		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
 		warn(a.recordCrash(stack))

@@ -32,13 +32,13 @@ func Helper(argv []string) (code int, ok bool) {
 	args := argv[2:]
 	// Pass the stack trace of a crash to the parent process. kvserver is exempt, because its crash is a failure of the
 	// store under test, not of brownout.
-	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedHelper {
+	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedSubcommand {
 		crash.Join()
 	}
 	switch argv[1] {
-	case crashedHelper:
+	case crashedSubcommand:
 		return crashedMain(args), true
-	case abortedHelper:
+	case abortedSubcommand:
 		return abortedMain(args), true
 	case "_init":
 		return cluster.InitMain(args), true

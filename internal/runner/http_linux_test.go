@@ -21,7 +21,7 @@ func serveHTTP(addr string) error {
 	return http.ListenAndServe(addr, mux)
 }
 
-func TestHTTPLoadCountsRequestsByName(t *testing.T) {
+func TestHTTPLoadCountsSuccessesAndFailuresPerNamedRequest(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.yaml")

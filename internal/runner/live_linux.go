@@ -29,16 +29,16 @@ func NeedRoot(what string) error {
 
 // maxLeanRunDuration caps the run duration that the disk space check assumes for a run with [Options.Lean]. Such a run
 // is part of a search for bugs, and skips most of its timeline.
-const maxLeanLength = 2 * time.Minute
+const maxLeanRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
-func (a *attempt) execute(ctx context.Context) error {
+func (a *activeRun) execute(ctx context.Context) error {
 	if err := NeedRoot("run"); err != nil {
 		return err
 	}
 	sized := *a.Plan
 	if n := len(sized.Phases); a.Lean && n > 0 {
-		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxLeanLength)}}
+		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxLeanRunDuration)}}
 	}
 	if err := testbed.CheckSpace(a.Dir, &sized); err != nil {
 		return err
@@ -47,19 +47,19 @@ func (a *attempt) execute(ctx context.Context) error {
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args,
 		Pair: a.Pair, Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal,
 		HoldPhase: a.HoldPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.Lean, Locate: a.Locate,
-		Reserve: &a.reserve, FileOps: a.FileOps,
+		Reserve: &a.resultReserve, FileOps: a.FileOps,
 	}
 	o.DisksFrom = a.disksFrom
-	o.Calibrated = a.calibrated
+	o.Calibrated = a.calibratedMaxRate
 	if a.Hold != nil {
-		o.Keep = func(info livecluster.Info) bool { return a.hold(ctx, info) }
+		o.Keep = func(info livecluster.Info) bool { return a.judgeAndDecideToKeep(ctx, info) }
 	}
 	return session.Run(ctx, o)
 }
 
 // savedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if this run cannot
 // use saved disks.
-func disksKey(o Options) string {
+func savedDisksKey(o Options) string {
 	return session.DisksKey(session.Options{Plan: o.Plan, FileOps: o.FileOps})
 }
 

@@ -15,7 +15,7 @@ import (
 var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS,
 	errors.ErrUnsupported)
 
-func (a *attempt) execute(context.Context) error { return ErrNeedsLinux }
+func (a *activeRun) execute(context.Context) error { return ErrNeedsLinux }
 
 // Abort ends this process immediately.
 func Abort() { os.Exit(ExitInterrupted) }
@@ -29,9 +29,9 @@ func Helper([]string) (int, bool) { return 0, false }
 // GuardCrashes does nothing, because runs start only on Linux.
 func GuardCrashes() {}
 
-func (a *attempt) guard() (done func()) { return func() {} }
+func (a *activeRun) registerWithCrashHandler() (done func()) { return func() {} }
 
-func disksKey(Options) string { return "" }
+func savedDisksKey(Options) string { return "" }
 
 func saveDisks(context.Context, Options) (first, copied time.Duration, err error) {
 	return 0, 0, ErrNeedsLinux

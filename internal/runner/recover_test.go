@@ -14,7 +14,7 @@ import (
 )
 
 // The test kills no process. It builds the run directory that a kill -9 would leave.
-func TestRecordRebuildsHistoryOfKilledRunFromSpool(t *testing.T) {
+func TestHistoryOfKilledRunIsRebuiltFromItsBinaryLog(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, b []byte) {
 		t.Helper()

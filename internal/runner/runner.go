@@ -79,8 +79,8 @@ type Options struct {
 
 	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
 	// an earlier run measured. A [Series] sets them; see [session.Options].
-	disksFrom  string
-	calibrated float64
+	disksFrom         string
+	calibratedMaxRate float64
 }
 
 // An UnjudgedError reports a run that started but left nothing to judge.
@@ -98,10 +98,10 @@ func (u *UnjudgedError) Unwrap() error { return u.Err }
 // run passes. Outcome.Err explains a missing verdict. For an interrupted run it is ctx's cause, and the outcome also
 // has a result. The caller sets Outcome.Number.
 func Run(ctx context.Context, o Options) text.Outcome {
-	a := &attempt{Options: o}
-	defer a.reserve.Release()
-	done := a.guard()
-	out := a.outcome(ctx, a.execute(ctx))
+	a := &activeRun{Options: o}
+	defer a.resultReserve.Release()
+	done := a.registerWithCrashHandler()
+	out := a.finish(ctx, a.execute(ctx))
 	if err := owner.Release(o.Dir); err != nil {
 		a.warn(err)
 	}
@@ -110,32 +110,32 @@ func Run(ctx context.Context, o Options) text.Outcome {
 }
 
 // An activeRun holds the state of one run, from its start until it has an outcome.
-type attempt struct {
+type activeRun struct {
 	Options
-	held         bool // whether the nodes were kept running after the run was judged
-	result       run.Result
-	reserve      testbed.Reserve // disk space reserved for writing the results
-	helperStacks func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
+	keptRunning       bool // whether the nodes were kept running after the run was judged
+	result            run.Result
+	resultReserve     testbed.Reserve // disk space reserved for writing the results
+	helperCrashStacks func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
 
 	disposable bool // set if the caller will remove the run; see [Options.Disposable]
 }
 
-func (a *attempt) warn(err error) {
+func (a *activeRun) warn(err error) {
 	if a.Warn != nil {
 		a.Warn(err)
 	}
 }
 
-func (a *attempt) notifyEnded() {
+func (a *activeRun) notifyEnded() {
 	if a.Ended != nil {
 		a.Ended()
 	}
 }
 
-// outcome judges a run whose execution ended with runErr, and returns its outcome.
-func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
+// finish judges a run whose execution ended with runErr, and returns its outcome.
+func (a *activeRun) finish(ctx context.Context, runErr error) text.Outcome {
 	a.notifyEnded()
-	code, err := a.conclude(ctx, runErr)
+	code, err := a.judgeAndCleanUp(ctx, runErr)
 	if err != nil {
 		code = exitCode(ctx, err)
 	}
@@ -159,11 +159,11 @@ func exitCode(ctx context.Context, err error) int {
 	return ExitUsage
 }
 
-// conclude judges what the run recorded and removes data that is not needed. It returns the exit code, or an error that
+// judgeAndCleanUp judges what the run recorded and removes data that is not needed. It returns the exit code, or an error that
 // explains why there is no verdict.
-func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
+func (a *activeRun) judgeAndCleanUp(ctx context.Context, runErr error) (int, error) {
 	if !hasManifest(a.Dir, a.ID) {
-		if isStartRefusal(runErr) {
+		if isRejectedBeforeStart(runErr) {
 			return 0, runErr
 		}
 		if _, err := os.Stat(a.Dir); errors.Is(err, os.ErrNotExist) {
@@ -179,7 +179,7 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 	if err != nil {
 		return 0, errors.Join(runErr, err)
 	}
-	if cause := context.Cause(ctx); cause != nil && !a.held {
+	if cause := context.Cause(ctx); cause != nil && !a.keptRunning {
 		return 0, cause
 	}
 	if runErr != nil {
@@ -194,9 +194,9 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 	return code, nil
 }
 
-// isStartRefusal reports whether err means that the run never started, because its directory, its target or this host
+// isRejectedBeforeStart reports whether err means that the run never started, because its directory, its target or this host
 // is unusable.
-func isStartRefusal(err error) bool {
+func isRejectedBeforeStart(err error) bool {
 	_, dir := errors.AsType[*testbed.DirError](err)
 	_, target := errors.AsType[*testbed.TargetError](err)
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
@@ -204,10 +204,10 @@ func isStartRefusal(err error) bool {
 
 // judge judges the run from its files, writes the reports into the run directory and returns the exit code. If held is
 // true, the nodes are still running.
-func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
-	a.register()
-	if a.helperStacks != nil && a.helperStacks() != "" {
-		if err := a.recordCrash(a.helperStacks()); err != nil {
+func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
+	a.addToStore()
+	if a.helperCrashStacks != nil && a.helperCrashStacks() != "" {
+		if err := a.recordCrash(a.helperCrashStacks()); err != nil {
 			return 0, &UnjudgedError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
 		}
 	}
@@ -234,7 +234,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 			Suspects: []run.Suspect{},
 		}
 	}
-	a.reserve.Release()
+	a.resultReserve.Release()
 	if held {
 		res.Cleanup.Residue = nil // the leftover resources are only those of the cluster that is still running
 	}
@@ -253,7 +253,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 }
 
 // writeResults stores the result and its reports.
-func (a *attempt) writeResults() error {
+func (a *activeRun) writeResults() error {
 	if a.disposable {
 		return run.WriteResult(a.Dir, a.result)
 	}
@@ -269,16 +269,16 @@ func (a *attempt) writeResults() error {
 
 // judgeAndDecideToKeep judges a run whose nodes are still running, and reports whether to keep them running. If the run
 // did not pass, [Options.Hold] decides that.
-func (a *attempt) hold(ctx context.Context, info livecluster.Info) bool {
+func (a *activeRun) judgeAndDecideToKeep(ctx context.Context, info livecluster.Info) bool {
 	a.notifyEnded()
 	code, err := a.judge(ctx, true)
-	a.held = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)
-	return a.held
+	a.keptRunning = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)
+	return a.keptRunning
 }
 
 // addToStore adds the run to the directory of runs ([Options.Store]) and marks it as the latest. The run's own
 // directory may be elsewhere.
-func (a *attempt) register() {
+func (a *activeRun) addToStore() {
 	if a.Store == "" {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedRunID is the id of each recorded run in the testdata of package judge.
-const recordedID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
+const recordedRunID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
 
 // copyRecordedRun copies a run from the judge's testdata into a temporary directory. It removes the result, and adds a
 // data directory and a log for one node.
@@ -39,7 +39,7 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-func TestRefusedRunLeavesDirectoryUnchanged(t *testing.T) {
+func TestRunIntoAnOccupiedDirectoryFailsAndLeavesItUnchanged(t *testing.T) {
 	dir := copyRecordedRun(t, "pass")
 	want := ExitUsage // as root, the run gets far enough to find another run in the directory
 	if os.Geteuid() != 0 {
@@ -58,7 +58,7 @@ func TestRefusedRunLeavesDirectoryUnchanged(t *testing.T) {
 }
 
 // The test begins where a run's execution ends: with a recorded run directory and the error of the execution.
-func TestOutcome(t *testing.T) {
+func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 	stopped := errors.New("stopped")
 	unsupported := fmt.Errorf("no such device: %w", errors.ErrUnsupported)
 	full := errors.New("no space left on device")
@@ -111,14 +111,14 @@ func TestOutcome(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			dir, warned := copyRecordedRun(t, tt.record), ""
-			o := Options{Plan: &plan.Plan{}, Dir: dir, ID: recordedID, Store: filepath.Dir(dir), Warn: func(err error) { warned += err.Error() }}
+			o := Options{Plan: &plan.Plan{}, Dir: dir, ID: recordedRunID, Store: filepath.Dir(dir), Warn: func(err error) { warned += err.Error() }}
 			if tt.modify != nil {
 				tt.modify(dir, &o)
 			}
 			if tt.cancel {
 				cancel(stopped)
 			}
-			got := (&attempt{Options: o}).outcome(ctx, tt.runErr)
+			got := (&activeRun{Options: o}).finish(ctx, tt.runErr)
 			if got.Code != tt.code || (got.Err == nil) != (tt.err == "") ||
 				!strings.Contains(fmt.Sprint(got.Err), tt.err) {
 				t.Errorf("exit code %d, %v; want %d, %q", got.Code, got.Err, tt.code, tt.err)
@@ -139,19 +139,19 @@ func TestOutcome(t *testing.T) {
 }
 
 // The test checks that a run is judged while its nodes are still running, and again after they have stopped.
-func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
+func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
 	for _, tt := range []struct {
 		record      string
 		asked, held bool
 	}{{"pass", false, false}, {"fail", true, true}, {"fail", true, false}} {
 		asked, judged := false, 0
-		a := &attempt{Options: Options{
-			Plan: &plan.Plan{}, Dir: copyRecordedRun(t, tt.record), ID: recordedID,
+		a := &activeRun{Options: Options{
+			Plan: &plan.Plan{}, Dir: copyRecordedRun(t, tt.record), ID: recordedRunID,
 			Judged: func(run.Result) error { judged++; return nil },
 			Hold:   func(livecluster.Info) bool { asked = true; return tt.held },
 		}}
 		ctx, cancel := context.WithCancelCause(t.Context())
-		if held := a.hold(ctx, livecluster.Info{}); held != tt.held || asked != tt.asked {
+		if held := a.judgeAndDecideToKeep(ctx, livecluster.Info{}); held != tt.held || asked != tt.asked {
 			t.Errorf("%s: held %v, asked %v; want %+v", tt.record, held, asked, tt)
 		}
 		want := a.result.ExitCode
@@ -159,18 +159,18 @@ func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
 		if !tt.held {
 			want = ExitInterrupted
 		}
-		if got := a.outcome(ctx, nil); got.Code != want || judged != 2 {
+		if got := a.finish(ctx, nil); got.Code != want || judged != 2 {
 			t.Errorf("%s, held %v: exit code %d after an interrupt, judged %d times; want %d, 2", tt.record, tt.held,
 				got.Code, judged, want)
 		}
 	}
 }
 
-func TestJudgeRecomputesVerdictWithoutWriting(t *testing.T) {
+func TestJudgingARecordedRunRecomputesItsVerdictWithoutWritingFiles(t *testing.T) {
 	for name, want := range map[string]run.Verdict{"pass": run.Pass, "violation": run.Violation} {
 		dir := copyRecordedRun(t, name)
 		res, err := Judge(t.Context(), dir, judge.Options{})
-		if err != nil || res.Verdict != want || res.Run != recordedID {
+		if err != nil || res.Verdict != want || res.Run != recordedRunID {
 			t.Errorf("%s: %s of %s, %v", name, res.Verdict, res.Run, err)
 		}
 		if exists(dir, run.ResultFile) {

@@ -20,13 +20,13 @@ import (
 
 const (
 	// savedDisksDir is the subdirectory of [Series.Dir] that holds the saved disks.
-	savedDir = ".saved-disks"
+	savedDisksDir = ".saved-disks"
 	// slowStartThreshold is the threshold for saving disks: a series saves them if a cluster took at least this long to
 	// become ready.
-	slowStart = 700 * time.Millisecond
+	slowStartThreshold = 700 * time.Millisecond
 	// quickStartThreshold is the threshold for discarding saved disks. If a first start on plain disks takes less, the
 	// earlier start was slow only because of the host.
-	quickStart = 300 * time.Millisecond
+	quickStartThreshold = 300 * time.Millisecond
 	// Saved disks are used only if they shorten a start by minTimeSaved, or by a third of a first start if that is
 	// less.
 	minTimeSaved = 2 * time.Second
@@ -41,30 +41,30 @@ type Series struct {
 	Dir  string                        // directory in which the series saves disks
 	Logf func(format string, a ...any) // logs whether saved disks are used
 
-	maxRates sync.Map // calibrated maximum rates (float64), keyed by [loadKey]
-	disks    sync.Map // *savedDisks values, keyed by [disksKey]
+	maxRates sync.Map // calibrated maximum rates (float64), keyed by [calibrationKey]
+	disks    sync.Map // *savedDisks values, keyed by [savedDisksKey]
 }
 
 // savedDisks is the saved copy of the nodes' disks for one configuration of the target.
 type savedDisks struct {
-	firstStart time.Duration // startup time of the run that triggered the save
-	cancel     context.CancelFunc
-	done       chan struct{}
-	dir        string // directory of the copy; valid once usable is true
-	usable     atomic.Bool
+	firstStartDuration time.Duration // startup time of the run that triggered the save
+	cancel             context.CancelFunc
+	done               chan struct{}
+	dir                string // directory of the copy; valid once usable is true
+	usable             atomic.Bool
 }
 
 // Run is like the function [Run], but reuses the series' saved disks and measured maximum rates.
 func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
-	if maxRate, ok := s.maxRates.Load(loadKey(o.Plan)); ok {
-		o.calibrated = maxRate.(float64)
+	if maxRate, ok := s.maxRates.Load(calibrationKey(o.Plan)); ok {
+		o.calibratedMaxRate = maxRate.(float64)
 	}
-	entry, _ := s.disks.Load(disksKey(o))
-	if saved, ok := entry.(*savedDisks); ok && saved.await(ctx) {
+	entry, _ := s.disks.Load(savedDisksKey(o))
+	if saved, ok := entry.(*savedDisks); ok && saved.awaitUsable(ctx) {
 		fromCopy := o
 		fromCopy.disksFrom = saved.dir
-		out, loadStarted := s.run(ctx, fromCopy)
-		if loadStarted || ctx.Err() != nil || isStartRefusal(out.Err) {
+		out, loadStarted := s.runOnce(ctx, fromCopy)
+		if loadStarted || ctx.Err() != nil || isRejectedBeforeStart(out.Err) {
 			return out
 		}
 		if saved.usable.Swap(false) {
@@ -72,13 +72,13 @@ func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
 		}
 		_ = os.RemoveAll(o.Dir) // empty the directory for the retry, which would otherwise refuse it
 	}
-	out, _ := s.run(ctx, o)
+	out, _ := s.runOnce(ctx, o)
 	return out
 }
 
 // runOnce executes one run, remembers the maximum rate that it measured, and starts saving disks if its cluster was
 // slow to start. It reports whether the load started.
-func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStarted bool) {
+func (s *Series) runOnce(ctx context.Context, o Options) (out text.Outcome, loadStarted bool) {
 	began := time.Now()
 	var ready time.Duration
 	watched := o
@@ -89,10 +89,10 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStar
 		case run.LoadStarted:
 			loadStarted = true
 			if d, err := run.Unpack[run.LoadStartData](e); err == nil && d.MaxPerS > 0 {
-				s.maxRates.LoadOrStore(loadKey(o.Plan), d.MaxPerS)
+				s.maxRates.LoadOrStore(calibrationKey(o.Plan), d.MaxPerS)
 			}
-			if ready >= slowStart {
-				s.saveOnce(ctx, o, ready)
+			if ready >= slowStartThreshold {
+				s.startSavingDisks(ctx, o, ready)
 			}
 		}
 		if o.Event != nil {
@@ -105,21 +105,21 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStar
 
 // calibrationKey returns a key that is equal for plans with the same target, network and load, which therefore have the
 // same maximum rate.
-func loadKey(p *plan.Plan) string {
+func calibrationKey(p *plan.Plan) string {
 	load := p.Load
 	load.Entries = nil
 	key, _ := json.Marshal([]any{p.Target, p.Network, load}) // cannot fail: plan.json encodes the same values
 	return string(key)
 }
 
-// saveOnce starts saving the disks for runs like o in the background, unless another run has already done so.
-func (s *Series) saveOnce(ctx context.Context, o Options, firstStart time.Duration) {
-	key := disksKey(o)
+// startSavingDisks starts saving the disks for runs like o in the background, unless another run has already done so.
+func (s *Series) startSavingDisks(ctx context.Context, o Options, firstStart time.Duration) {
+	key := savedDisksKey(o)
 	if key == "" {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	saved := &savedDisks{firstStart: firstStart, cancel: cancel, done: make(chan struct{})}
+	saved := &savedDisks{firstStartDuration: firstStart, cancel: cancel, done: make(chan struct{})}
 	if _, exists := s.disks.LoadOrStore(key, saved); exists {
 		cancel()
 		return
@@ -139,7 +139,7 @@ func (s *Series) saveOnce(ctx context.Context, o Options, firstStart time.Durati
 // time.
 func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err error) {
 	o.ID = NewID(o.Plan.Scenario)
-	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDir, ShortID(o.ID))); err != nil {
+	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDisksDir, ShortID(o.ID))); err != nil {
 		return err
 	}
 	// owner.Adopt registers the directory, so that [Abort] can clean it up.
@@ -151,12 +151,12 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 	if err != nil {
 		return fmt.Errorf("try saved disks: %w", err)
 	}
-	if first >= quickStart && len(o.Plan.Target.Setup) == 0 {
+	if first >= quickStartThreshold && len(o.Plan.Target.Setup) == 0 {
 		// use the longer time, because the starts of real runs also pay the overhead of slowfs
-		first = max(first, saved.firstStart)
+		first = max(first, saved.firstStartDuration)
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
-	if first < quickStart || first-copied < min(first/3, minTimeSaved) {
+	if first < quickStartThreshold || first-copied < min(first/3, minTimeSaved) {
 		return errors.New("a start from saved disks takes " + times)
 	}
 	s.Logf("further clusters start from saved disks, which takes %s", times)
@@ -164,10 +164,10 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 }
 
 // awaitUsable reports whether the saved disks are usable. It waits for them no longer than a first start would take.
-func (d *savedDisks) await(ctx context.Context) bool {
+func (d *savedDisks) awaitUsable(ctx context.Context) bool {
 	select {
 	case <-d.done:
-	case <-time.After(d.firstStart):
+	case <-time.After(d.firstStartDuration):
 	case <-ctx.Done():
 	}
 	return d.usable.Load()
@@ -181,5 +181,5 @@ func (s *Series) Close() error {
 		<-saved.done
 	}
 	s.disks.Clear()
-	return os.RemoveAll(filepath.Join(s.Dir, savedDir))
+	return os.RemoveAll(filepath.Join(s.Dir, savedDisksDir))
 }

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "pinger" {
-		fmt.Println(ping(os.Args[2]))
+		fmt.Println(runPingLoadTool(os.Args[2]))
 		os.Exit(1)
 	}
 	if len(os.Args) == 3 && os.Args[1] == "http-server" {
@@ -27,11 +27,11 @@ func TestMain(m *testing.M) {
 	scenariotest.Main(m)
 }
 
-// pingInterval is the pause between two requests of [ping].
+// pingInterval is the pause between two requests of [runPingLoadTool].
 const pingInterval = 10 * time.Millisecond
 
-// ping is a minimal load tool. It reports no measurements, and returns when its connection breaks.
-func ping(addr string) error {
+// runPingLoadTool is a minimal load tool. It reports no measurements, and returns when its connection breaks.
+func runPingLoadTool(addr string) error {
 	c, err := net.Dial("tcp", addr)
 	for in := bufio.NewReader(c); err == nil; time.Sleep(pingInterval) {
 		if _, err = c.Write([]byte("*1\r\n$4\r\nPING\r\n")); err == nil {
@@ -41,8 +41,8 @@ func ping(addr string) error {
 	return err
 }
 
-// runTool runs a one-node scenario with the given YAML fields, in which EXE stands for the test binary.
-func runTool(t *testing.T, text string) (res run.Result, dir string) {
+// runLoadToolScenario runs a one-node scenario with the given YAML fields, in which EXE stands for the test binary.
+func runLoadToolScenario(t *testing.T, text string) (res run.Result, dir string) {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Program("sh"))
 	t.Parallel()
@@ -57,7 +57,7 @@ func runTool(t *testing.T, text string) (res run.Result, dir string) {
 }
 
 func TestLoadToolLatencyIsMeasuredFromNetworkTraffic(t *testing.T) {
-	res, dir := runTool(t, `
+	res, dir := runLoadToolScenario(t, `
 workload:
   command: setsid sh -c 'while echo . >> child; do sleep 0.05; done' & EXE pinger n1:{port}
 timeline:
@@ -95,7 +95,7 @@ checks:
 
 // The command uses sed because sed, like most C programs, buffers its output unless it writes to a terminal.
 func TestLoadToolLatencyIsParsedFromItsOutput(t *testing.T) {
-	res, _ := runTool(t, `
+	res, _ := runLoadToolScenario(t, `
 workload:
   command: while echo X; do sleep 0.02; done | sed 's/X/took 7 ms/'
   output: {regex: 'took (?P<latency_ms>\d+) ms'}
@@ -108,7 +108,7 @@ timeline: {baseline: 1s}
 }
 
 func TestFailingLoadToolMakesRunInconclusive(t *testing.T) {
-	res, _ := runTool(t, "workload: {command: 'echo bad option; exit 2'}\ntimeline: {baseline: 1m}\n")
+	res, _ := runLoadToolScenario(t, "workload: {command: 'echo bad option; exit 2'}\ntimeline: {baseline: 1m}\n")
 	if res.Verdict != run.Inconclusive || res.Reason != run.ToolBroken || !strings.Contains(res.Why, "bad option") {
 		t.Errorf("%s, %s: %s", res.Verdict, res.Reason, res.Why)
 	}
