@@ -73,15 +73,15 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 		judged, data bool // whether a result and the nodes' data must exist afterwards
 	}{
 		{name: "a pass", record: "pass", judged: true},
-		{name: "a pass whose data is wanted", record: "pass", modify: func(_ string, o *Options) { o.KeepData = true }, judged: true, data: true},
-		{name: "a miss", record: "fail", code: 1, judged: true, data: true},
+		{name: "a pass with the option to keep the data", record: "pass", modify: func(_ string, o *Options) { o.KeepData = true }, judged: true, data: true},
+		{name: "a failed expectation", record: "fail", code: 1, judged: true, data: true},
 		{name: "a violation", record: "violation", code: 3, judged: true, data: true},
-		{name: "nothing known", record: "inconclusive", code: 4, judged: true, data: true},
+		{name: "an inconclusive run", record: "inconclusive", code: 4, judged: true, data: true},
 		{name: "an interrupt", record: "violation", runErr: stopped, cancel: true, code: ExitInterrupted, err: "stopped", judged: true, data: true},
-		{name: "an error beside the verdict", record: "fail", runErr: full, code: 1, warned: "no space left on device", judged: true, data: true},
-		{name: "a host that cannot go on", record: "pass", runErr: unsupported, code: ExitUnsupported, warned: "no such device", judged: true, data: true},
+		{name: "an execution error in addition to a verdict", record: "fail", runErr: full, code: 1, warned: "no space left on device", judged: true, data: true},
+		{name: "an unsupported host feature during the run", record: "pass", runErr: unsupported, code: ExitUnsupported, warned: "no such device", judged: true, data: true},
 		{
-			name: "a host that could not begin", record: "pass", runErr: unsupported,
+			name: "an unsupported host feature before the load starts", record: "pass", runErr: unsupported,
 			modify: func(dir string, _ *Options) {
 				_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
 			}, code: ExitUnsupported, err: "no such device",
@@ -100,10 +100,10 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 			name: "a directory that was removed", record: "pass",
 			modify: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run",
 		},
-		{name: "a damaged record", record: "pass", modify: func(dir string, _ *Options) {
+		{name: "a damaged plan file", record: "pass", modify: func(dir string, _ *Options) {
 			_ = os.WriteFile(filepath.Join(dir, run.PlanFile), []byte("{"), 0o644)
 		}, code: 4, err: "plan.json:1", data: true},
-		{name: "a result that cannot be told", record: "pass", modify: func(_ string, o *Options) {
+		{name: "the result callback fails", record: "pass", modify: func(_ string, o *Options) {
 			o.Judged = func(run.Result) error { return full }
 		}, code: ExitUsage, err: "no space left", judged: true, data: true},
 	} {
