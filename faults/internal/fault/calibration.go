@@ -33,7 +33,7 @@ type Row struct {
 	// the CPU time that the hypervisor stole during the measurement, in percent of the CPU demand
 	StolenPct float64 `json:"stolen_pct"`
 	Verdict   string  `json:"verdict"` // RowOK, RowOff or RowUnavailable
-	// Why explains a verdict other than RowOK, and Cure is the suggested remedy.
+	// Why explains a verdict other than RowOK, or why some providers do not work. Cure is the suggested remedy.
 	Why    string `json:"why"`
 	Cure   string `json:"cure"`
 	Others Names  `json:"other_providers"` // the other providers of this kind of fault that work on this host
