@@ -29,9 +29,9 @@ func (c *leaseChecker) mayHaveDeposedLeader() bool { return !c.opt.Monitored && 
 // reply count too.
 func (c *leaseChecker) findDisturbances() {
 	for _, s := range c.opt.Disturbed {
-		c.disturbed = append(c.disturbed, timeSpan{s.Start, s.End})
+		c.disturbedPeriods = append(c.disturbedPeriods, timeSpan{s.Start, s.End})
 		if c.maxSlack > 0 && s.End < math.MaxInt64-2*c.maxSlack {
-			c.handovers = append(c.handovers, timeSpan{s.End, s.End + 2*c.maxSlack})
+			c.leaderChangePeriods = append(c.leaderChangePeriods, timeSpan{s.End, s.End + 2*c.maxSlack})
 		}
 	}
 	for _, s := range c.opt.ClockFaults {
@@ -39,12 +39,12 @@ func (c *leaseChecker) findDisturbances() {
 	}
 	slices.Sort(c.replyTimes)
 	for i := 1; i < len(c.replyTimes); i++ {
-		if c.replyTimes[i]-c.replyTimes[i-1] > stallThreshold {
-			c.disturbed = append(c.disturbed, timeSpan{c.replyTimes[i-1], c.replyTimes[i]})
+		if c.replyTimes[i]-c.replyTimes[i-1] > stallThresholdNs {
+			c.disturbedPeriods = append(c.disturbedPeriods, timeSpan{c.replyTimes[i-1], c.replyTimes[i]})
 		}
 	}
-	c.disturbed = c.disturbed.merged()
-	c.handovers = c.handovers.merged()
+	c.disturbedPeriods = c.disturbedPeriods.merged()
+	c.leaderChangePeriods = c.leaderChangePeriods.merged()
 	c.clockFaults = c.clockFaults.merged()
 }
 

@@ -9,34 +9,34 @@ import (
 )
 
 // countEvidence adds lease l to the evidence counts of the guarantees that it exercised.
-func (c *leaseChecker) countEvidence(k *lockHistory0, l *lease) {
-	if l.expired() && l.endSighting.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
-		!c.clockFaults.overlaps(l.acquire.Sent, l.endSighting.Returned) {
-		c.expires.evidence++
+func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
+	if l.expired() && l.endObservation.Returned >= l.acquire.Sent+l.ttl-clockTolerance(l.ttl) &&
+		!c.clockFaults.overlaps(l.acquire.Sent, l.endObservation.Returned) {
+		c.expiryCheck.evidenceCount++
 	}
 	if !l.acquired {
 		return
 	}
-	c.renewed += len(l.renewals)
-	if at, ok := k.firstChallenge(l); ok && !c.clockFaults.overlaps(l.acquire.Sent, at) {
-		c.exclusive.evidence++
+	c.numRenewals += len(l.renewals)
+	if at, ok := k.firstExclusionEvidence(l); ok && !c.clockFaults.overlaps(l.acquire.Sent, at) {
+		c.exclusionCheck.evidenceCount++
 	}
 	if !l.expired() {
 		return
 	}
-	for _, sent := range l.deniedCalls {
-		if sent >= l.endSighting.Returned {
-			c.lateRenewals++
+	for _, sent := range l.deniedRenewalCalls {
+		if sent >= l.endObservation.Returned {
+			c.numLateRenewals++
 		}
 	}
 	if l.ackedRelease != nil {
-		c.lateReleases++
+		c.numLateReleases++
 	}
 }
 
 // firstExclusionEvidence returns the time of a reply that could have shown that lease l ended early. That is the reply
 // to a renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
-func (k *lockHistory0) firstChallenge(l *lease) (at int64, ok bool) {
+func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
 	}
@@ -44,10 +44,10 @@ func (k *lockHistory0) firstChallenge(l *lease) (at int64, ok bool) {
 	if l.firstRelease != nil {
 		until = min(until, l.firstRelease.Sent)
 	}
-	if l.firstDenial != nil && l.firstDenial.Returned <= until {
-		return l.firstDenial.Returned, true
+	if l.firstDeniedRenewal != nil && l.firstDeniedRenewal.Returned <= until {
+		return l.firstDeniedRenewal.Returned, true
 	}
-	for _, s := range k.sightings[k.sightingFrom(l.acquire.Returned):] {
+	for _, s := range k.observations[k.observationIndexFrom(l.acquire.Returned):] {
 		if s.notBefore > until {
 			break
 		}
@@ -68,36 +68,36 @@ func (k *lockHistory0) firstChallenge(l *lease) (at int64, ok bool) {
 }
 
 // observationIndexFrom returns the index of the first observation of the lock whose notBefore is t or later.
-func (k *lockHistory0) sightingFrom(t int64) int {
-	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].notBefore >= t })
+func (k *lockLog) observationIndexFrom(t int64) int {
+	return sort.Search(len(k.observations), func(i int) bool { return k.observations[i].notBefore >= t })
 }
 
-func (c *leaseChecker) findings() []checker.Finding {
+func (c *leaseChecker) buildFindings() []checker.Finding {
 	missing := "no lease was inspected, renewed or contested while it had to hold"
-	if c.granted == 0 {
+	if c.numGranted == 0 {
 		missing = "no acquire succeeded" + anomaly.LastError(c.lastAcquireError)
 	}
 	all := []checker.Finding{
-		c.exclusive.finding(anomaly.Check{
+		c.exclusionCheck.finding(anomaly.Check{
 			Name: "exclusive", Main: true, Unit: "leases", Missing: missing,
-			Passed: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusive.evidence, c.renewed,
-				formatAttempts(c.races, "races"), formatAttempts(c.lateReleases, "late releases")),
+			Passed: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusionCheck.evidenceCount, c.numRenewals,
+				formatAttempts(c.numRaces, "races"), formatAttempts(c.numLateReleases, "late releases")),
 		}),
-		c.expires.finding(anomaly.Check{
+		c.expiryCheck.finding(anomaly.Check{
 			Name: "expires", Unit: "expired leases", Missing: "no lease was seen to expire",
-			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expires.evidence,
-				formatAttempts(c.lateRenewals, "late renewals")),
+			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expiryCheck.evidenceCount,
+				formatAttempts(c.numLateRenewals, "late renewals")),
 		}),
 	}
-	if c.hasTokens {
-		all = append(all, c.fenced.finding(anomaly.Check{
+	if c.hasFencingTokens {
+		all = append(all, c.fencingCheck.finding(anomaly.Check{
 			Name: "fenced", Unit: "fencing tokens", Missing: "no lock was granted twice",
-			Passed: fmt.Sprintf("%d fencing tokens rise", c.fenced.evidence),
+			Passed: fmt.Sprintf("%d fencing tokens rise", c.fencingCheck.evidenceCount),
 		}))
 	}
-	return append(all, c.available.finding(anomaly.Check{
+	return append(all, c.availabilityCheck.finding(anomaly.Check{
 		Name: "available", Unit: "acquires of a free lock",
-		Passed: fmt.Sprintf("%d acquires of a free lock granted", c.granted),
+		Passed: fmt.Sprintf("%d acquires of a free lock granted", c.numGranted),
 	}))
 }
 

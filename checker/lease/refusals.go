@@ -19,7 +19,7 @@ type acquireAttempt struct {
 	raced            bool // set if another acquire of the lock was in flight at the same time
 }
 
-func (k *lockHistory0) sortAttempts() {
+func (k *lockLog) sortAttempts() {
 	slices.SortStableFunc(k.attempts, func(a, b acquireAttempt) int { return cmp.Compare(a.Sent, b.Sent) })
 	busyUntil := int64(math.MinInt64)
 	for i := range k.attempts {
@@ -32,15 +32,15 @@ func (k *lockHistory0) sortAttempts() {
 // checkRefusals checks that each refused acquire had a valid reason. A correct store may refuse while a lease may hold
 // the lock, and when acquires race. It may also refuse for one TTL after a fault, an election or a restart, while it
 // waits for leases that it may not know about to expire.
-func (c *leaseChecker) checkRefusals(k *lockHistory0) {
-	held, unknownFrom := c.mayBeHeld(k)
+func (c *leaseChecker) checkRefusals(k *lockLog) {
+	held, unknownFrom := c.possiblyHeldPeriods(k)
 	var unsuccessful []acquireAttempt // the unsuccessful acquires of the free lock since the last grant
 	for _, a := range k.attempts {
 		if a.granted {
-			c.granted++
-			c.available.evidence++
+			c.numGranted++
+			c.availabilityCheck.evidenceCount++
 			if a.raced {
-				c.races++
+				c.numRaces++
 			}
 			unsuccessful = unsuccessful[:0]
 			continue
@@ -49,55 +49,55 @@ func (c *leaseChecker) checkRefusals(k *lockHistory0) {
 			continue
 		}
 		unsuccessful = append(unsuccessful, a)
-		if !a.replied || a.raced || c.disturbed.overlaps(a.Sent-c.maxTTL-c.maxSlack-expiryGrace, a.Returned) ||
-			(unknownFrom <= a.Returned && !k.closelyObserved(a.Ref, c.maxTTL/2)) {
+		if !a.replied || a.raced || c.disturbedPeriods.overlaps(a.Sent-c.maxTTL-c.maxSlack-expiryGraceNs, a.Returned) ||
+			(unknownFrom <= a.Returned && !k.noLeaseFitsAround(a.Ref, c.maxTTL/2)) {
 			continue
 		}
 		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,
 			quantity.At(a.Sent))
 		if c.mayHaveDeposedLeader() {
-			c.available.markUnmonitored("availability undecided: " + text)
+			c.availabilityCheck.markUnmonitored("availability undecided: " + text)
 			continue
 		}
-		c.available.evidence++
-		c.available.Add("free lock refused", func() (string, []checker.Step) {
-			return text, []checker.Step{k.freeBefore(a.Sent), a.Step(a.Returned, "acquire of %s refused", a.lease.name)}
+		c.availabilityCheck.evidenceCount++
+		c.availabilityCheck.Add("free lock refused", func() (string, []checker.Step) {
+			return text, []checker.Step{k.freeLockStep(a.Sent), a.Step(a.Returned, "acquire of %s refused", a.lease.name)}
 		})
 	}
 	// Each single failure may be justified, but a lock that is never granted again must not pass.
-	if n := len(unsuccessful); n > 0 && unsuccessful[n-1].Sent-unsuccessful[0].Sent > expiryGrace {
-		c.available.markUndecided(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
+	if n := len(unsuccessful); n > 0 && unsuccessful[n-1].Sent-unsuccessful[0].Sent > expiryGraceNs {
+		c.availabilityCheck.markUndecided(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
 			"failed or were refused", k.key, n, quantity.At(unsuccessful[0].Sent)))
 		if !unsuccessful[n-1].replied {
-			c.available.undecided += anomaly.LastError(c.lastAcquireError)
+			c.availabilityCheck.undecidedReason += anomaly.LastError(c.lastAcquireError)
 		}
 	}
 }
 
 // possiblyHeldPeriods returns the periods in which a lease may have held the lock. The periods do not cover acquires
 // that have an unknown outcome and were never observed. Such acquires may take effect at any time from unknownFrom on.
-func (c *leaseChecker) mayBeHeld(k *lockHistory0) (held timeSpans, unknownFrom int64) {
+func (c *leaseChecker) possiblyHeldPeriods(k *lockLog) (held timeSpans, unknownFrom int64) {
 	unknownFrom = math.MaxInt64
-	if len(k.sightings) == 0 {
+	if len(k.observations) == 0 {
 		return timeSpans{{math.MinInt64, math.MaxInt64}}, unknownFrom
 	}
-	held = timeSpans{{math.MinInt64, k.sightings[0].Returned}} // a lease from before the history may hold the lock
+	held = timeSpans{{math.MinInt64, k.observations[0].Returned}} // a lease from before the history may hold the lock
 	for _, l := range k.leases {
 		s := timeSpan{l.acquire.Sent, math.MaxInt64}
 		switch {
-		case l.firstSeen == nil && l.refused:
+		case l.firstObservation == nil && l.refused:
 			continue
-		case l.firstSeen == nil && l.firstRelease == nil:
+		case l.firstObservation == nil && l.firstRelease == nil:
 			unknownFrom = min(unknownFrom, l.acquire.Sent)
 			continue
-		case l.endSighting != nil:
-			s.end = l.endSighting.Returned + c.maxSlack + clockError(c.maxTTL)
+		case l.endObservation != nil:
+			s.end = l.endObservation.Returned + c.maxSlack + clockTolerance(c.maxTTL)
 		}
 		if l.acquired && l.ackedRelease != nil {
 			s.end = min(s.end, l.ackedRelease.Returned+c.maxSlack)
 		}
-		if l.lastSeen != nil { // a lease that came back is reported by checkLateEnd
-			s.end = max(s.end, l.lastSeen.Returned)
+		if l.lastInspection != nil { // a lease that came back is reported by checkLateEnd
+			s.end = max(s.end, l.lastInspection.Returned)
 		}
 		held = append(held, s)
 	}
@@ -106,27 +106,27 @@ func (c *leaseChecker) mayBeHeld(k *lockHistory0) (held timeSpans, unknownFrom i
 
 // noLeaseFitsAround reports whether the observations of the lock before and after op are so close together that no
 // lease of the given length fits between them.
-func (k *lockHistory0) closelyObserved(op anomaly.Ref, length int64) bool {
-	before := k.sightingBefore(op.Sent)
-	next := k.sightingFrom(op.Returned)
-	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
+func (k *lockLog) noLeaseFitsAround(op anomaly.Ref, length int64) bool {
+	before := k.observationBefore(op.Sent)
+	next := k.observationIndexFrom(op.Returned)
+	return before != nil && next < len(k.observations) && k.observations[next].Returned-before.Sent < length
 }
 
 // observationBefore returns the last observation of the lock that had returned by time t, or nil.
-func (k *lockHistory0) sightingBefore(t int64) *sighting {
-	for i := k.sightingFrom(t) - 1; i >= 0; i-- {
-		if k.sightings[i].Returned <= t {
-			return &k.sightings[i]
+func (k *lockLog) observationBefore(t int64) *lockObservation {
+	for i := k.observationIndexFrom(t) - 1; i >= 0; i-- {
+		if k.observations[i].Returned <= t {
+			return &k.observations[i]
 		}
 	}
 	return nil
 }
 
 // freeLockStep returns the step that shows that the lock was free at time t. The lock must have been observed before t.
-func (k *lockHistory0) freeBefore(t int64) checker.Step {
-	s := k.sightingBefore(t)
+func (k *lockLog) freeLockStep(t int64) checker.Step {
+	s := k.observationBefore(t)
 	if l := s.holder; l != nil && l.ackedRelease != nil {
 		return l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name)
 	}
-	return s.step()
+	return s.conflictStep()
 }

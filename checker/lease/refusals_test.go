@@ -6,7 +6,7 @@ import (
 	"brownout/checker/internal/anomaly"
 )
 
-func TestCloselyObservedNeedsNearSightingsOnBothSides(t *testing.T) {
+func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testing.T) {
 	refusal := anomaly.Ref{Sent: 50, Returned: 55}
 	const leaseLength = 30
 	for _, tt := range []struct {
@@ -21,11 +21,11 @@ func TestCloselyObservedNeedsNearSightingsOnBothSides(t *testing.T) {
 		{"the one before overlaps the refusal", []int64{48, 60}, false},
 		{"the one after overlaps the refusal", []int64{40, 52}, false},
 	} {
-		var lock lockHistory0
+		var lock lockLog
 		for _, at := range tt.sentAt {
-			lock.sightings = append(lock.sightings, sighting{Ref: anomaly.Ref{Sent: at, Returned: at + 5}, notBefore: at})
+			lock.observations = append(lock.observations, lockObservation{Ref: anomaly.Ref{Sent: at, Returned: at + 5}, notBefore: at})
 		}
-		if got := lock.closelyObserved(refusal, leaseLength); got != tt.want {
+		if got := lock.noLeaseFitsAround(refusal, leaseLength); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
