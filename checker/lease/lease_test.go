@@ -67,25 +67,25 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 		addOps     func(s *leaseHistory) // adds the operations after "a" acquired the lock at time 0 with token 5
 	}{
 		{"expires on time", "", nil, func(s *leaseHistory) { s.inspect(10, 1990, "a"); s.acquire(2000, "b", 6) }},
-		{"free too soon", "lease ended early", nil, func(s *leaseHistory) { s.inspect(1900, 1900, "") }},
-		{"taken too soon", "two holders", nil, func(s *leaseHistory) { s.acquire(1900, "b", 6) }},
-		{"taken at once", "two holders", nil, func(s *leaseHistory) { s.acquire(0, "b", 6).Return = 5e6 }},
-		{"denied too soon", "lease ended early", nil, func(s *leaseHistory) { s.renew(700, "a", false) }},
+		{"lock is free before the TTL ends", "lease ended early", nil, func(s *leaseHistory) { s.inspect(1900, 1900, "") }},
+		{"another client acquires before the TTL ends", "two holders", nil, func(s *leaseHistory) { s.acquire(1900, "b", 6) }},
+		{"two concurrent acquires succeed", "two holders", nil, func(s *leaseHistory) { s.acquire(0, "b", 6).Return = 5e6 }},
+		{"renewal is denied before the TTL ends", "lease ended early", nil, func(s *leaseHistory) { s.renew(700, "a", false) }},
 		{"a renewal is ignored", "lease ended early", nil, func(s *leaseHistory) {
 			s.renew(700, "a", true)
 			s.inspect(2100, 2100, "")
 		}},
-		{"renewed after its end", "lease ended early", nil, func(s *leaseHistory) {
+		{"lock is free between two successful renewals", "lease ended early", nil, func(s *leaseHistory) {
 			s.renew(1500, "a", true)
 			s.renew(3000, "a", true)
 			s.inspect(2500, 2500, "")
 		}},
-		{"a slow reply proves nothing", "", nil, func(s *leaseHistory) { s.inspect(100, 100, "").Return = 2500e6 }},
-		{"a TTL counts from the call", "", nil, func(s *leaseHistory) {
+		{"slow inspect that returns after the TTL finds the lock free", "", nil, func(s *leaseHistory) { s.inspect(100, 100, "").Return = 2500e6 }},
+		{"TTL starts when the renewal is sent", "", nil, func(s *leaseHistory) {
 			s.renew(100, "a", true).Return = 1900e6
 			s.inspect(2200, 2200, "")
 		}},
-		{"a renewal that came too late", "", nil, func(s *leaseHistory) {
+		{"renewal is acknowledged after the TTL ends", "", nil, func(s *leaseHistory) {
 			s.renew(1900, "a", true).Return = 2100e6
 			s.inspect(2200, 2200, "")
 		}},
@@ -97,82 +97,82 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 			s.release(500, "a", history.Unknown)
 			s.inspect(1000, 1000, "")
 		}},
-		{"a deposed leader's renewal", "", election(600), func(s *leaseHistory) {
+		{"renewal just after an election may be lost", "", election(600), func(s *leaseHistory) {
 			s.renew(700, "a", true)
 			s.inspect(2100, 2100, "")
 		}},
-		{"a deposed leader goes on", "lease ended early", election(600), func(s *leaseHistory) {
+		{"renewal long after an election must not be lost", "lease ended early", election(600), func(s *leaseHistory) {
 			s.renew(1700, "a", true)
 			s.inspect(2100, 2100, "")
 		}},
-		{"a clock fault", "", fault("clock.offset", 500, 600), func(s *leaseHistory) { s.inspect(1000, 1000, "") }},
-		{"another fault", "lease ended early", fault("process.kill", 500, 600), func(s *leaseHistory) {
+		{"early expiry is allowed during a clock fault", "", fault("clock.offset", 500, 600), func(s *leaseHistory) { s.inspect(1000, 1000, "") }},
+		{"early expiry is not allowed during a process kill", "lease ended early", fault("process.kill", 500, 600), func(s *leaseHistory) {
 			s.inspect(1000, 1000, "")
 		}},
-		{"a refused acquire holds", "phantom holder", nil, func(s *leaseHistory) {
+		{"refused acquire holds the lock", "phantom holder", nil, func(s *leaseHistory) {
 			checktest.Add(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
 			s.inspect(3100, 3100, "b")
 		}},
-		{"an acquire that timed out holds", "", nil, func(s *leaseHistory) {
+		{"timed-out acquire holds the lock", "", nil, func(s *leaseHistory) {
 			checktest.Add(s, Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
 			s.inspect(9000, 11000, "b")
 		}},
 		{"never expires", "lease did not expire", nil, func(s *leaseHistory) { s.inspect(10, 4000, "a") }},
-		{"within the slack", "", nil, func(s *leaseHistory) { s.inspect(10, 3400, "a") }},
-		{"an election extends it", "", election(1900), func(s *leaseHistory) {
+		{"expiry is late within the declared tolerance", "", nil, func(s *leaseHistory) { s.inspect(10, 3400, "a") }},
+		{"election delays the expiry", "", election(1900), func(s *leaseHistory) {
 			s.inspect(10, 5000, "a")
 			s.inspect(5100, 5100, "")
 		}},
-		{"but not forever", "lease did not expire", election(1900), func(s *leaseHistory) { s.inspect(10, 6000, "a") }},
-		{"a fault extends it", "", fault("net.partition", 1000, 8000), func(s *leaseHistory) {
+		{"lease does not expire long after an election", "lease did not expire", election(1900), func(s *leaseHistory) { s.inspect(10, 6000, "a") }},
+		{"partition delays the expiry", "", fault("net.partition", 1000, 8000), func(s *leaseHistory) {
 			s.inspect(10, 9000, "a")
 			s.inspect(9100, 9100, "")
 		}},
-		{"no time to expire", "undecided", fault("net.partition", 1000, 8000), func(s *leaseHistory) {
+		{"history ends too soon after a partition", "undecided", fault("net.partition", 1000, 8000), func(s *leaseHistory) {
 			s.inspect(10, 9000, "a")
 		}},
-		{"a stall extends it", "", nil, func(s *leaseHistory) {
+		{"period without replies delays the expiry", "", nil, func(s *leaseHistory) {
 			s.inspect(10, 1000, "a")
 			s.inspect(5000, 7000, "a")
 			s.inspect(7100, 7100, "")
 		}},
-		{"a lost renewal may arrive", "", nil, func(s *leaseHistory) {
+		{"timed-out renewal may extend the lease", "", nil, func(s *leaseHistory) {
 			s.renew(700, "a", true).Outcome = history.Unknown
 			s.inspect(10, 7000, "a")
 		}},
-		{"back after its release", "lease came back", nil, func(s *leaseHistory) {
+		{"lease is held again after its release", "lease came back", nil, func(s *leaseHistory) {
 			s.release(500, "a", history.OK)
 			s.inspect(600, 600, "a")
 		}},
-		{"back after its expiry", "lease came back", nil, func(s *leaseHistory) {
+		{"lease is held again after its expiry", "lease came back", nil, func(s *leaseHistory) {
 			s.inspect(2100, 2100, "")
 			s.inspect(2200, 2200, "a")
 		}},
-		{"a lower token", "token fell", nil, func(s *leaseHistory) { s.acquire(3000, "b", 4) }},
-		{"the same token", "token reused", nil, func(s *leaseHistory) { s.acquire(3000, "b", 5) }},
+		{"later acquire gets a lower fencing token", "token fell", nil, func(s *leaseHistory) { s.acquire(3000, "b", 4) }},
+		{"later acquire gets the same fencing token", "token reused", nil, func(s *leaseHistory) { s.acquire(3000, "b", 5) }},
 		{"a slow acquire has a lower token", "", nil, func(s *leaseHistory) { s.acquire(-3000, "b", 4).Return = 5000e6 }},
-		{"a client that names no holder", "undecided", nil, func(s *leaseHistory) {
+		{"inspect reply has no holder field", "undecided", nil, func(s *leaseHistory) {
 			checktest.Add(s, Inspect, 10, 11, history.OK, nil, nil)
 		}},
 		{"no lease at all", "undecided", nil, func(s *leaseHistory) { *s = (*s)[:1]; (*s)[0].Outcome = history.Fail }},
-		{"a lease that nobody looked at", "undecided", nil, func(s *leaseHistory) { *s = (*s)[:1] }},
-		{"a name that is used twice", "undecided", nil, func(s *leaseHistory) { s.acquire(3000, "a", 6) }},
-		{"a late expiry in a bare history", "undecided", &Options{}, func(s *leaseHistory) { s.inspect(10, 4000, "a") }},
+		{"lease is never inspected", "undecided", nil, func(s *leaseHistory) { *s = (*s)[:1] }},
+		{"holder name is used twice", "undecided", nil, func(s *leaseHistory) { s.acquire(3000, "a", 6) }},
+		{"late expiry without a record of faults", "undecided", &Options{}, func(s *leaseHistory) { s.inspect(10, 4000, "a") }},
 		{"a late renewal is acknowledged", "lease came back", nil, func(s *leaseHistory) {
 			s.inspect(10, 1990, "a")
 			s.inspect(2100, 2100, "")
 			s.renew(2200, "a", true)
 		}},
-		{"by a deposed leader", "", election(2000), func(s *leaseHistory) {
+		{"late renewal is acknowledged just after an election", "", election(2000), func(s *leaseHistory) {
 			s.inspect(10, 1990, "a")
 			s.inspect(2100, 2100, "")
 			s.renew(2200, "a", true)
 		}},
 		{"a free lock is refused", "free lock refused", nil, func(s *leaseHistory) { s.addRefusalsAfterRelease(1500) }},
-		{"within the slack of a release", "", nil, func(s *leaseHistory) { s.addRefusalsAfterRelease(400) }},
-		{"to all who race", "", nil, func(s *leaseHistory) { s.addRefusalsAfterRelease(1500, 1500) }},
-		{"soon after a restart", "", election(500), func(s *leaseHistory) { s.addRefusalsAfterRelease(1500) }},
-		{"and never granted again", "undecided", election(500), func(s *leaseHistory) { s.addRefusalsAfterRelease(900, 2500) }},
+		{"free lock is refused just after a release", "", nil, func(s *leaseHistory) { s.addRefusalsAfterRelease(400) }},
+		{"free lock is refused to all concurrent acquires", "", nil, func(s *leaseHistory) { s.addRefusalsAfterRelease(1500, 1500) }},
+		{"free lock is refused soon after an election", "", election(500), func(s *leaseHistory) { s.addRefusalsAfterRelease(1500) }},
+		{"free lock is never granted after an election", "undecided", election(500), func(s *leaseHistory) { s.addRefusalsAfterRelease(900, 2500) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var s leaseHistory

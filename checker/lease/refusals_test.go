@@ -14,12 +14,12 @@ func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testi
 		sentAt []int64 // the call time of each observation of the lock, which takes 5 ns
 		want   bool
 	}{
-		{"close on both sides", []int64{0, 40, 60, 90}, true},
-		{"a lease fits between them", []int64{35, 60}, false},
-		{"none before", []int64{60}, false},
-		{"none after", []int64{40}, false},
-		{"the one before overlaps the refusal", []int64{48, 60}, false},
-		{"the one after overlaps the refusal", []int64{40, 52}, false},
+		{"close observations on both sides", []int64{0, 40, 60, 90}, true},
+		{"a lease fits between the observations", []int64{35, 60}, false},
+		{"no observation before the refusal", []int64{60}, false},
+		{"no observation after the refusal", []int64{40}, false},
+		{"earlier observation overlaps the refusal", []int64{48, 60}, false},
+		{"later observation overlaps the refusal", []int64{40, 52}, false},
 	} {
 		var lock lockLog
 		for _, at := range tt.sentAt {
