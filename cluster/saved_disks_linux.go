@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// shutdownBeforeSaveTimeout is how long a node may take to shut down before its disk is saved.
-const shutdownBeforeSaveTimeout = 15 * time.Second
+// nodeStopTimeout is how long a node may take to shut down before its disk is saved.
+const nodeStopTimeout = 15 * time.Second
 
 // SaveDisks starts the nodes for the first time and shuts them down, so that cfg.Dir can be the [Config.DisksFrom] of
 // other clusters. It runs no setup step, since a step may change only a node's memory.
@@ -92,7 +92,7 @@ func (c *Cluster) stopNodesInReverseOrder(ctx context.Context) error {
 		if n.isSpare() {
 			continue
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, shutdownBeforeSaveTimeout, fmt.Errorf("timeout after %v", shutdownBeforeSaveTimeout))
+		ctx, cancel := context.WithTimeoutCause(ctx, nodeStopTimeout, fmt.Errorf("timeout after %v", nodeStopTimeout))
 		err := n.Kill(ctx, syscall.SIGTERM)
 		cancel()
 		if err != nil {
