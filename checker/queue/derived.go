@@ -10,7 +10,7 @@ import (
 // Derived implements [checker.Deriver].
 func (c *queueChecker) Derived(yield func(*history.Op) bool) {
 	for _, key := range slices.Sorted(maps.Keys(c.queues)) {
-		if c.malformed != "" || !c.queues[key].yieldLatencies(yield) {
+		if c.malformedReason != "" || !c.queues[key].yieldLatencies(yield) {
 			return
 		}
 	}

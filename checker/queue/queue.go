@@ -35,27 +35,27 @@ func New() checker.Checker {
 type queueChecker struct {
 	queues           map[string]*queueLog
 	consumers        map[int]*consumer // the consumers by their client number
-	malformed        string
+	malformedReason  string
 	lastEnqueueError string // the error of the last enqueue that did not succeed
 	usesAcks         bool   // set if any delivery had an ID, and so needed an acknowledgement
 }
 
 // A queueLog is the history of one queue.
 type queueLog struct {
-	key            string
-	messages       []*message // the enqueued messages, in the order of their enqueues
-	byValue        map[string]*message
-	deliveries     []*delivery
-	deliveriesByID map[deliveryKey]*delivery
+	key             string
+	messages        []*message // the enqueued messages, in the order of their enqueues
+	messagesByValue map[string]*message
+	deliveries      []*delivery
+	deliveriesByID  map[deliveryKey]*delivery
 
-	hadConsumer bool  // set if the queue had a consumer before it was drained at the end of the run
-	maybeTaken  int64 // the number of messages that dequeues with an unknown outcome may have taken
-	lastDequeue anomaly.Wait
+	hadConsumer         bool  // set if the queue had a consumer before it was drained at the end of the run
+	numPossiblyDequeued int64 // the number of messages that dequeues with an unknown outcome may have taken
+	lastDequeue         anomaly.Wait
 
-	drain            payload.Drain
-	drainStarted     bool        // set once the final dequeues that empty the queue (the drain) have begun
-	lastEmptyDequeue anomaly.Ref // the drain's latest dequeue that returned no message
-	notEmpty         bool        // set if the drain's latest reply reported that messages are left
+	drain                payload.Drain
+	drainStarted         bool        // set once the final dequeues that empty the queue (the drain) have begun
+	lastEmptyDequeue     anomaly.Ref // the drain's latest dequeue that returned no message
+	reportedMessagesLeft bool        // set if the drain's latest reply reported that messages are left
 }
 
 // A message is a value that was enqueued or delivered.
@@ -64,7 +64,7 @@ type message struct {
 	value                       string
 	outcome                     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
 	preloaded                   bool            // set if the message was enqueued before the workload started
-	settled                     bool            // set once the queue need not deliver the message again
+	needsNoRedelivery           bool            // set once the queue need not deliver the message again
 	firstDelivery, lastDelivery *delivery       // the first and the last delivery; set by Findings
 }
 
@@ -114,7 +114,7 @@ func (c *queueChecker) Add(op *history.Op) {
 	q := c.queues[op.Key]
 	if q == nil {
 		q = &queueLog{
-			key: strings.Clone(op.Key), byValue: map[string]*message{},
+			key: strings.Clone(op.Key), messagesByValue: map[string]*message{},
 			deliveriesByID: map[deliveryKey]*delivery{},
 		}
 		c.queues[q.key] = q
@@ -128,14 +128,14 @@ func (c *queueChecker) Add(op *history.Op) {
 	case Ack, Nack:
 		problem = q.addAckOrNack(op)
 	}
-	c.malformed = cmp.Or(c.malformed, problem)
+	c.malformedReason = cmp.Or(c.malformedReason, problem)
 }
 
 func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) {
 	if op.Value == nil {
 		return fmt.Sprintf("the enqueue (op %d) has no value", op.ID)
 	}
-	m := q.message(*op.Value)
+	m := q.getOrCreateMessage(*op.Value)
 	if m.outcome != "" {
 		return fmt.Sprintf("%s was enqueued to %s more than once; give each enqueue a unique value", m, q)
 	}
@@ -166,12 +166,12 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 		q.lastEmptyDequeue = q.lastDequeue.Ref
 	}
 	if op.Outcome == history.Unknown {
-		q.maybeTaken += request.Field("max").Number(1)
+		q.numPossiblyDequeued += request.Field("max").Number(1)
 	}
 	if op.Outcome != history.OK {
 		return ""
 	}
-	q.notEmpty = drain && reply.Field("empty") == "false"
+	q.reportedMessagesLeft = drain && reply.Field("empty") == "false"
 	list := reply.Field("messages")
 	if list != "null" && !strings.HasPrefix(string(list), "[") {
 		return anomaly.BadReply(op, want)
@@ -181,7 +181,7 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 			return anomaly.BadReply(op, want)
 		}
 		d := &delivery{
-			Ref: q.lastDequeue.Ref, message: q.message(unquote(item.Field("value"))), client: op.Client,
+			Ref: q.lastDequeue.Ref, message: q.getOrCreateMessage(unquote(item.Field("value"))), client: op.Client,
 			inDrain: drain,
 		}
 		d.consumer = c.consumers[op.Client]
@@ -192,7 +192,7 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 			c.usesAcks = true
 			q.deliveriesByID[deliveryKey{op.Client, strings.Clone(unquote(id))}] = d
 		}
-		d.message.settled = d.message.settled || drain || !needsAck
+		d.message.needsNoRedelivery = d.message.needsNoRedelivery || drain || !needsAck
 	}
 	return ""
 }
@@ -210,7 +210,7 @@ func (q *queueLog) addAckOrNack(op *history.Op) (problem string) {
 				op.Kind, op.ID, id, op.Client, q)
 		case op.Outcome == history.Fail:
 		case op.Kind == Ack:
-			d.message.settled = true
+			d.message.needsNoRedelivery = true
 		default:
 			d.nacked = true
 		}
@@ -219,11 +219,11 @@ func (q *queueLog) addAckOrNack(op *history.Op) (problem string) {
 }
 
 // getOrCreateMessage returns the message with the given value, and creates it on first use.
-func (q *queueLog) message(value string) *message {
-	m := q.byValue[value]
+func (q *queueLog) getOrCreateMessage(value string) *message {
+	m := q.messagesByValue[value]
 	if m == nil {
 		m = &message{value: strings.Clone(value)}
-		q.byValue[m.value] = m
+		q.messagesByValue[m.value] = m
 	}
 	return m
 }

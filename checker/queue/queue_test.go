@@ -51,7 +51,7 @@ func parseScript(script string) (ops []history.Op) {
 	return ops
 }
 
-func TestQueueVerdicts(t *testing.T) {
+func TestQueueCheckerDetectsLostAndPhantomMessages(t *testing.T) {
 	for _, tt := range []struct{ name, script, want string }{
 		{"any order", "enq a, enq b, deq b a, ack a b, empty, empty", ""},
 		{"redelivery after an ack", "enq a, deq a, ack a, deq a, drain a", ""},
@@ -96,7 +96,7 @@ func TestQueueVerdicts(t *testing.T) {
 	}
 }
 
-func TestRedeliveriesAfterANackAreCountedSeparately(t *testing.T) {
+func TestRedeliveriesAfterANackAreCountedSeparatelyFromOtherRedeliveries(t *testing.T) {
 	c := New()
 	report, _ := checktest.Judge(t, parseScript("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
 	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; " +
@@ -113,7 +113,7 @@ func TestRedeliveriesAfterANackAreCountedSeparately(t *testing.T) {
 	}
 }
 
-func TestARedeliveryAfterADisconnectIsExpected(t *testing.T) {
+func TestRedeliveryAfterAConsumerDisconnectsIsCountedAsExpected(t *testing.T) {
 	for script, want := range map[string]string{
 		"enq a, deq a, deq a, ack a, empty":      "0 redeliveries and 1 more",
 		"enq a, deq a, deq a, ack a, deq, empty": "1 redelivery and 0 more", // the first consumer is still active
