@@ -20,8 +20,8 @@ import (
 // Time zero of a run is the start of the warm-up, which is known only once the cluster is up. Earlier events are
 // buffered until then and get negative times.
 //
-// mu guards the fields below it and is held while watch runs. watch therefore sees events in file order, and must not
-// call Emit.
+// mu guards the fields below it and is held while the callback onEvent runs. The callback therefore sees events in file
+// order, and must not call Emit.
 type EventLog struct {
 	Groups map[string]string // maps a node's name to the group name for its events; set it before the first Emit
 
@@ -69,7 +69,7 @@ func (l *EventLog) Emit(e run.Event) {
 	}
 }
 
-// Seal stops writing to the file. Later events go only to the watch function.
+// Seal stops writing to the file. Later events go only to the callback that was passed to [NewEventLog].
 func (l *EventLog) Seal() {
 	l.Start(clock.At(clock.Raw())) // flush the buffered events, which explain a run that never started
 	l.mu.Lock()
