@@ -159,8 +159,8 @@ func exitCode(ctx context.Context, err error) int {
 	return ExitUsage
 }
 
-// judgeAndCleanUp judges what the run recorded and removes data that is not needed. It returns the exit code, or an error that
-// explains why there is no verdict.
+// judgeAndCleanUp judges what the run recorded and removes data that is not needed. It returns the exit code, or an
+// error that explains why there is no verdict.
 func (a *activeRun) judgeAndCleanUp(ctx context.Context, runErr error) (int, error) {
 	if !hasManifest(a.Dir, a.ID) {
 		if isRejectedBeforeStart(runErr) {
@@ -194,8 +194,8 @@ func (a *activeRun) judgeAndCleanUp(ctx context.Context, runErr error) (int, err
 	return code, nil
 }
 
-// isRejectedBeforeStart reports whether err means that the run never started, because its directory, its target or this host
-// is unusable.
+// isRejectedBeforeStart reports whether err means that the run never started, because its directory, its target or this
+// host is unusable.
 func isRejectedBeforeStart(err error) bool {
 	_, dir := errors.AsType[*testbed.DirError](err)
 	_, target := errors.AsType[*testbed.TargetError](err)
