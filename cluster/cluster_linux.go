@@ -153,9 +153,9 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	return c, nil
 }
 
-// buildAndStartNodes creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the kernel or
-// for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while the next
-// node's sandbox is being created.
+// buildAndStartNodes creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the
+// kernel or for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while
+// the next node's sandbox is being created.
 func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 	endStage := c.newStageTimer()
 	for _, n := range c.allNodes {

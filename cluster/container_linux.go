@@ -177,8 +177,8 @@ func (c *containerSpec) diskPaths() diskPaths {
 	return paths
 }
 
-// createLayerDir creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
-// writable layer is stored.
+// createLayerDir creates the directory layer with the container's root and mounts, in init's mount namespace. It
+// returns how the writable layer is stored.
 func (c *containerSpec) createLayerDir(layer string) (storage rootLayer, err error) {
 	if err := makeOwnedDir(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
 		return storage, err

@@ -227,8 +227,8 @@ func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing
 	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
 }
 
-// TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy relies on overlayfs refusing an upper directory on overlayfs, and a lower
-// directory that is already two overlays deep.
+// TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy relies on overlayfs refusing an upper directory on
+// overlayfs, and a lower directory that is already two overlays deep.
 func TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -310,8 +310,8 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 	return nil
 }
 
-// reapChildren collects every child that has exited, including orphans of the target, and reports the relevant exits to the
-// supervisor.
+// reapChildren collects every child that has exited, including orphans of the target, and reports the relevant exits to
+// the supervisor.
 func (in *initProcess) reapChildren() error {
 	for {
 		var ws syscall.WaitStatus

@@ -141,8 +141,8 @@ func identityFiles(s *sandboxSpec) map[string]string {
 	}
 }
 
-// relaxPortAndFileLimits lets any user bind any port and send pings, and raises the limit on open files, as container runtimes do.
-// A setting that the host refuses keeps its default.
+// relaxPortAndFileLimits lets any user bind any port and send pings, and raises the limit on open files, as container
+// runtimes do. A setting that the host refuses keeps its default.
 func relaxPortAndFileLimits() {
 	_ = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
 	_ = os.WriteFile("/proc/sys/net/ipv4/ping_group_range", []byte("0 2147483647"), 0)

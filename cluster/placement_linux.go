@@ -119,7 +119,8 @@ func (c *Cluster) releaseCPUs() error {
 	return pinToUnassignedCPUs()
 }
 
-// pinToUnassignedCPUs moves this process to the CPUs that are assigned to no node. Every layout leaves at least the first core.
+// pinToUnassignedCPUs moves this process to the CPUs that are assigned to no node. Every layout leaves at least the
+// first core.
 func pinToUnassignedCPUs() error {
 	cpus := proc.AllowedCPUs()
 	for _, testbed := range cpuClaims.testbedCPUs {

@@ -90,7 +90,8 @@ func (n *Node) destroyOrphanedSockets() error {
 	return unsupported
 }
 
-// resetClientConnections destroys the clients' connections to the node. A connection that cannot be destroyed times out as usual.
+// resetClientConnections destroys the clients' connections to the node. A connection that cannot be destroyed times out
+// as usual.
 func (n *Node) resetClientConnections() {
 	diag, err := tcpdiag.Open(n.sandbox.cluster.clientNS)
 	if err != nil {

@@ -301,8 +301,8 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	return nil
 }
 
-// killedProcessExitTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit before the
-// disk is healed.
+// killedProcessExitTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit
+// before the disk is healed.
 const killedProcessExitTimeout = 3 * time.Second
 
 // killLeftoverProcesses kills the processes that outlived the main process of the node's program, and waits until the

@@ -41,8 +41,8 @@ func reserveAddresses(nodes []*Node, ports int) {
 	}
 }
 
-// takeFreeAddress marks the next free address in p's subnet as taken and returns it, or the zero value if there is none.
-// The subnet's first address, its conventional gateway and its last address are never free.
+// takeFreeAddress marks the next free address in p's subnet as taken and returns it, or the zero value if there is
+// none. The subnet's first address, its conventional gateway and its last address are never free.
 func takeFreeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 	for _, addr := range []netip.Addr{p.Addr(), p.Masked().Addr().Next().Next()} {
 		for ; p.Contains(addr.Next()); addr = addr.Next() {

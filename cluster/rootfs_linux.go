@@ -168,8 +168,8 @@ func makeRootDirs(r string, s *sandboxSpec) error {
 	return nil
 }
 
-// mountOwnBinary mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace, which
-// cannot be bind-mounted here, so the supervisor passes a detached mount as fdExe.
+// mountOwnBinary mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace,
+// which cannot be bind-mounted here, so the supervisor passes a detached mount as fdExe.
 func mountOwnBinary(at string) error {
 	if err := os.WriteFile(at, nil, 0o555); err != nil {
 		return err

@@ -68,7 +68,8 @@ type sandbox struct {
 	clockOffset    time.Duration // offset of the monotonic and boot clocks for the next start
 }
 
-// A targetProcess is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
+// A targetProcess is a node's program from a [Node.Start] until its final exit, including restarts by its
+// [RestartPolicy].
 type targetProcess struct {
 	cmd       Command
 	done      chan struct{} // closed after the final exit

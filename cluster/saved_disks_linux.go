@@ -85,8 +85,8 @@ func (n *Node) checkSavable() error {
 	return nil
 }
 
-// stopNodesInReverseOrder shuts the nodes down one at a time. The first node stops last, so it has the latest state when it
-// bootstraps the cluster again.
+// stopNodesInReverseOrder shuts the nodes down one at a time. The first node stops last, so it has the latest state
+// when it bootstraps the cluster again.
 func (c *Cluster) stopNodesInReverseOrder(ctx context.Context) error {
 	for _, n := range slices.Backward(c.allNodes) {
 		if n.isSpare() {

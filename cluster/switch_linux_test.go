@@ -480,8 +480,8 @@ func TestSwitchRejectsImpairmentsWithInvalidPortsOrParameters(t *testing.T) {
 	}
 }
 
-// TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator
-// exits and the host's links are unchanged.
+// TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink kills a process that owns a switch, and checks that its
+// link emulator exits and the host's links are unchanged.
 func TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newTestSwitch(t, 2)

@@ -201,7 +201,8 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// hostOwnerID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in Docker.
+// hostOwnerID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in
+// Docker.
 func hostOwnerID(id uint32) int {
 	const nobody = 65534
 	switch {

@@ -20,9 +20,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// A tapEchoThread replaces the link emulator with a real-time thread that reads each frame from a TAP device, rewrites its
-// addresses and writes it back at once. Its throughput is an upper bound for any emulator that moves frames with system
-// calls on one thread.
+// A tapEchoThread replaces the link emulator with a real-time thread that reads each frame from a TAP device, rewrites
+// its addresses and writes it back at once. Its throughput is an upper bound for any emulator that moves frames with
+// system calls on one thread.
 type tapEchoThread struct {
 	tap      *os.File
 	frames   atomic.Uint64
@@ -102,8 +102,8 @@ func (e *tapEchoThread) recordCPUTime() {
 // BenchmarkWireFrames floods a delayed pair with small datagrams. They are sent as GSO packets of 60 segments, or the
 // sender would be the bottleneck. In the cases "single" and "sunk", the kernel splits the packets and the link emulator
 // reads each datagram. In "split", the emulator splits them. The receiver's IP stack runs inside the emulator's write,
-// except in "sunk", which drops the frames at the receiver's device. A tapEchoThread alternates with the emulator to measure
-// the maximum throughput of this host's TAP and receive path.
+// except in "sunk", which drops the frames at the receiver's device. A tapEchoThread alternates with the emulator to
+// measure the maximum throughput of this host's TAP and receive path.
 func BenchmarkWireFrames(b *testing.B) {
 	for _, bb := range []struct {
 		name         string
