@@ -165,8 +165,8 @@ func revertLoopDevice(dev string) error {
 	return nil
 }
 
-// revertDeviceMapper removes a device-mapper device that is named after a run. If an exiting process still uses the device,
-// it is removed when its last user closes it.
+// revertDeviceMapper removes a device-mapper device that is named after a run. If an exiting process still uses the
+// device, it is removed when its last user closes it.
 func revertDeviceMapper(name string) error {
 	if _, ok := deviceMapperOwner(name); !ok {
 		return fmt.Errorf("dm device %q is not named after a run", name)
@@ -181,8 +181,8 @@ func revertDeviceMapper(name string) error {
 	return dm.Device{Name: name}.Remove()
 }
 
-// deviceMapperOwner returns the owner of a device-mapper device. The device's name is the owner's name, a dash, and a suffix
-// for its purpose.
+// deviceMapperOwner returns the owner of a device-mapper device. The device's name is the owner's name, a dash, and a
+// suffix for its purpose.
 func deviceMapperOwner(name string) (Owner, bool) {
 	i := strings.LastIndex(name, "-")
 	if i < 0 {
