@@ -12,8 +12,9 @@ import (
 	"brownout/cluster"
 )
 
-// runSocketPrefix is the prefix of the abstract Unix socket names of runs in progress. It differs from [clusterSocketPrefix] so that
-// commands that change a cluster never select a run, and a run never makes their choice of cluster ambiguous.
+// runSocketPrefix is the prefix of the abstract Unix socket names of runs in progress. It differs from
+// [clusterSocketPrefix] so that commands that change a cluster never select a run, and a run never makes their choice
+// of cluster ambiguous.
 const runSocketPrefix = "@bo-run-"
 
 // Admit makes the cluster of a run in progress available to "brownout enter", until stop is called. It serves no other
