@@ -11,19 +11,19 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A cursor tracks the position of one client in a stream, either as a consumer or during its final read.
-type cursor struct {
-	client      int
-	final       bool
-	first, next int64       // the offset at which the client began, and the offset that it needs next
-	lastAdvance anomaly.Ref // the latest consume that raised nextOffset, or else the client's first consume
-	lastRequest anomaly.Wait
-	batches     []int // the client's batches, as indexes into streamLog.batches
+// A readerCursor tracks the position of one client in a stream, either as a consumer or during its final read.
+type readerCursor struct {
+	client                  int
+	isFinalRead             bool
+	startOffset, nextOffset int64       // the offset at which the client began, and the offset that it needs next
+	lastAdvance             anomaly.Ref // the latest consume that raised nextOffset, or else the client's first consume
+	lastRequest             anomaly.Wait
+	batches                 []int // the client's batches, as indexes into streamLog.batches
 }
 
-func (s *streamLog) cursor(client int, final bool) *cursor {
+func (s *streamLog) findCursor(client int, final bool) *readerCursor {
 	for _, c := range s.cursors {
-		if c.client == client && c.final == final {
+		if c.client == client && c.isFinalRead == final {
 			return c
 		}
 	}
@@ -32,24 +32,24 @@ func (s *streamLog) cursor(client int, final bool) *cursor {
 
 // addBatch advances the client's cursor, and keeps the batch if it has messages or belongs to a final read.
 func (s *streamLog) addBatch(op *history.Op, b fetchedBatch) {
-	cur := s.cursor(b.client, b.final)
+	cur := s.findCursor(b.client, b.isFinalRead)
 	if cur == nil {
-		cur = &cursor{client: b.client, final: b.final, first: b.from, next: b.from, lastAdvance: b.Ref}
+		cur = &readerCursor{client: b.client, isFinalRead: b.isFinalRead, startOffset: b.requestedOffset, nextOffset: b.requestedOffset, lastAdvance: b.Ref}
 		s.cursors = append(s.cursors, cur)
 	}
 	cur.lastRequest = anomaly.WaitOf(op)
-	if next := s.lastOffset(&b) + 1; next > cur.next {
-		cur.next = next
+	if next := s.lastOffset(&b) + 1; next > cur.nextOffset {
+		cur.nextOffset = next
 		cur.lastAdvance = b.Ref
 	}
-	if b.final || b.end > b.start {
+	if b.isFinalRead || b.end > b.start {
 		cur.batches = append(cur.batches, len(s.batches))
 		s.batches = append(s.batches, b)
 	}
 }
 
 // markReceived sets lastBatch to a new sentinel in every message that the cursor received, and returns the sentinel.
-func (s *streamLog) markReceived(cur *cursor, byValueID map[int64]*publishedMessage) *fetchedBatch {
+func (s *streamLog) markReceived(cur *readerCursor, byValueID map[int64]*publishedMessage) *fetchedBatch {
 	sentinel := new(fetchedBatch)
 	for _, i := range cur.batches {
 		s.markBatch(&s.batches[i], byValueID, sentinel)
@@ -59,9 +59,9 @@ func (s *streamLog) markReceived(cur *cursor, byValueID map[int64]*publishedMess
 
 // isExpectedFrom reports whether a consumer that starts at offset must receive m. That is the case if the workload
 // published m, the publish took effect, and m's offset is unknown or not lower.
-func (m *publishedMessage) expectedFrom(offset int64) bool {
+func (m *publishedMessage) isExpectedFrom(offset int64) bool {
 	applied := m.outcome == history.OK || m.firstBatch != nil
-	return applied && !m.isMarker && (m.position() < 0 || m.position() >= offset)
+	return applied && !m.isOutsideWorkload && (m.knownOffset() < 0 || m.knownOffset() >= offset)
 }
 
 // checkStalls checks that readers reach the marker, a message that is published after the workload has ended. Each
@@ -69,37 +69,37 @@ func (m *publishedMessage) expectedFrom(offset int64) bool {
 func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*publishedMessage) {
 	for _, cur := range s.cursors {
 		reader := "a consumer"
-		if cur.final {
+		if cur.isFinalRead {
 			reader = "a final read"
 		}
 		since := cur.lastAdvance.Returned
 		text := fmt.Sprintf("%s of %s (client %d) stopped at offset %d, and its requests made no progress for %v "+
-			"from %s on%s", reader, s.key, cur.client, cur.next, cur.lastRequest.Length(since), quantity.At(since),
+			"from %s on%s", reader, s.key, cur.client, cur.nextOffset, cur.lastRequest.Length(since), quantity.At(since),
 			anomaly.LastError(cur.lastRequest.Error))
-		number, marked := s.markers[cur.client]
+		number, marked := s.markerByClient[cur.client]
 		marker := byValueID[number]
 		switch {
 		case !marked:
 			behind := slices.ContainsFunc(s.messages,
-				func(m publishedMessage) bool { return !m.lost && m.expectedFrom(cur.next) })
-			if behind && !cur.final && s.cursor(cur.client, true) != nil {
-				c.behindReason = cmp.Or(c.behindReason, text)
+				func(m publishedMessage) bool { return !m.lost && m.isExpectedFrom(cur.nextOffset) })
+			if behind && !cur.isFinalRead && s.findCursor(cur.client, true) != nil {
+				c.laggingConsumerReason = cmp.Or(c.laggingConsumerReason, text)
 			}
-		case cur.lastRequest.Sent < marker.Returned && s.cursor(cur.client, true) != nil:
+		case cur.lastRequest.Sent < marker.Returned && s.findCursor(cur.client, true) != nil:
 			// The consumer sent its last request before the marker was acknowledged, so it need not reach the marker.
-		case marker.position() >= 0 && marker.position() < cur.next:
-			if !cur.final {
-				c.decidedCursors++
+		case marker.knownOffset() >= 0 && marker.knownOffset() < cur.nextOffset:
+			if !cur.isFinalRead {
+				c.numCheckedReaders++
 			}
 		case cur.lastRequest.Stalled(max(since, marker.Returned)):
-			c.decidedCursors++
-			c.stalled.Add("stalled consumer", func() (string, []checker.Step) {
-				return text, marker.steps(cur.lastAdvance.Step(since, "client %d reached offset %d",
-					cur.client, cur.next),
+			c.numCheckedReaders++
+			c.stalledConsumers.Add("stalled consumer", func() (string, []checker.Step) {
+				return text, marker.conflictSteps(cur.lastAdvance.Step(since, "client %d reached offset %d",
+					cur.client, cur.nextOffset),
 					cur.lastRequest.Step(cur.lastRequest.Returned, "client %d still received nothing new", cur.client))
 			})
-		case !cur.final: // for an unfinished final read, the loss check is undecided instead
-			c.behindReason = cmp.Or(c.behindReason, text)
+		case !cur.isFinalRead: // for an unfinished final read, the loss check is undecided instead
+			c.laggingConsumerReason = cmp.Or(c.laggingConsumerReason, text)
 		}
 	}
 }
@@ -107,11 +107,11 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 // yieldDeliveryLatencies yields the time from each publish of the workload to its delivery at each consumer. For a
 // message that a consumer never received, it yields the message's age at the consumer's last request, with an unknown
 // outcome.
-func (s *streamLog) yieldLags(yield func(*history.Op) bool) bool {
+func (s *streamLog) yieldDeliveryLatencies(yield func(*history.Op) bool) bool {
 	byValueID := s.messagesByValueID()
 	var op history.Op
 	emit := func(m *publishedMessage, client int, end anomaly.Ref, outcome history.Outcome) bool {
-		if m.isMarker || m.Sent > end.Returned {
+		if m.isOutsideWorkload || m.Sent > end.Returned {
 			return true
 		}
 		op = history.Op{
@@ -122,19 +122,19 @@ func (s *streamLog) yieldLags(yield func(*history.Op) bool) bool {
 	}
 	for _, b := range s.batches {
 		for _, d := range s.deliveries[b.start:b.end] {
-			if m := byValueID[d.valueID]; !b.final && m != nil && !emit(m, b.client, b.Ref, history.OK) {
+			if m := byValueID[d.valueID]; !b.isFinalRead && m != nil && !emit(m, b.client, b.Ref, history.OK) {
 				return false
 			}
 		}
 	}
 	for _, cur := range s.cursors {
-		if cur.final {
+		if cur.isFinalRead {
 			continue
 		}
 		received := s.markReceived(cur, byValueID)
 		for i := range s.messages {
 			m := &s.messages[i]
-			if m.lastBatch != received && m.expectedFrom(cur.first) &&
+			if m.lastBatch != received && m.isExpectedFrom(cur.startOffset) &&
 				!emit(m, cur.client, cur.lastRequest.Ref, history.Unknown) {
 				return false
 			}

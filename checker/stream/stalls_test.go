@@ -8,9 +8,9 @@ import (
 	"brownout/internal/history"
 )
 
-func TestConsumersMustReachTheMarker(t *testing.T) {
-	fail := func(text string) func(*script) {
-		return func(s *script) {
+func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T) {
+	fail := func(text string) func(*streamHistory) {
+		return func(s *streamHistory) {
 			checktest.Add(s, Consume, 40_019, 40_020, history.Fail, Fetch{From: 2}, nil).Error = text
 		}
 	}
@@ -19,21 +19,21 @@ func TestConsumersMustReachTheMarker(t *testing.T) {
 		lagMS      int64
 		// addOps adds the requests of a consumer that has received v1, and still needs v2 and the last message (the
 		// marker).
-		rest func(*script)
+		addOps func(*streamHistory)
 	}{
-		{"lag", "", 40_000, func(s *script) { s.consume(40_019, 2, 2, 2, 3, 99) }},
-		{"empty batches", "stalled consumer", 40_000, func(s *script) { s.consume(40_019, 2) }},
+		{"lag", "", 40_000, func(s *streamHistory) { s.consume(40_019, 2, 2, 2, 3, 99) }},
+		{"empty batches", "stalled consumer", 40_000, func(s *streamHistory) { s.consume(40_019, 2) }},
 		{"errors", "stalled consumer", 40_000, fail("cursor is broken")},
 		{"a broken client", "undecided", 40_000, fail("the client program exited")},
-		{"a short wait", "undecided", 5000, func(s *script) { s.consume(5019, 2) }},
-		{"not asked", "", 21, func(*script) {}},
+		{"a short wait", "undecided", 5000, func(s *streamHistory) { s.consume(5019, 2) }},
+		{"not asked", "", 21, func(*streamHistory) {}},
 	} {
-		var s script
+		var s streamHistory
 		s.publish(10, 1, history.OK, 1)
 		s.publish(20, 2, history.Unknown, 0)
 		s.consume(30, 0, 1, 1)
 		s.publish(90, 99, history.OK, 3).Phase = history.Final
-		tt.rest(&s)
+		tt.addOps(&s)
 		s.consume(50_000, 0, 1, 1, 2, 2, 3, 99).Phase = history.Final
 		c := newChecker()
 		report, got := checktest.Judge(t, s, c)
@@ -47,10 +47,10 @@ func TestConsumersMustReachTheMarker(t *testing.T) {
 	}
 }
 
-func TestArbitraryValuesWithoutAFinalRead(t *testing.T) {
+func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
 	all := []Message{{Offset: 0, Value: `<"a">`}, {Offset: 1, Value: "v1"}, {Offset: 2, Value: "v01"}}
 	for want, received := range map[string][]Message{"": all, "skipped message": all[1:], "undecided": all[:2]} {
-		var s script
+		var s streamHistory
 		for _, m := range all {
 			s.publish(10*m.Offset, 0, history.OK, m.Offset).Value = &m.Value
 		}

@@ -43,64 +43,64 @@ func New(opt Options) checker.Checker {
 type streamChecker struct {
 	streams          map[string]*streamLog
 	opt              Options
-	texts            []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
+	irregularValues  []string         // the values that are not of the form "v17"; see [streamChecker.valueID]
 	idsByText        map[string]int64 // the ID of each value in irregularValues
-	badReply         string
+	malformedReason  string
 	lastPublishError string // the error of the last publish that failed
 
-	lost, duplicate, misordered, phantom anomaly.Set
-	acknowledged, delivered              int
-	unreadReason                         string // describes the first stream that was not read to its end, or ""
+	lostMessages, duplicateMessages, misorderedMessages, phantomMessages anomaly.Set
+	numAcknowledged, numDeliveries                                       int
+	unreadReason                                                         string // describes the first stream that was not read to its end, or ""
 
-	stalled        anomaly.Set
-	decidedCursors int    // the number of readers that either reached the end of their stream or provably stalled
-	behindReason   string // describes the first consumer that is behind without a proven stall, or ""
+	stalledConsumers      anomaly.Set
+	numCheckedReaders     int    // the number of readers that either reached the end of their stream or provably stalled
+	laggingConsumerReason string // describes the first consumer that is behind without a proven stall, or ""
 }
 
 // A streamLog is the history of one stream.
 type streamLog struct {
-	key          string
-	messages     []publishedMessage
-	batches      []fetchedBatch
-	deliveries   []delivery
-	cursors      []*cursor
-	acknowledged int
+	key             string
+	messages        []publishedMessage
+	batches         []fetchedBatch
+	deliveries      []delivery
+	cursors         []*readerCursor
+	numAcknowledged int
 	// markerByClient maps a client to the value ID of its marker: the message that it published, with an
 	// acknowledgement, to mark the end of its final read.
-	markers map[int]int64
+	markerByClient map[int]int64
 }
 
 // A publishedMessage is a publish operation, and what consumers observed of its message.
 type publishedMessage struct {
 	anomaly.Ref
-	valueID         int64   // identifies the message's value; see [streamChecker.valueID]
-	text            *string // the message's value, if valueID is negative
-	offset          int64   // the offset in the acknowledgement, or -1
-	outcome         history.Outcome
-	firstBatch      *fetchedBatch // the first batch that contained the message, or nil
-	deliveredOffset int64         // the message's offset in firstBatch
-	lastBatch       *fetchedBatch // scratch space that marks the message as part of the batch or read being checked
-	inFinalRead     bool          // set if a final read contained the message
-	isMarker        bool          // set if the message was published before or after the workload, not as part of it
-	lost            bool          // set if a final read lacked the message
-	duplicated      bool          // set if the message was delivered at two offsets
+	valueID           int64   // identifies the message's value; see [streamChecker.valueID]
+	text              *string // the message's value, if valueID is negative
+	ackedOffset       int64   // the offset in the acknowledgement, or -1
+	outcome           history.Outcome
+	firstBatch        *fetchedBatch // the first batch that contained the message, or nil
+	deliveredOffset   int64         // the message's offset in firstBatch
+	lastBatch         *fetchedBatch // scratch space that marks the message as part of the batch or read being checked
+	inFinalRead       bool          // set if a final read contained the message
+	isOutsideWorkload bool          // set if the message was published before or after the workload, not as part of it
+	lost              bool          // set if a final read lacked the message
+	duplicated        bool          // set if the message was delivered at two offsets
 }
 
-// position returns the message's offset, or -1 if that is unknown.
-func (m *publishedMessage) position() int64 {
-	if m.offset < 0 && m.firstBatch != nil {
+// knownOffset returns the message's offset, or -1 if that is unknown.
+func (m *publishedMessage) knownOffset() int64 {
+	if m.ackedOffset < 0 && m.firstBatch != nil {
 		return m.deliveredOffset
 	}
-	return m.offset
+	return m.ackedOffset
 }
 
 // A fetchedBatch is the reply to a consume that returned messages, or to any consume of a final read.
 type fetchedBatch struct {
 	anomaly.Ref
-	from       int64
-	start, end int // the batch's messages are streamLog.deliveries[start:end]
-	client     int
-	final      bool
+	requestedOffset int64
+	start, end      int // the batch's messages are streamLog.deliveries[start:end]
+	client          int
+	isFinalRead     bool
 }
 
 // A delivery is a message in a batch.
@@ -116,17 +116,17 @@ func (c *streamChecker) Add(op *history.Op) {
 	switch {
 	case op.Kind == Publish && op.Value != nil:
 		m := publishedMessage{
-			Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), offset: -1,
+			Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), ackedOffset: -1,
 			outcome: history.Unknown,
 		}
-		m.isMarker = final || op.Phase == history.Preload
+		m.isOutsideWorkload = final || op.Phase == history.Preload
 		if m.valueID < 0 {
-			m.text = new(c.texts[^m.valueID])
+			m.text = new(c.irregularValues[^m.valueID])
 		}
 		switch op.Outcome { // assign constants, so that op's strings are not retained
 		case history.OK:
 			m.outcome = history.OK
-			m.offset = reply.Field("offset").Number(-1)
+			m.ackedOffset = reply.Field("offset").Number(-1)
 		case history.Fail:
 			m.outcome = history.Fail
 		case history.Unknown:
@@ -134,19 +134,19 @@ func (c *streamChecker) Add(op *history.Op) {
 		switch {
 		case op.Phase == history.Preload: // a preloaded message does not show that the store served the workload
 		case ok && final:
-			if s.markers == nil {
-				s.markers = map[int]int64{}
+			if s.markerByClient == nil {
+				s.markerByClient = map[int]int64{}
 			}
-			s.markers[op.Client] = m.valueID
+			s.markerByClient[op.Client] = m.valueID
 		case ok:
-			s.acknowledged++
+			s.numAcknowledged++
 		case op.Error != c.lastPublishError:
 			c.lastPublishError = strings.Clone(op.Error)
 		}
 		s.messages = append(s.messages, m)
 	case op.Kind == Consume:
-		b := fetchedBatch{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final}
-		b.from = payload.Raw(op.Data).Field("request").Field("from").Number(0)
+		b := fetchedBatch{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, isFinalRead: final}
+		b.requestedOffset = payload.Raw(op.Data).Field("request").Field("from").Number(0)
 		list := reply.Field("messages")
 		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
 		for m := range list.Items() {
@@ -154,8 +154,8 @@ func (c *streamChecker) Add(op *history.Op) {
 			valid = valid && d.offset >= 0
 			s.deliveries = append(s.deliveries, d)
 		}
-		if !valid && c.badReply == "" {
-			c.badReply = anomaly.BadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
+		if !valid && c.malformedReason == "" {
+			c.malformedReason = anomaly.BadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
 		}
 		b.end = len(s.deliveries)
 		s.addBatch(op, b)
@@ -181,15 +181,15 @@ func (c *streamChecker) valueID(value string) int64 {
 	}
 	if _, known := c.idsByText[value]; !known {
 		value = strings.Clone(value)
-		c.idsByText[value] = ^int64(len(c.texts))
-		c.texts = append(c.texts, value)
+		c.idsByText[value] = ^int64(len(c.irregularValues))
+		c.irregularValues = append(c.irregularValues, value)
 	}
 	return c.idsByText[value]
 }
 
 func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	if c.badReply != "" {
-		return []checker.Finding{anomaly.Malformed("stream", c.badReply)}, nil
+	if c.malformedReason != "" {
+		return []checker.Finding{anomaly.Malformed("stream", c.malformedReason)}, nil
 	}
 	keys := slices.Sorted(maps.Keys(c.streams))
 	for _, key := range keys {
@@ -204,14 +204,14 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 			return []checker.Finding{anomaly.Malformed("stream", why)}, nil
 		}
 		c.checkDeliveries(s, byValueID)
-		placed := c.checkOffsets(s)
+		byOffset := c.checkOffsets(s)
 		c.checkLoss(s, byValueID)
-		c.checkGaps(s, byValueID, placed)
+		c.checkSkippedMessages(s, byValueID, byOffset)
 		c.checkStalls(s, byValueID)
 	}
 	complete := anomaly.Check{
-		Name: "complete", Main: true, N: c.acknowledged, Unit: "acknowledged messages",
-		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.acknowledged),
+		Name: "complete", Main: true, N: c.numAcknowledged, Unit: "acknowledged messages",
+		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.numAcknowledged),
 		Missing: "no publish was acknowledged" + anomaly.LastError(c.lastPublishError),
 	}
 	var lag int64
@@ -225,16 +225,16 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		complete.Undecided = "message loss undecided: " + c.unreadReason
 	}
 	ofDeliveries := func(name, passed string) anomaly.Check {
-		return anomaly.Check{Name: name, N: c.delivered, Unit: "deliveries", Passed: passed}
+		return anomaly.Check{Name: name, N: c.numDeliveries, Unit: "deliveries", Passed: passed}
 	}
 	return []checker.Finding{
-		c.lost.Finding(complete),
-		c.duplicate.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered))),
-		c.misordered.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
-		c.phantom.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
-		c.stalled.Finding(anomaly.Check{
-			Name: "delivered", N: c.decidedCursors, Unit: "consumers", Undecided: c.behindReason,
-			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.decidedCursors),
+		c.lostMessages.Finding(complete),
+		c.duplicateMessages.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.numDeliveries))),
+		c.misorderedMessages.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
+		c.phantomMessages.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
+		c.stalledConsumers.Finding(anomaly.Check{
+			Name: "delivered", N: c.numCheckedReaders, Unit: "consumers", Undecided: c.laggingConsumerReason,
+			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.numCheckedReaders),
 			Missing: "no consumer followed its stream to a marker after the load",
 		}),
 	}, nil
@@ -243,7 +243,7 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 // Derived implements [checker.Deriver].
 func (c *streamChecker) Derived(yield func(*history.Op) bool) {
 	for _, key := range slices.Sorted(maps.Keys(c.streams)) {
-		if !c.streams[key].yieldLags(yield) {
+		if !c.streams[key].yieldDeliveryLatencies(yield) {
 			return
 		}
 	}
@@ -259,7 +259,7 @@ func (s *streamLog) messagesByValueID() map[int64]*publishedMessage {
 
 // checkDeliveries compares each delivery with its publish and with earlier deliveries.
 func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publishedMessage) {
-	c.delivered += len(s.deliveries)
+	c.numDeliveries += len(s.deliveries)
 	for i := range s.batches {
 		b := &s.batches[i]
 		previous := delivery{offset: -1}
@@ -267,21 +267,21 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 			m := byValueID[d.valueID]
 			switch {
 			case m == nil:
-				c.phantom.Add("phantom message", func() (string, []checker.Step) {
+				c.phantomMessages.Add("phantom message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key,
 						c.formatValue(d),
 						d.offset), []checker.Step{b.deliveryStep(c.formatValue(d), d.offset)}
 				})
 				continue
 			case m.outcome == history.Fail && m.firstBatch == nil:
-				c.phantom.Add("refused message", func() (string, []checker.Step) {
+				c.phantomMessages.Add("refused message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m),
-						m.steps(b.deliveryStep(m, d.offset))
+						m.conflictSteps(b.deliveryStep(m, d.offset))
 				})
 			case b.Returned < m.Sent:
-				c.phantom.Add("phantom message", func() (string, []checker.Step) {
+				c.phantomMessages.Add("phantom message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s had %s before it was published", s.key,
-						m), m.steps(b.deliveryStep(m, d.offset))
+						m), m.conflictSteps(b.deliveryStep(m, d.offset))
 				})
 			}
 			switch {
@@ -290,26 +290,26 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 				m.deliveredOffset = d.offset
 			case m.deliveredOffset != d.offset && !m.duplicated:
 				m.duplicated = true
-				c.duplicate.Add("duplicate message", func() (string, []checker.Step) {
+				c.duplicateMessages.Add("duplicate message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m,
 						m.deliveredOffset,
-						d.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset), b.deliveryStep(m, d.offset))
+						d.offset), m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset), b.deliveryStep(m, d.offset))
 				})
-			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.from):
-				c.duplicate.Add("duplicate delivery", func() (string, []checker.Step) {
+			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.requestedOffset):
+				c.duplicateMessages.Add("duplicate delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received %s again after it had passed offset %d", s.key, m,
 						d.offset), []checker.Step{m.lastBatch.deliveryStep(m, d.offset), b.deliveryStep(m, d.offset)}
 				})
 				continue
 			}
-			if d.offset < b.from || d.offset < previous.offset {
-				c.misordered.Add("reordered delivery", func() (string, []checker.Step) {
+			if d.offset < b.requestedOffset || d.offset < previous.offset {
+				c.misorderedMessages.Add("reordered delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received offset %d after it had passed offset %d", s.key,
-						d.offset, max(b.from-1, previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
+						d.offset, max(b.requestedOffset-1, previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
 				})
 			}
 			m.lastBatch = b
-			m.inFinalRead = m.inFinalRead || b.final
+			m.inFinalRead = m.inFinalRead || b.isFinalRead
 			previous = d
 		}
 	}
@@ -317,35 +317,35 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 
 // checkOffsets checks that each offset has one message, and that offsets follow real-time order. It returns the
 // messages whose offset is known, sorted by offset.
-func (c *streamChecker) checkOffsets(s *streamLog) (placed []*publishedMessage) {
+func (c *streamChecker) checkOffsets(s *streamLog) (byOffset []*publishedMessage) {
 	for i := range s.messages {
 		m := &s.messages[i]
-		if m.position() >= 0 {
-			placed = append(placed, m)
+		if m.knownOffset() >= 0 {
+			byOffset = append(byOffset, m)
 		}
-		if m.firstBatch != nil && !m.duplicated && m.deliveredOffset != m.position() {
-			c.misordered.Add("changed offset", func() (string, []checker.Step) {
+		if m.firstBatch != nil && !m.duplicated && m.deliveredOffset != m.knownOffset() {
+			c.misorderedMessages.Add("changed offset", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m,
 					m.deliveredOffset,
-					m.offset), m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
+					m.ackedOffset), m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
 			})
 		}
 	}
-	slices.SortFunc(placed, func(a, b *publishedMessage) int {
-		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.Sent, a.Sent))
+	slices.SortFunc(byOffset, func(a, b *publishedMessage) int {
+		return cmp.Or(cmp.Compare(a.knownOffset(), b.knownOffset()), cmp.Compare(b.Sent, a.Sent))
 	})
 	var earliest *publishedMessage // the acknowledged message at a higher offset that returned first
-	for i, m := range slices.Backward(placed) {
+	for i, m := range slices.Backward(byOffset) {
 		switch {
-		case i+1 < len(placed) && placed[i+1].position() == m.position():
-			c.misordered.Add("reused offset", func() (string, []checker.Step) {
-				return fmt.Sprintf("%s gave offset %d to both %s and %s", s.key, m.position(), placed[i+1], m),
-					append(placed[i+1].offsetSteps(), m.offsetSteps()...)
+		case i+1 < len(byOffset) && byOffset[i+1].knownOffset() == m.knownOffset():
+			c.misorderedMessages.Add("reused offset", func() (string, []checker.Step) {
+				return fmt.Sprintf("%s gave offset %d to both %s and %s", s.key, m.knownOffset(), byOffset[i+1], m),
+					append(byOffset[i+1].offsetSteps(), m.offsetSteps()...)
 			})
 		case earliest != nil && earliest.Returned < m.Sent:
-			c.misordered.Add("reordered message", func() (string, []checker.Step) {
+			c.misorderedMessages.Add("reordered message", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d",
-						s.key, m, m.position(), earliest, earliest.position()),
+						s.key, m, m.knownOffset(), earliest, earliest.knownOffset()),
 					append(earliest.offsetSteps(), m.offsetSteps()...)
 			})
 		}
@@ -353,7 +353,7 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*publishedMessage) 
 			earliest = m
 		}
 	}
-	return placed
+	return byOffset
 }
 
 // checkLoss checks each client's final read for lost messages. One read that reaches the end of the stream is enough
@@ -361,12 +361,12 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*publishedMessage) 
 func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMessage) {
 	reads := map[int][]*fetchedBatch{}
 	for i := range s.batches {
-		if b := &s.batches[i]; b.final {
+		if b := &s.batches[i]; b.isFinalRead {
 			reads[b.client] = append(reads[b.client], b)
 		}
 	}
-	c.acknowledged += s.acknowledged
-	decided := s.acknowledged == 0
+	c.numAcknowledged += s.numAcknowledged
+	decided := s.numAcknowledged == 0
 	for _, client := range slices.Sorted(maps.Keys(reads)) {
 		decided = c.checkFinalRead(s, byValueID, reads[client]) || decided
 	}
@@ -381,7 +381,7 @@ func (c *streamChecker) checkLoss(s *streamLog, byValueID map[int64]*publishedMe
 	}
 	switch {
 	case decided || c.unreadReason != "":
-	case len(s.markers) == 0:
+	case len(s.markerByClient) == 0:
 		c.unreadReason = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
 	default:
 		c.unreadReason = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
@@ -402,7 +402,7 @@ func (c *streamChecker) checkFinalRead(
 	}
 	began := firstBatch.Sent
 	ended := false
-	if number, ok := s.markers[firstBatch.client]; ok {
+	if number, ok := s.markerByClient[firstBatch.client]; ok {
 		began = byValueID[number].Sent
 		ended = byValueID[number].lastBatch == firstBatch
 	}
@@ -415,21 +415,21 @@ func (c *streamChecker) checkFinalRead(
 		}
 		earlier := (m.outcome == history.OK && m.Returned <= began) ||
 			(m.firstBatch != nil && m.firstBatch.Returned <= began)
-		passed := m.position() >= 0 && m.position() <= reached && m.Sent < read[len(read)-1].Returned
+		passed := m.knownOffset() >= 0 && m.knownOffset() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
 		case m.lastBatch == firstBatch || m.lost || (!earlier && !passed):
 		case ended || passed:
 			m.lost = true
-			c.lost.Add("lost message", func() (string, []checker.Step) {
-				at := slices.IndexFunc(read, func(b *fetchedBatch) bool { return s.lastOffset(b) >= m.position() })
-				if at < 0 || m.position() < 0 {
+			c.lostMessages.Add("lost message", func() (string, []checker.Step) {
+				at := slices.IndexFunc(read, func(b *fetchedBatch) bool { return s.lastOffset(b) >= m.knownOffset() })
+				if at < 0 || m.knownOffset() < 0 {
 					at = len(read) - 1
 				}
 				text := fmt.Sprintf("%s was %s, but a final read of %s does not have it", m, verb, s.key)
 				if m.inFinalRead {
 					text += ", while another one does"
 				}
-				return text, append(m.offsetSteps(), s.stepWithout(read[at], m))
+				return text, append(m.offsetSteps(), s.missingMessageStep(read[at], m))
 			})
 		default:
 			decided = false
@@ -447,26 +447,26 @@ func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMes
 	}
 }
 
-// checkGaps finds the messages that a consumer skipped, except those already reported as lost.
-func (c *streamChecker) checkGaps(s *streamLog, byValueID map[int64]*publishedMessage, placed []*publishedMessage) {
+// checkSkippedMessages finds the messages that a consumer skipped, except those already reported as lost.
+func (c *streamChecker) checkSkippedMessages(s *streamLog, byValueID map[int64]*publishedMessage, byOffset []*publishedMessage) {
 	for i := range s.batches {
 		b := &s.batches[i]
-		if b.final {
+		if b.isFinalRead {
 			continue
 		}
 		s.markBatch(b, byValueID, b)
 		last := s.lastOffset(b)
-		at := sort.Search(len(placed), func(i int) bool { return placed[i].position() >= b.from })
-		for ; at < len(placed) && placed[at].position() <= last; at++ {
+		at := sort.Search(len(byOffset), func(i int) bool { return byOffset[i].knownOffset() >= b.requestedOffset })
+		for ; at < len(byOffset) && byOffset[at].knownOffset() <= last; at++ {
 			// If two messages have this offset, the offset was reused, and the consumer skipped nothing.
-			m := placed[at]
-			moved := m.firstBatch != nil && m.deliveredOffset != m.position()
-			reused := (at > 0 && placed[at-1].position() == m.position()) ||
-				(at+1 < len(placed) && placed[at+1].position() == m.position())
+			m := byOffset[at]
+			moved := m.firstBatch != nil && m.deliveredOffset != m.knownOffset()
+			reused := (at > 0 && byOffset[at-1].knownOffset() == m.knownOffset()) ||
+				(at+1 < len(byOffset) && byOffset[at+1].knownOffset() == m.knownOffset())
 			if !m.lost && m.lastBatch != b && !moved && m.Sent < b.Returned && !reused {
-				c.lost.Add("skipped message", func() (string, []checker.Step) {
+				c.lostMessages.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
-						m.position(), m), append(m.offsetSteps(), s.stepWithout(b, m))
+						m.knownOffset(), m), append(m.offsetSteps(), s.missingMessageStep(b, m))
 				})
 			}
 		}
@@ -484,7 +484,7 @@ func (s *streamLog) lastOffset(b *fetchedBatch) int64 {
 
 func (c *streamChecker) formatValue(d delivery) string {
 	if d.valueID < 0 {
-		return fmt.Sprintf("%.40q", c.texts[^d.valueID])
+		return fmt.Sprintf("%.40q", c.irregularValues[^d.valueID])
 	}
 	return fmt.Sprint("v", d.valueID)
 }
@@ -497,27 +497,27 @@ func (m *publishedMessage) String() string {
 }
 
 // conflictSteps returns the step that describes the message's publish, followed by the steps in more.
-func (m *publishedMessage) steps(more ...checker.Step) []checker.Step {
+func (m *publishedMessage) conflictSteps(more ...checker.Step) []checker.Step {
 	step := m.Step(m.Sent, "publish of %s sent; outcome %s", m, m.outcome)
-	if m.offset >= 0 {
-		step = m.Step(m.Returned, "publish of %s acknowledged at offset %d", m, m.offset)
+	if m.ackedOffset >= 0 {
+		step = m.Step(m.Returned, "publish of %s acknowledged at offset %d", m, m.ackedOffset)
 	}
 	return append([]checker.Step{step}, more...)
 }
 
 // offsetSteps returns the steps of a conflict that prove the message's offset.
 func (m *publishedMessage) offsetSteps() []checker.Step {
-	if m.offset < 0 && m.firstBatch != nil {
-		return m.steps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
+	if m.ackedOffset < 0 && m.firstBatch != nil {
+		return m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset))
 	}
-	return m.steps()
+	return m.conflictSteps()
 }
 
 func (b *fetchedBatch) String() string {
-	if b.final {
-		return fmt.Sprintf("final read by client %d from offset %d", b.client, b.from)
+	if b.isFinalRead {
+		return fmt.Sprintf("final read by client %d from offset %d", b.client, b.requestedOffset)
 	}
-	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.from)
+	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.requestedOffset)
 }
 
 func (b *fetchedBatch) deliveryStep(value any, offset int64) checker.Step {
@@ -525,7 +525,7 @@ func (b *fetchedBatch) deliveryStep(value any, offset int64) checker.Step {
 }
 
 // missingMessageStep returns a step that describes batch b as lacking message m.
-func (s *streamLog) stepWithout(b *fetchedBatch, m *publishedMessage) checker.Step {
+func (s *streamLog) missingMessageStep(b *fetchedBatch, m *publishedMessage) checker.Step {
 	if b.end == b.start {
 		return b.Step(b.Returned, "%s returned nothing", b)
 	}

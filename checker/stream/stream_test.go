@@ -15,10 +15,10 @@ import (
 func newChecker() checker.Checker { return New(Options{}) }
 
 // A streamHistory builds the history of one stream for a test. Times are in ms.
-type script []history.Op
+type streamHistory []history.Op
 
 // publish adds a publish of the value "v<n>", which takes 1 ms.
-func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
+func (s *streamHistory) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
 	var reply any
 	if outcome == history.OK {
 		reply = Message{Offset: offset}
@@ -29,7 +29,7 @@ func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *hi
 }
 
 // consume adds a batch. pairs holds two numbers for each message: its offset, and the n of its value "v<n>".
-func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
+func (s *streamHistory) consume(at, from int64, pairs ...int64) *history.Op {
 	var b Batch
 	for pair := range slices.Chunk(pairs, 2) {
 		b.Messages = append(b.Messages, Message{Offset: pair[0], Value: fmt.Sprint("v", pair[1])})
@@ -38,105 +38,105 @@ func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 }
 
 // finalRead publishes an end marker at the given offset, and adds a final read that returns pairs and then the marker.
-func (s *script) finalRead(at, offset int64, pairs ...int64) {
+func (s *streamHistory) finalRead(at, offset int64, pairs ...int64) {
 	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
 	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
 }
 
-func TestStreamAnomalies(t *testing.T) {
+func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
-		rest       func(s *script) // adds the operations after v1 and v2 were acknowledged at offsets 1 and 2
+		addOps     func(s *streamHistory) // adds the operations after v1 and v2 were acknowledged at offsets 1 and 2
 	}{
-		{"all there", "", func(s *script) {
+		{"all there", "", func(s *streamHistory) {
 			s.consume(30, 0, 1, 1)
 			s.consume(40, 2, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"timeouts may or may not appear", "", func(s *script) {
+		{"timeouts may or may not appear", "", func(s *streamHistory) {
 			s.publish(5, 3, history.Unknown, 0)
 			s.publish(6, 4, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 4)
 		}},
-		{"the write before the load", "", func(s *script) {
+		{"the write before the load", "", func(s *streamHistory) {
 			s.publish(0, 3, history.OK, 0).Phase = history.Preload
 			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
 		}},
-		{"a hole", "lost message", func(s *script) { s.finalRead(90, 9, 2, 2) }},
-		{"one replica has a hole", "lost message", func(s *script) {
+		{"a hole", "lost message", func(s *streamHistory) { s.finalRead(90, 9, 2, 2) }},
+		{"one replica has a hole", "lost message", func(s *streamHistory) {
 			s.finalRead(90, 9, 1, 1, 2, 2)
 			s.publish(90, 99, history.OK, 10).Phase = history.Final
 			s.consume(92, 0, 2, 2, 9, history.Preloaded, 10, 99).Phase = history.Final
 			(*s)[4].Client, (*s)[5].Client = 1, 1
 		}},
-		{"an empty stream", "lost message, reused offset", func(s *script) { s.finalRead(90, 1) }},
-		{"delivered, then gone", "lost message", func(s *script) {
+		{"an empty stream", "lost message, reused offset", func(s *streamHistory) { s.finalRead(90, 1) }},
+		{"delivered, then gone", "lost message", func(s *streamHistory) {
 			s.publish(30, 3, history.Unknown, 0)
 			s.consume(40, 3, 3, 3)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"timed out, delivered late, and not in the final read", "lost message", func(s *script) {
+		{"timed out, delivered late, and not in the final read", "lost message", func(s *streamHistory) {
 			s.publish(30, 3, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 			s.consume(95, 3, 3, 3, 9, history.Preloaded)
 		}},
-		{"the marker never arrives", "undecided, stalled consumer", func(s *script) {
+		{"the marker never arrives", "undecided, stalled consumer", func(s *streamHistory) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
 			s.consume(40_000, 2).Phase = history.Final
 		}},
-		{"a final read that is cut short", "undecided", func(s *script) {
+		{"a final read that is cut short", "undecided", func(s *streamHistory) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
 			checktest.Add(s, Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
 			s.consume(4001, 2).Phase = history.Final
 		}},
-		{"a final read that may be stale", "undecided", func(s *script) {
+		{"a final read that may be stale", "undecided", func(s *streamHistory) {
 			s.consume(92, 0, 1, 1).Phase = history.Final
 			s.consume(4000, 2).Phase = history.Final
 		}},
-		{"no final read", "undecided", func(*script) {}},
-		{"a consumer skips the second message", "skipped message", func(s *script) {
+		{"no final read", "undecided", func(*streamHistory) {}},
+		{"a consumer skips the second message", "skipped message", func(s *streamHistory) {
 			s.publish(25, 3, history.OK, 3)
 			s.consume(30, 0, 1, 1, 3, 3)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
 		}},
-		{"a consumer skips", "skipped message", func(s *script) {
+		{"a consumer skips", "skipped message", func(s *streamHistory) {
 			s.consume(30, 0, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"stored twice", "duplicate message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
-		{"delivered twice", "duplicate delivery", func(s *script) {
+		{"stored twice", "duplicate message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
+		{"delivered twice", "duplicate delivery", func(s *streamHistory) {
 			s.consume(30, 0, 1, 1)
 			s.consume(40, 2, 1, 1, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"a batch out of order", "reordered delivery", func(s *script) { s.finalRead(90, 9, 2, 2, 1, 1) }},
-		{"swapped", "changed offset", func(s *script) { s.finalRead(90, 9, 1, 2, 2, 1) }},
-		{"an offset falls", "reordered message", func(s *script) {
+		{"a batch out of order", "reordered delivery", func(s *streamHistory) { s.finalRead(90, 9, 2, 2, 1, 1) }},
+		{"swapped", "changed offset", func(s *streamHistory) { s.finalRead(90, 9, 1, 2, 2, 1) }},
+		{"an offset falls", "reordered message", func(s *streamHistory) {
 			s.publish(30, 3, history.OK, 0)
 			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
 		}},
-		{"refused", "refused message", func(s *script) {
+		{"refused", "refused message", func(s *streamHistory) {
 			s.publish(30, 3, history.Fail, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
 		}},
-		{"never published", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 7) }},
-		{"damaged", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
-		{"from the future", "phantom message", func(s *script) {
+		{"never published", "phantom message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 7) }},
+		{"damaged", "phantom message", func(s *streamHistory) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
+		{"from the future", "phantom message", func(s *streamHistory) {
 			s.consume(12, 0, 1, 1, 2, 2)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"a client that returns no list", "undecided", func(s *script) {
+		{"a client that returns no list", "undecided", func(s *streamHistory) {
 			checktest.Add(s, Consume, 30, 31, history.OK, Fetch{}, nil)
 			s.finalRead(90, 9)
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var s script
+			var s streamHistory
 			s.publish(10, 1, history.OK, 1)
 			s.publish(20, 2, history.OK, 2)
-			tt.rest(&s)
+			tt.addOps(&s)
 			if report, got := checktest.Judge(t, s, newChecker()); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
@@ -147,7 +147,7 @@ func TestStreamAnomalies(t *testing.T) {
 // simulateCorrectStream simulates a correct store. Messages take effect at any time between their call and return, or
 // later after a timeout, and consumers lag. It returns the history without a final read, and the stream's content as
 // pairs of offset and message number.
-func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
+func simulateCorrectStream(random *rand.Rand, messages int) (s streamHistory, log []int64) {
 	var from [2]int64
 	for n := range int64(messages) {
 		now, offset := 1000+10*n, 3*n
@@ -171,7 +171,7 @@ func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 	for n := range uint64(100) {
 		random := rand.New(rand.NewPCG(n, 0))
-		s, log := correctStream(random, 100)
+		s, log := simulateCorrectStream(random, 100)
 		whole, lossy := slices.Clone(s), slices.Clone(s)
 		whole.finalRead(9000, 9000, slices.Clone(log)...)
 		c := newChecker()
@@ -199,7 +199,7 @@ func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 
 // BenchmarkStreamCheck checks a history in which each message is published once and delivered three times.
 func BenchmarkStreamCheck(b *testing.B) {
-	s, log := correctStream(rand.New(rand.NewPCG(1, 0)), 250_000)
+	s, log := simulateCorrectStream(rand.New(rand.NewPCG(1, 0)), 250_000)
 	s.finalRead(1e8, 1e8, log...)
 	checktest.Benchmark(b, s, newChecker, 250_000+3*len(log)/2)
 }
